@@ -5,6 +5,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -20,6 +21,8 @@
 #include "cli/temporary_files.h"
 #include "cli/transfers.h"
 #include "zraft/backup/backup.h"
+#include "zraft/client/client.h"
+#include "zraft/client/json.h"
 #include "zraft/etcd/files/snapshot_file.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/machines/rocksdb_kv.h"
@@ -59,6 +62,14 @@ class TemporaryDirectory {
   std::string path_;
 };
 
+Result<std::unique_ptr<node::StateMachine>> make_store(const std::string& backend, const std::string& directory) {
+  if (backend == "rocksdb") return machines::RocksKv::open(directory);
+  if (backend == "memory") return std::make_unique<machines::MemoryKv>();
+  if (backend == "memory-counted") return std::make_unique<machines::MemoryKv>(machines::KvLimits{}, machines::Revisions::counted);
+  return fail(Code::unsupported, "zraft does not contain the state machine " + backend +
+                                     "; its program can call zraft::backup::take_backup_of_disk()");
+}
+
 }  // namespace
 
 Result<bool> restore_for_trial(const std::string& file, const std::string& backend) {
@@ -67,8 +78,7 @@ Result<bool> restore_for_trial(const std::string& file, const std::string& backe
   if (directory.path().empty()) {
     return fail(Code::io, file + " was not restored for trial: cannot create a temporary directory; set TMPDIR");
   }
-  Result<std::unique_ptr<node::StateMachine>> machine = std::make_unique<machines::MemoryKv>();
-  if (backend == "rocksdb") machine = machines::RocksKv::open(directory.path());
+  auto machine = make_store(backend, directory.path());
   const Result<> restored = machine ? backup::try_restore(file, std::move(*machine)) : fail(machine);
   if (restored) return true;
   return fail(restored.error().code,
@@ -127,17 +137,41 @@ Outcome back_up_to_stdout(const Command& command, Backup backup) {
   return outcome;
 }
 
+// The nodes without a member join those that have one.
+Outcome complete_restore(const Command& command, const Restore& restore) {
+  const auto client =
+      client::Client::connect({.hosts = command.hosts, .group = command.group, .name = "zraft", .tls = command.tls});
+  if (!client) return failed(command, client.error());
+  const std::vector<client::MemberStatus> rows = (*client)->status(command.timeout);
+  const auto member = std::ranges::find_if(rows, [](const client::MemberStatus& row) {
+    return !row.status.backend.empty() && !row.status.is(net::MemberRole::removed);
+  });
+  if (member == rows.end()) {
+    return failed(command, {Code::already_present, "only removed members have the name " + command.group + "; destroy them first"});
+  }
+  const Result<> whole = (*client)->ensure_group({command.group, restore.peers, member->status.backend}, command.timeout);
+  if (!whole) return failed(command, whole.error());
+  const std::string text = "the group " + command.group + " exists already, and was not restored again\n";
+  return {Exit::done, command.format == Format::json ? client::line_of({{"group", command.group}, {"existed", true}}) : text, {}};
+}
+
 }  // namespace
 
 Outcome run_backup(const Command& command, const Backup& backup) {
   if (backup.file == "-") return back_up_to_stdout(command, backup);
-  const auto taken = backup::take_backup({.hosts = command.hosts,
-                                          .group = command.group,
-                                          .file = backup.file,
-                                          .bytes_per_second = backup.bytes_per_second,
-                                          .timeout = command.timeout,
-                                          .progress = progress_of(command),
-                                          .tls = command.tls});
+  const auto taken = backup.data.empty() ? backup::take_backup({.hosts = command.hosts,
+                                                                .group = command.group,
+                                                                .file = backup.file,
+                                                                .bytes_per_second = backup.bytes_per_second,
+                                                                .timeout = command.timeout,
+                                                                .progress = progress_of(command),
+                                                                .tls = command.tls})
+                                         : backup::take_backup_of_disk({.data_dir = backup.data,
+                                                                        .log_dir = backup.log_dir,
+                                                                        .snapshot_dir = backup.snapshot_dir,
+                                                                        .group = command.group,
+                                                                        .file = backup.file,
+                                                                        .make_machine = make_store});
   if (!taken) return failed(command, taken.error());
   std::optional<bool> is_restored;
   if (backup.is_tried) {
@@ -192,7 +226,11 @@ Outcome run_restore(const Command& command, const Restore& restore) {
   if (!is_of_etcd) return failed(command, is_of_etcd.error());
   const auto tell = [](LogLevel, std::string_view text) { std::cerr << "zraft: " << text << "\n"; };
   const auto restored = *is_of_etcd ? etcd::restore_snapshot_file(options, tell) : backup::restore_backup(options);
+  if (!restored && restored.error().code == Code::already_present && command.is_only_if_needed) {
+    return complete_restore(command, restore);
+  }
   if (!restored) return failed_to_read(command, restored.error());
+  if (restored->backup.is_unconfirmed) print_problem("zraft: " + restore.file + unconfirmed_text + "\n");
   Outcome outcome{
       Exit::done, command.format == Format::json ? restoration_json(*restored) : restoration_text(*restored), {}};
   for (const backup::Restoration::Peer& peer : restored->peers) {

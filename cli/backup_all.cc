@@ -16,6 +16,7 @@
 #include "cli/backup.h"
 #include "cli/number_range.h"
 #include "cli/printing.h"
+#include "zraft/backup/backup.h"
 #include "zraft/client/client.h"
 
 namespace zraft::cli {
@@ -42,8 +43,11 @@ bool is_of_same_group(const std::string& name, const std::string& newest, std::s
 }
 
 // Removes the oldest backups of the group, and the incomplete files of earlier commands that were interrupted. Never
-// removes a backup that is newer than `newest`. Links and folders are the user's, and do not count as backups.
-void remove_old(const BackupAll& all, const std::string& group, const std::string& newest) {
+// removes a backup that is newer than `newest`, or one of another group with this name. Links and folders are the
+// user's, and do not count as backups.
+void remove_old(const BackupAll& all, const std::string& group, raft::GroupId id, const std::string& newest,
+                bool is_dry_run) {
+  std::size_t of_others = 0;
   std::error_code error;
   std::set<std::filesystem::path> older;
   std::set<std::filesystem::path> excess;
@@ -53,14 +57,22 @@ void remove_old(const BackupAll& all, const std::string& group, const std::strin
     if (!std::filesystem::is_regular_file(entry.symlink_status(error))) continue;
     const std::size_t stem = name.find_last_not_of("0123456789") + 1;
     if (name.size() == newest.size()) {
-      older.insert(entry.path());
+      const auto its_id = backup::group_id_in(entry.path());
+      if (its_id ? *its_id == id : its_id.error().code == Code::corrupt) older.insert(entry.path());
+      if (its_id && *its_id != id) ++of_others;
     } else if (stem == newest.size() + 5 && stem < name.size() && name.compare(newest.size(), 5, ".tmp-") == 0) {
       excess.insert(entry.path());
     }
   }
+  if (of_others > 0 && older.empty() && all.keep > 0) {
+    print_problem("zraft: " + group + " is another group than that of the earlier backups with its name; they are kept " +
+                  "until you delete them\n");
+  }
   while (all.keep > 0 && older.size() >= all.keep) excess.insert(older.extract(older.begin()));
   for (const std::filesystem::path& path : excess) {
-    if (!std::filesystem::remove(path, error) && error) {
+    if (is_dry_run) {
+      static_cast<void>(cli::print("would delete " + path.string() + "\n"));
+    } else if (!std::filesystem::remove(path, error) && error) {
       std::fprintf(stderr, "zraft: cannot remove %s: %s\n", path.c_str(), error.message().c_str());
     }
   }
@@ -77,7 +89,7 @@ Outcome back_up(const Command& command, const BackupAll& all, bool& has_begun) {
   const auto client =
       client::Client::connect({.hosts = command.hosts, .group = "", .name = "zraft", .tls = command.tls});
   if (!client) return failed(command, client.error());
-  std::set<std::string> groups;
+  std::map<std::string, raft::GroupId> groups;
   std::set<std::string> silent;  // why nodes did not name their groups
   Error last_error{Code::not_found, "the nodes have no groups"};
   for (const client::MemberStatus& row : (*client)->status(command.timeout)) {
@@ -85,7 +97,8 @@ Outcome back_up(const Command& command, const BackupAll& all, bool& has_begun) {
       last_error = row.error;
       silent.insert(row.error.text);
     } else if (!row.status.is(net::MemberRole::removed)) {
-      groups.insert(row.status.group);
+      groups.try_emplace(row.status.group);
+      if (!row.status.leader.empty()) groups[row.status.group] = row.status.group_id;
     }
   }
   has_begun = !groups.empty();
@@ -95,14 +108,18 @@ Outcome back_up(const Command& command, const BackupAll& all, bool& has_begun) {
   }
 
   Outcome all_done;
-  for (const std::string& group : groups) {
+  for (const auto& [group, id] : groups) {
     Command one = command;
     one.group = group;
     const std::string name = file_name(group);
+    if (command.is_dry_run) {
+      remove_old(all, group, id, name, true);
+      continue;
+    }
     const Outcome outcome = run_backup(one, {all.directory + "/" + name, all.bytes_per_second, true});
     if (!print(outcome)) return unprinted();
     if (outcome.status == Exit::done) {
-      remove_old(all, group, name);
+      if (const auto its_id = backup::group_id_in(all.directory + "/" + name)) remove_old(all, group, *its_id, name, false);
     } else {
       std::fprintf(stderr, "zraft: the group %s has no new backup that can be used\n", group.c_str());
       if (all_done.status == Exit::done) all_done.status = outcome.status;
@@ -123,6 +140,13 @@ void add_backup(CLI::App& app, std::string& group, std::vector<std::string>& fil
   backup->add_option("--rate", one.bytes_per_second, "Maximum transfer rate; 0: no limit.")
       ->check(not_negative())
       ->type_name("BYTES/s");
+  auto* data = backup->add_option("--data", one.data, "Without a majority: save all that this stopped node has.")
+                   ->type_name("DIR")
+                   ->needs(file);
+  backup->add_option("--log-dir", one.log_dir, "log_dir of that node, if set.")->type_name("DIR")->needs(data);
+  backup->add_option("--snapshot-dir", one.snapshot_dir, "snapshot_dir of that node, if set.")
+      ->type_name("DIR")
+      ->needs(data);
   const auto set_every = [&all](double seconds) {
     all.every = Duration::milliseconds(static_cast<std::int64_t>(seconds * 1000));
   };
@@ -145,7 +169,7 @@ Outcome run_backup_all(const Command& command, const BackupAll& all) {
   for (;;) {
     bool has_begun = false;
     Outcome outcome = back_up(command, all, has_begun);
-    if (all.every == Duration{}) return outcome;
+    if (all.every == Duration{} || command.is_dry_run) return outcome;
     if (!print(outcome)) return unprinted();
     const Duration pause = has_begun ? all.every : std::min(all.every, retry_pause);
     next = std::max(next + std::chrono::nanoseconds(pause.ns), std::chrono::steady_clock::now());

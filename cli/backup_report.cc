@@ -18,12 +18,18 @@ namespace {
 Json json_of(const backup::Backup& backup) {
   Json members = Json::array();
   for (const raft::Member& member : backup.membership.members) members.push_back(member.peer);
-  return {{"group", backup.group},       {"group_id", std::to_string(backup.group_id.value)},
+  Json json{{"group", backup.group},       {"group_id", std::to_string(backup.group_id.value)},
           {"backend", backup.backend},   {"term", backup.term.value},
           {"index", backup.index.value}, {"time_ns", backup.time.ns},
           {"files", backup.state_files}, {"state_bytes", backup.state_bytes},
           {"bytes", backup.bytes},       {"members", std::move(members)},
           {"file", backup.file}};
+  if (backup.is_unconfirmed) json["unconfirmed"] = true;
+  return json;
+}
+
+std::string note_on(const backup::Backup& backup) {
+  return backup.is_unconfirmed ? backup.file + unconfirmed_text + "\n" : "";
 }
 
 }  // namespace
@@ -36,7 +42,7 @@ std::string backup_text(const backup::Backup& backup, std::optional<bool> is_res
                    : "; verified by checksums only, because zraft does not contain the state machine " + backup.backend;
   }
   return "the group " + backup.group + " up to " + text_of({backup.term, backup.index}) + ", from " + backup.peer +
-         ", is in " + backup.file + verified + "\n";
+         ", is in " + backup.file + verified + "\n" + note_on(backup);
 }
 
 std::string backup_table(const std::vector<backup::Backup>& backups) {
@@ -55,7 +61,9 @@ std::string backup_table(const std::vector<backup::Backup>& backups) {
     rows.front().insert(rows.front().begin(), "FILE");
     for (std::size_t at = 0; at < backups.size(); ++at) rows[at + 1].insert(rows[at + 1].begin(), backups[at].file);
   }
-  return table(rows);
+  std::string text = table(rows);
+  for (const backup::Backup& backup : backups) text += note_on(backup);
+  return text;
 }
 
 std::string backup_json(const backup::Backup& backup, std::optional<bool> is_restored) {

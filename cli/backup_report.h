@@ -11,6 +11,10 @@
 
 namespace zraft::cli {
 
+// Follows the name of a backup that is unconfirmed.
+constexpr const char* unconfirmed_text =
+    " has all that one disk had: it may lack acknowledged writes, and have some that were never acknowledged";
+
 // `is_restored`: whether the backup was also restored for trial. False: its state machine is not a part of zraft.
 [[nodiscard]] std::string backup_text(const backup::Backup& backup, std::optional<bool> is_restored = {});
 // The first column names the files, if there are several.

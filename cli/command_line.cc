@@ -5,7 +5,9 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cstdlib>
 #include <functional>
+#include <set>
 #include <utility>
 
 #include "cli/backup_all.h"
@@ -30,9 +32,9 @@ constexpr const char* statuses =
     "  0  success\n"
     "  1  the key does not exist, a condition does not hold, or a group is not healthy\n"
     "  2  invalid usage\n"
-    "  3  no node or leader found before the timeout, nothing was changed; or a membership change is not finished\n"
+    "  3  no node or leader found before the timeout; or a command with several steps is not finished\n"
     "  4  no answer to a write: it may or may not have been applied\n"
-    "  5  refused; nothing was changed\n"
+    "  5  refused or failed; the message says why, and whether earlier steps have taken effect\n"
     "  6  the inspected data is damaged\n"
     "Put arguments that begin with a dash after `--`: zraft put -- KEY -VALUE";
 
@@ -54,6 +56,9 @@ struct Words {
   std::uint32_t priority = 1;
   Recover recover;
   bool is_dry_run = false;  // accepted by recover, where it is the default
+  bool is_forced = false;
+  bool is_only_if_needed = false;
+  std::optional<std::uint64_t> id;
   Inspect inspect;
   std::vector<std::string> files;
   Backup backup;  // also for restore
@@ -98,6 +103,22 @@ void trim(Words& words) {
   words.group = trimmed(words.group);
 }
 
+// An unset variable of a script gives an empty argument, which must not stand for all groups or for a default. Returns
+// the name of the first option that has got one; empty: none has. Keys, values and the words of a command may be empty.
+// NOLINTNEXTLINE(misc-no-recursion): as deep as the subcommands
+std::string first_empty_in(const CLI::App& app) {
+  const std::set<std::string> of_data{"KEY", "VALUE", "PREFIX", "WORDS", "COMMAND", "NAME"};
+  const auto is_blank = [](const std::string& word) { return trimmed(word).empty(); };
+  for (const CLI::Option* option : app.get_options()) {
+    if (option->count() == 0 || of_data.contains(option->get_name()) || app.get_name() == "cas") continue;
+    // A list may end with a comma.
+    const bool is_list = option->get_delimiter() != '\0';
+    const auto& words = option->results();
+    if (is_list ? std::ranges::all_of(words, is_blank) : std::ranges::any_of(words, is_blank)) return option->get_name();
+  }
+  return app.get_subcommands().empty() ? "" : first_empty_in(*app.get_subcommands().front());
+}
+
 Duration seconds_of(double seconds) { return Duration::microseconds(static_cast<std::int64_t>(seconds * 1e6)); }
 
 // The optional last argument of commands on a group.
@@ -136,6 +157,9 @@ class Grammar {
     add_recover();
     add_inspect();
     add_backup(app_, words_.key, words_.files, words_.backup, words_.backup_all);
+    add_dry_run(app_.get_subcommand("backup"), "With DIR: print what --keep would delete, and write nothing.")
+        ->get_option("--dry-run")
+        ->excludes("FILE");
     on("backup", {Group::argument, false, [](const Words& words) { return backup_of(words); }});
     add_restore();
     add_bench(app_, words_.bench);
@@ -144,6 +168,7 @@ class Grammar {
     add_tls(app_, words_.tls, words_.certificates);
     on("certs", {.action = [](const Words& words) { return words.certificates; }});
     add_role(app_, words_.role);
+    add_if_needed(add_dry_run(app_.get_subcommand("role")->get_subcommand("remove")), "Succeed if CLIENT has no roles.");
     on("role", {.action = [](const Words& words) { return checked(words.role); }});
   }
 
@@ -185,6 +210,19 @@ class Grammar {
     return app.get_subcommands([](const CLI::App*) { return true; });
   }
 
+  CLI::App* add_dry_run(CLI::App* command, const std::string& what = "Check and print, but change nothing.") {
+    command->add_flag("--dry-run", words_.is_dry_run, what);
+    return command;
+  }
+  CLI::App* add_force(CLI::App* command, const std::string& what = "Go on even if writes or the majority are lost.") {
+    command->add_flag("--force", words_.is_forced, what);
+    return command;
+  }
+  CLI::App* add_if_needed(CLI::App* command, const std::string& what) {
+    command->add_flag("--if-needed", words_.is_only_if_needed, what);
+    return command;
+  }
+
   void add_common() {
     app_.add_option("--hosts", words_.hosts, "Nodes to contact first; one reachable node is enough.")
         ->type_name("HOST:PORT,...")
@@ -212,7 +250,7 @@ class Grammar {
     add_stale(get);
     auto* del = add("del", "Delete a key; exit status 1 if it does not exist.",
                     on_key([](const Words& words) { return Delete{words.key}; }));
-    del->add_option("KEY", words_.key)->required();
+    add_dry_run(del)->add_option("KEY", words_.key)->required();
     auto* cas = add("cas", "Write NEW if the current value is OLD; exit status 1 if it is not.",
                     on_key([](const Words& words) { return comparison_of(words); }));
     cas->add_option("KEY", words_.key)->required();
@@ -252,6 +290,7 @@ class Grammar {
   void add_groups() {
     auto* create = on_group("create", "Create a group with a member on each named node.", creation_of);
     create->add_option("PEER", words_.peers, "NAME@HOST:PORT of each node.")->required();
+    add_if_needed(create, "Succeed if the group exists, and complete an interrupted creation.");
     create->add_option("--backend", words_.backend, "Backend: memory or rocksdb.")->capture_default_str();
     create->add_option("--revisions", words_.revisions, "Number the changes by the index in the log, or as etcd does.")
         ->check(CLI::IsMember({"index", "counted"}))
@@ -277,10 +316,21 @@ class Grammar {
         ->expected(0, 1);
     on_group("upgrade", "Let a group use the newest version that all its nodes support; prevents a downgrade.",
              always(Upgrade{}));
-    on_group("destroy", "Stop a group and delete its data, on all members or only on PEER.",
-             [](const Words& words) { return Destroy{peer_of(words)}; })
-        ->add_option("PEER", words_.peers, "NAME@HOST:PORT")
-        ->expected(0, 1);
+    add_destroy();
+  }
+
+  void add_destroy() {
+    auto* destroy = on_group("destroy", "Stop a group and delete its data, on all members or only on PEER.",
+                             [](const Words& words) {
+                               Destroy action;
+                               if (!words.peers.empty()) action.at = words.peers.front();
+                               if (words.id) action.id = raft::GroupId{*words.id};
+                               return action;
+                             });
+    destroy->add_option("PEER", words_.peers, "NAME@HOST:PORT")->expected(0, 1);
+    destroy->add_option("--id", words_.id, "Only the group with this id, and no other one with its name.")
+        ->type_name("NUMBER");
+    add_if_needed(add_force(add_dry_run(destroy)), "Succeed even if no node remembers the group.");
   }
 
   // A command whose first argument is the group.
@@ -304,7 +354,10 @@ class Grammar {
   CLI::App* add_change(const std::string& name, const std::string& what,
                        void (*fill)(client::MemberChange&, const Words&)) {
     return on_group(name, what, [fill](const Words& words) {
-      client::MemberChange change{.group = words.key};
+      client::MemberChange change{.group = words.key,
+                                  .is_only_if_needed = words.is_only_if_needed,
+                                  .is_forced = words.is_forced,
+                                  .is_dry_run = words.is_dry_run};
       fill(change, words);
       return Change{std::move(change)};
     });
@@ -320,10 +373,12 @@ class Grammar {
     with_peer("add", "Add a member; it becomes a voter when it has caught up.",
               [](MemberChange& change, const Words& words) {
                 (words.is_learner ? change.learners : change.voters) = words.peers;
+                change.keeps_kinds = words.is_learner;
               })
-        ->add_flag("--learner", words_.is_learner, "Add it as a learner, without a vote.");
-    with_peer("remove", "Remove a member; its data stays on its node.",
-              [](MemberChange& change, const Words& words) { change.gone = words.peers; });
+        ->add_flag("--learner", words_.is_learner, "Add it as a learner, without a vote. A voter stays a voter.");
+    auto* remove = with_peer("remove", "Remove a member; its data stays on its node.",
+                             [](MemberChange& change, const Words& words) { change.gone = words.peers; });
+    add_if_needed(add_dry_run(remove), "Succeed even if PEER was never a member.");
     with_peer("promote", "Make a learner a voter when it has caught up.",
               [](MemberChange& change, const Words& words) { change.voters = change.present = words.peers; });
     with_peer("demote", "Make a voter a learner.",
@@ -333,21 +388,23 @@ class Grammar {
         [](MemberChange& change, const Words& words) { change.priorities = {{words.peers.front(), words.priority}}; });
     prioritize->get_option("PEER")->allow_extra_args(false);
     prioritize->add_option("PRIORITY", words_.priority, "The voter with the highest one leads; default 1.")->required();
-    add_change("replace", "Add NEW, then remove OLD.",
-               [](MemberChange& change, const Words& words) {
-                 change.voters = {words.peers[1]};
-                 change.gone = {words.peers[0]};
-               })
-        ->add_option("OLD_NEW", words_.peers, "Peers; give the same one twice if it has lost its data.")
+    auto* replace = add_change("replace", "Add NEW as what OLD is, then remove OLD.",
+                               [](MemberChange& change, const Words& words) {
+                                 change.voters = {words.peers.back()};
+                                 change.gone = {words.peers.front()};
+                                 change.keeps_kinds = true;
+                               });
+    replace->add_option("OLD_NEW", words_.peers, "Peers; give the same one twice to delete its data and fetch it anew.")
         ->option_text("OLD NEW")
         ->required()
         ->expected(2);
+    add_if_needed(add_force(add_dry_run(replace)), "With the same peer twice: do nothing if its member runs.");
     auto* set = add_change("set-members", "Change the members to --new if they are currently --old.",
                            [](MemberChange& change, const Words& words) {
                              change.voters = words.new_peers;
                              change.only_if = words.old_peers;
                            });
-    set->add_option("--old", words_.old_peers, "Current members.")->required()->delimiter(',')->type_name("PEER,...");
+    add_dry_run(set)->add_option("--old", words_.old_peers, "Current members.")->required()->delimiter(',')->type_name("PEER,...");
     set->add_option("--new", words_.new_peers, "New members.")->required()->delimiter(',')->type_name("PEER,...");
   }
 
@@ -368,6 +425,8 @@ class Grammar {
         ->allow_extra_args(false);
     recover->add_option("--peer", words_.recover.peer, "Copy to use. Default: the newest.")
         ->type_name("NAME@HOST:PORT");
+    add_force(recover, "Do not ask the other members, although writes or a working majority may be lost.");
+    add_if_needed(recover, "Do nothing if the copy is the only voter already.");
     auto* apply = recover->add_flag("--apply", words_.recover.applies, "Make the change. The default is a dry run.");
     recover->add_flag("--dry-run", words_.is_dry_run, "Change nothing. This is the default.")->excludes(apply);
   }
@@ -413,7 +472,8 @@ class Grammar {
     restore->add_option("--rate", words_.backup.bytes_per_second, "Maximum transfer rate; 0: no limit.")
         ->check(not_negative())
         ->type_name("BYTES/s");
-    restore->add_flag("--dry-run", words_.is_dry_run, "Verify the file and ask the nodes, but change nothing.");
+    add_dry_run(restore, "Verify the file and ask the nodes, but change nothing.");
+    add_if_needed(restore, "Succeed if a group of this name exists, and start its missing members.");
   }
 
   void add_sessions() {
@@ -471,7 +531,7 @@ class Grammar {
   }
   // `zraft backup inspect FILE ...`, `backup GROUP FILE`, or `backup DIR`.
   static Result<Action> backup_of(const Words& words) {
-    if (words.key == "inspect") {
+    if (words.key == "inspect" && words.backup.data.empty()) {
       if (words.files.empty()) return fail(Code::bad_request, "`backup inspect` needs FILE");
       return BackupInspect{words.files};
     }
@@ -479,7 +539,9 @@ class Grammar {
       return BackupAll{words.key, words.backup.bytes_per_second, words.backup_all.every, words.backup_all.keep};
     }
     if (words.files.size() > 1) return fail(Code::bad_request, "backup takes GROUP and one FILE, or only DIR");
-    return Backup{.file = words.files.front(), .bytes_per_second = words.backup.bytes_per_second};
+    Backup backup = words.backup;
+    backup.file = words.files.front();
+    return backup;
   }
   // A pattern such as kv-*.bak can name several files.
   static Result<Action> restore_of(const Words& words) {
@@ -514,7 +576,7 @@ std::string problem_of(const Action& action, const Words& words) {
       if (const auto parsed = net::parse_peer(peer); !parsed) return parsed.error().text;
     }
   }
-  if (is_any<Recover, Inspect, BackupInspect, CreateCertificates>(action)) return {};
+  if (is_any<Recover, Inspect, BackupInspect, CreateCertificates>(action) || !words.backup.data.empty()) return {};
   if (words.hosts.empty() && (words.peers.empty() || !is_creation(action))) {
     return "no nodes given; pass --hosts HOST:PORT,... or set ZRAFT_HOSTS";
   }
@@ -554,6 +616,13 @@ std::variant<Command, Instead> parse(std::vector<std::string> arguments, const s
   }
   const Meaning& meaning = grammar.chosen();
   const Words& words = grammar.words();
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): there is no other thread yet
+  const char* const group_variable = grammar.is_group_named() ? nullptr : std::getenv("ZRAFT_GROUP");
+  const bool uses_variable = meaning.group == Group::option && !(meaning.may_name_group && !words.key.empty());
+  const bool is_variable_empty = uses_variable && group_variable != nullptr && trimmed(group_variable).empty();
+  if (const std::string name = is_variable_empty ? "ZRAFT_GROUP" : first_empty_in(grammar.app()); !name.empty()) {
+    return refusal(name + " is empty; give it a value, or leave it out");
+  }
   if (meaning.needs_key && words.key.empty()) return refusal(no_key);
   Result<Action> action = meaning.action(words);
   if (!action) return refusal(action.error().text);
@@ -578,6 +647,9 @@ std::variant<Command, Instead> parse(std::vector<std::string> arguments, const s
   command.timeout = seconds_of(words.timeout);
   command.tls = words.tls;
   command.format = words.output == "json" ? Format::json : Format::table;
+  command.is_forced = words.is_forced;
+  command.is_only_if_needed = words.is_only_if_needed;
+  command.is_dry_run = words.is_dry_run;
   command.action = std::move(*action);
   return command;
 }

@@ -27,9 +27,9 @@ enum class Exit : int {
   done = 0,
   none = 1,         // the key does not exist, a condition does not hold, or a group is not healthy
   usage = 2,        // invalid usage
-  unreachable = 3,  // no node or leader found in time: nothing was changed
+  unreachable = 3,  // no node or leader found in time, or a change of members is not complete
   unknown = 4,      // no answer to a write: it may or may not have been applied
-  refused = 5,      // refused, with the reason: nothing was changed
+  refused = 5,      // refused or failed, with the reason
   damaged = 6,      // the inspected data is damaged: nothing was changed
 };
 
@@ -79,7 +79,8 @@ struct Transfer {
   std::string peer;  // empty: the most suitable member
 };
 struct Destroy {
-  std::string at;  // empty: on all members
+  std::optional<std::string> at = {};  // no value: on all members
+  std::optional<raft::GroupId> id = {};
 };
 
 // Raises the version of the group.
@@ -118,6 +119,10 @@ struct Backup {
   std::string file;
   std::uint64_t bytes_per_second = 0;  // maximum rate of the transfer; 0: no limit
   bool is_tried = false;               // also restore it for trial
+  // The directories of a stopped node, whose copy is saved instead. Empty: none.
+  std::string data = {};
+  std::string log_dir = {};
+  std::string snapshot_dir = {};
 };
 // Writes a backup of every group to a directory.
 struct BackupAll {
@@ -204,6 +209,10 @@ struct Command {
   net::TlsFiles tls;
   std::shared_ptr<net::TlsContext> loaded_tls;  // set by run()
   Format format = Format::table;
+  // Only the commands that have these flags set them.
+  bool is_forced = false;
+  bool is_only_if_needed = false;
+  bool is_dry_run = false;
   Action action;
 };
 

@@ -48,15 +48,23 @@ class Conversation {
       : command_(command), store_(store), client_(store.client()) {}
 
   Outcome operator()(const Create& create) {
-    if (const auto created = client_.create_group(create.group, command_.timeout); !created) {
-      return failed(created.error());
+    const auto created = client_.create_group(create.group, command_.timeout);
+    if (!created && created.error().code == Code::already_present && command_.is_only_if_needed) {
+      if (const auto whole = client_.ensure_group(create.group, command_.timeout); !whole) return failed(whole.error());
+      return done("the group " + create.group.name + " exists already\n", created_json(create.group));
     }
+    if (!created) return failed(created.error());
     const std::string count = std::to_string(create.group.peers.size());
     const std::string members = create.group.peers.size() == 1 ? " member" : " members";
     return done("created group " + create.group.name + " with " + count + members + "\n", created_json(create.group));
   }
   Outcome operator()(const Put& put) { return write(kv::Put{put.key, put.value}); }
-  Outcome operator()(const Delete& del) { return write(kv::Delete{del.key}); }
+  Outcome operator()(const Delete& del) {
+    if (!command_.is_dry_run) return write(kv::Delete{del.key});
+    Outcome found = (*this)(Get{del.key});
+    if (found.status == Exit::done && command_.format == Format::table) found.out = "would delete the key\n";
+    return found;
+  }
   Outcome operator()(const Compare& compare) {
     return write(kv::CompareAndPut{compare.key, compare.expected, compare.value});
   }
@@ -124,7 +132,12 @@ class Conversation {
   Outcome operator()(const Change& change) {
     meet_members();
     if (const auto changed = change_members(change.change); !changed) return failed(changed.error());
-    return (*this)(Members{});
+    Outcome members = (*this)(Members{});
+    if (command_.is_dry_run) members.problem += "zraft: the change is possible; nothing was changed\n";
+    if (members.status == Exit::done || command_.is_dry_run) return members;
+    // A leader that has removed itself leaves a short time without one.
+    members.problem += "zraft: the change is complete, but its result could not be read\n";
+    return {Exit::done, in_json(members_json({}, {})), members.problem};
   }
   Outcome operator()(const Transfer& transfer) {
     const auto leader = client_.transfer_leadership(command_.group, transfer.peer, command_.timeout);
@@ -132,12 +145,23 @@ class Conversation {
     return done(*leader + " is the leader\n", leader_json(*leader));
   }
   Outcome operator()(const Destroy& destroy) {
-    if (const auto may = check_loss_of_roles(command_, destroy.at); !may) return cli::failed(command_, may.error());
-    if (const auto destroyed = client_.destroy_group(command_.group, destroy.at, command_.timeout); !destroyed) {
-      return failed(destroyed.error());
+    const std::string at = destroy.at.value_or("");
+    if (const auto may = check_loss_of_roles(command_, at); !may) return cli::failed(command_, may.error());
+    const auto peers = client_.destroy({.group = command_.group,
+                                        .peer = destroy.at,
+                                        .id = destroy.id,
+                                        .is_forced = command_.is_forced,
+                                        .is_only_if_needed = command_.is_only_if_needed,
+                                        .is_dry_run = command_.is_dry_run},
+                                       command_.timeout);
+    if (!peers) return failed(peers.error());
+    std::string text = "destroyed group " + command_.group + (at.empty() ? "" : " on " + at) + "\n";
+    if (command_.is_dry_run) text.clear();
+    for (const std::string& peer : command_.is_dry_run ? *peers : std::vector<std::string>()) {
+      text += "would destroy group " + command_.group + " on " + peer + "\n";
     }
-    const std::string where = destroy.at.empty() ? "" : " on " + destroy.at;
-    return done("destroyed group " + command_.group + where + "\n", destroyed_json(command_.group, destroy.at));
+    if (peers->empty()) text = "nothing of the group " + command_.group + " is left to destroy\n";
+    return done(text, destroyed_json(command_.group, at, *peers, command_.is_dry_run));
   }
   Outcome operator()(const Upgrade&) {
     meet_members();
@@ -182,6 +206,9 @@ class Conversation {
                                  error.code == Code::all_failed || error.code == Code::timeout_unknown_outcome;
     const std::string why =
         may_lack_leader ? no_leader(client_.status(std::min(command_.timeout, explanation_timeout))) : std::string();
+    if (error.code == Code::conflict && error.text.contains("has no majority without") && !command_.is_forced) {
+      error.text += ". See zraft health, or give --force to delete it all the same";
+    }
     const bool is_unknown = error.code == Code::timeout_unknown_outcome;
     if (!why.empty()) error.text = is_unknown ? error.text + "; " + why : why;
     return cli::failed(command_, error);
@@ -204,7 +231,7 @@ class Conversation {
   }
 
   Result<> change_members(const client::MemberChange& change) {
-    if (command_.group == roles::roles_group) {
+    if (command_.group == roles::roles_group && !change.is_dry_run) {
       if (Result<> ready = destroy_former_members(change); !ready) return ready;
     }
     const bool is_watched = command_.format == Format::table && ::isatty(STDERR_FILENO) == 1;

@@ -173,7 +173,7 @@ class Locked final : public Holding {
     if (why_.empty() && job_.status() == 128 + SIGKILL && session().safe_until() < live().loop().now()) {
       why_ = "lost the lock: this process was suspended, and the command was stopped";
     }
-    if (!why_.empty()) return release(Exit::refused, why_);
+    if (!why_.empty()) return release(Exit::refused, why_ + "; the command may have done a part of its work");
     release(static_cast<Exit>(job_.status()), {});
   }
 

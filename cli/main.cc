@@ -56,5 +56,5 @@ int main(int argc, char** argv) {
     return end({instead->status, is_asked_for ? instead->text : "", is_asked_for ? "" : instead->text}, false);
   }
   const auto& command = std::get<cli::Command>(asked);
-  return end(cli::run(command), cli::writes(command.action));
+  return end(cli::run(command), cli::writes(command.action) && !command.is_dry_run);
 }

@@ -7,15 +7,12 @@
 #include <cstdio>
 #include <iterator>
 #include <map>
-#include <set>
-#include <string_view>
 #include <tuple>
 #include <utility>
 
 #include "cli/output.h"
 #include "zraft/client/json.h"
-#include "zraft/client/member_problem.h"
-#include "zraft/roles/roles.h"
+#include "zraft/net/peer_name.h"
 
 namespace zraft::cli {
 namespace {
@@ -45,121 +42,13 @@ const net::PeerStatus& best_of(const Answers& members) {
   return best->status;
 }
 
-std::string name_in(std::string_view peer) { return std::string(peer.substr(0, peer.find('@'))); }
-
 std::string fixed(double value, int places) {
   char text[64];
   std::snprintf(text, sizeof text, "%.*f", places, value);
   return text;
 }
 
-std::string silent_voter(const std::string& group, const std::string& peer, const std::vector<MemberStatus>& rows) {
-  const auto row =
-      std::ranges::find_if(rows, [&peer](const MemberStatus& one) { return one.peer == peer && !has_answered(one); });
-  // All members are asked. So the node of this one has answered, and named only other groups.
-  if (row == rows.end()) return peer + ": " + client::problem_of_lost(group, peer);
-  // The node answers, but has lost its member or is still starting. The text says what to do.
-  const bool answers = row->error.code == Code::not_found || row->error.code == Code::loading;
-  if (answers) return peer + ": " + row->error.text;
-  return peer + " does not answer (" + row->error.text + ")" +
-         ": start this node. If it is lost for good: zraft replace " + group + " " + peer + " NEW";
-}
-
-// Whether the group continues without this member, which cannot know it: its node did not run when the member was
-// removed, or when the group was rebuilt.
-bool is_left_over(const net::PeerStatus& member, const net::PeerStatus& best) {
-  const bool belongs = member.group_id == best.group_id && best.membership.find(member.self) != nullptr;
-  const bool has_joined = !member.is(net::MemberRole::removed) && member.membership.find(member.self) != nullptr;
-  return !belongs && has_joined && member.leader.empty() && !best.leader.empty();
-}
-
-std::string problem_of_left_over(const MemberStatus& row) {
-  return "the group continues without it, and does not need its data: run: zraft --hosts " + row.address +
-         " destroy " + row.status.group + " " + row.peer;
-}
-
-// A node without a member of the group `_roles` does not know what its clients may do. If that member was removed, the
-// node refuses them after its next start. If it was destroyed, or there was none, the node allows everything.
-void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const std::map<std::string, Answers>& groups,
-                             std::vector<HealthProblem>& to) {
-  const auto found = groups.find(roles::roles_group);
-  if (found == groups.end()) return;
-  std::set<std::string> told;
-  for (const raft::Member& member : best_of(found->second).membership.members) told.insert(name_in(member.peer));
-  for (const MemberStatus& row : rows) {
-    if (!has_answered(row) || row.status.is(net::MemberRole::removed) || !told.insert(name_in(row.peer)).second)
-      continue;
-    to.push_back({found->first, row.peer + ": its node does not know what clients may do; run: zraft add " +
-                                    found->first + " " + row.peer});
-  }
-}
-
 }  // namespace
-
-// --- health ---
-
-std::vector<HealthProblem> health_problems(const std::vector<MemberStatus>& rows) {
-  std::vector<HealthProblem> problems;
-  std::set<std::string> members_of_all;  // answering or not
-  const auto groups = by_group(rows);
-  for (const auto& [group, members] : groups) {
-    const bool has_leader =
-        std::ranges::any_of(members, [](const MemberStatus* row) { return !row->status.leader.empty(); });
-    const raft::Membership& membership = best_of(members).membership;
-    if (!has_leader) {
-      // After a start or a failure, an election takes a moment. Nobody should think of zraft recover then.
-      const bool do_all_answer = members.size() >= membership.members.size();
-      problems.push_back({group, std::string("no leader, so it accepts no writes: ") +
-                                     (do_all_answer ? "the members elect one. If this lasts, their nodes cannot reach "
-                                                      "each other, or have a problem below"
-                                                    : "a majority of the voters must run and reach each other. If a "
-                                                      "majority is lost for good, see zraft recover")});
-    }
-    for (const MemberStatus* row : members) {
-      const std::string problem = is_left_over(row->status, best_of(members)) ? problem_of_left_over(*row)
-                                                                              : client::problem_of(row->status);
-      const bool is_told = !has_leader && row->status.problem.empty() && row->status.leader.empty();
-      if (!problem.empty() && !is_told) problems.push_back({group, row->peer + ": " + problem});
-    }
-    for (const raft::Member& member : membership.members) {
-      members_of_all.insert(member.peer);
-      const bool answers = std::ranges::any_of(members, [&member](const MemberStatus* row) {
-        return row->peer == member.peer || row->status.self == member.id;  // its address may have changed just now
-      });
-      if (membership.is_voter(member.id) && !answers)
-        problems.push_back({group, silent_voter(group, member.peer, rows)});
-    }
-  }
-  add_nodes_without_roles(rows, groups, problems);
-  for (const MemberStatus& row : rows) {
-    if (has_answered(row) || members_of_all.contains(row.peer)) continue;
-    // A node without the requested group is not a problem.
-    if (row.error.code == Code::not_found && !groups.empty()) continue;
-    const std::string advice = row.error.code == Code::not_found ? "" : "start this node, or ";
-    problems.push_back({"", row.peer + ": " + row.error.text + "; " + advice + "check --hosts and --group"});
-  }
-  // A node without groups has no row.
-  if (groups.empty() && problems.empty()) {
-    problems.push_back({"", "the nodes have no groups: if they had some, mount their disks and restart them, or run "
-                            "zraft restore; if they are new, run zraft create"});
-  }
-  return problems;
-}
-
-std::string health_text(const std::vector<HealthProblem>& problems) {
-  if (problems.empty()) return "healthy\n";
-  std::string text;
-  for (const HealthProblem& problem : problems) {
-    text += (problem.group.empty() ? "" : "group " + problem.group + ": ") + problem.text + "\n";
-  }
-  return text;
-}
-
-std::string health_json(const std::vector<HealthProblem>& problems) {
-  client::Json list = client::Json::array();
-  for (const HealthProblem& problem : problems) list.push_back({{"group", problem.group}, {"text", problem.text}});
-  return client::line_of({{"healthy", problems.empty()}, {"problems", std::move(list)}});
-}
 
 // --- top ---
 
@@ -267,7 +156,7 @@ std::string why_text(const std::vector<LeaderLine>& lines) {
     if (line.leader.empty()) {
       text += line.why;
     } else {
-      const std::string name = name_in(line.leader);
+      const std::string name = net::name_in(line.leader);
       text += name + " leads term " + std::to_string(line.term.value) + ": " +
               (line.why.empty() ? "the reason is not known, because " + name + " does not answer or was restarted"
                                 : line.why);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The findings of `zraft health`, `zraft top` and `zraft why`, as text and JSON. All are made from the statuses of the
-// members. These functions read no clock and print nothing.
+// The findings of `zraft top` and `zraft why`, as text and JSON. All are made from the statuses of the members.
+// These functions read no clock and print nothing.
 #pragma once
 
 #include <cstdint>
@@ -13,17 +13,6 @@
 #include "zraft/client/leader_lines.h"
 
 namespace zraft::cli {
-
-struct HealthProblem {
-  std::string group;  // empty: of a node that has no member of any group
-  std::string text;   // what is wrong, and what to do
-};
-
-// Groups without a leader, voters that do not answer, and members that report a problem. Empty: there are groups, and
-// all are healthy.
-[[nodiscard]] std::vector<HealthProblem> health_problems(const std::vector<client::MemberStatus>& rows);
-[[nodiscard]] std::string health_text(const std::vector<HealthProblem>& problems);
-[[nodiscard]] std::string health_json(const std::vector<HealthProblem>& problems);
 
 // One line for each member. The rates are those between `before` and `now`, which are `passed` apart. The groups with
 // the most commits come first. `lines_max` limits the number of lines; 0: no limit.

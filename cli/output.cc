@@ -283,9 +283,11 @@ std::string members_json(const net::PeerStatus& leader, const std::vector<client
 
 std::string leader_json(const std::string& leader) { return line_of({{"leader", leader}}); }
 
-std::string destroyed_json(const std::string& group, const std::string& at) {
-  Json json{{"destroyed", group}};
+std::string destroyed_json(const std::string& group, const std::string& at, const std::vector<std::string>& peers,
+                           bool is_dry_run) {
+  Json json{{is_dry_run ? "would_destroy" : "destroyed", group}};
   if (!at.empty()) json["at"] = at;
+  if (is_dry_run) json["peers"] = peers;
   return line_of(json);
 }
 

@@ -64,7 +64,8 @@ struct Recovery {
 [[nodiscard]] std::string groups_json(const std::vector<client::MemberStatus>& rows);
 [[nodiscard]] std::string members_json(const net::PeerStatus& leader, const std::vector<client::MemberStatus>& rows);
 [[nodiscard]] std::string leader_json(const std::string& leader);
-[[nodiscard]] std::string destroyed_json(const std::string& group, const std::string& at);
+[[nodiscard]] std::string destroyed_json(const std::string& group, const std::string& at,
+                                         const std::vector<std::string>& peers = {}, bool is_dry_run = false);
 [[nodiscard]] std::string recovery_json(const Recovery& recovery);
 [[nodiscard]] std::string bench_json(const BenchResult& result);
 [[nodiscard]] std::string error_json(const Error& error);

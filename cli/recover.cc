@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Works on the directories and contacts no node. It holds the same locks as a running zraftd, and reads everything
-// before it changes anything.
+// Works on the directories. It holds the same locks as a running zraftd, and reads everything and asks the other
+// members before it changes anything.
 #include "cli/recover.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "cli/output.h"
+#include "zraft/client/recovery_check.h"
 #include "zraft/directories/stopped_hosts.h"
 #include "zraft/raft/quorum.h"
 
@@ -31,12 +32,8 @@ std::string joined(const std::vector<std::string>& words) {
 // True if these copies can elect a leader without a recovery. Then nothing is lost.
 bool has_quorum(const Recovery& recovery) {
   const directories::GroupCopy& chosen = recovery.survey.copies[recovery.chosen];
-  return raft::is_quorum(chosen.membership, [&](raft::NodeId id) {
-    return std::ranges::any_of(recovery.survey.copies, [&](const directories::GroupCopy& copy) {
-      return copy.entry.self == id && copy.entry.group_id == chosen.entry.group_id && !copy.entry.is_removed &&
-             !copy.is_empty() && copy.problem.empty();
-    });
-  });
+  const std::vector<raft::NodeId> ids = directories::voters_in(recovery.survey, chosen);
+  return raft::is_quorum(chosen.membership, [&ids](raft::NodeId id) { return std::ranges::count(ids, id) != 0; });
 }
 
 std::string lost_text(const Recovery& recovery) {
@@ -121,7 +118,19 @@ Outcome run_recover(const Command& command, const Recover& recover) {
                     .losses = {},
                     .made = std::nullopt};
   recovery.losses = directories::losses(recovery.survey, recovery.chosen);
-  std::string problems;
+  const directories::GroupCopy& copy = recovery.survey.copies[recovery.chosen];
+  const std::vector<raft::NodeId> stopped = directories::voters_in(recovery.survey, copy);
+  const bool is_alone = copy.membership.voters == std::vector{copy.entry.self} && !copy.membership.is_joint();
+  if (command.is_only_if_needed && is_alone && std::ranges::count(stopped, copy.entry.self) != 0) {
+    return {Exit::done, command.format == Format::json ? recovery_json(recovery) : copy.entry.peer + " is the only voter already\n", {}};
+  }
+  Result<> may = command.is_forced
+                     ? Result<>()
+                     : client::ask_before_recovery(directories::status_of(copy), stopped,
+                                                   {.hosts = command.hosts, .name = "zraft", .tls = command.tls}, command.timeout);
+  if (!may) may.error().text += ". Nothing was changed; --force recovers all the same";
+  if (!may && recover.applies) return failed(command, may.error());
+  std::string problems = may ? "" : "zraft: --apply would be refused: " + may.error().text + "\n";
   if (recover.applies) {
     auto made = directories::recover_now(*directories, recovery.survey, recovery.chosen);
     if (!made) return failed(command, made.error());

@@ -68,12 +68,14 @@ Result<> prepare(const Command& command) {
   return {};
 }
 
-Result<roles::Roles> change(client::KvClient& store, const ChangeRole& wanted, Duration timeout) {
+Result<roles::Roles> change(client::KvClient& store, const ChangeRole& wanted, const Command& command) {
+  const Duration timeout = command.timeout;
   for (int attempt = 0; attempt < attempts_max; ++attempt) {
     auto stored = read(store, timeout);
     if (!stored) return fail(stored);
     roles::Roles& roles = stored->roles;
     if (wanted.what == What::remove && roles.erase(wanted.client) == 0) {
+      if (command.is_only_if_needed) return std::move(roles);
       return fail(Code::not_found, wanted.client + " has no roles of its own");
     }
     if (wanted.what == What::set) {
@@ -81,6 +83,7 @@ Result<roles::Roles> change(client::KvClient& store, const ChangeRole& wanted, D
       rules.clear();
       for (const std::string& word : wanted.rules) rules.push_back(*roles::parse_rule(word));
     }
+    if (command.is_dry_run) return std::move(roles);
     kv::Transaction transaction;
     if (stored->version == 0) {
       transaction.if_absent(roles::roles_key);
@@ -184,7 +187,7 @@ Outcome run_role(const Command& command, const ChangeRole& wanted) {
       {.hosts = command.hosts, .group = roles::roles_group, .name = "zraft", .tls = command.tls});
   if (!store) return failed(command, store.error());
   if (wanted.what != What::list) {
-    const auto roles = change(**store, wanted, command.timeout);
+    const auto roles = change(**store, wanted, command);
     return roles ? show(command, *roles) : failed(command, roles.error());
   }
   const auto stored = read(**store, command.timeout);

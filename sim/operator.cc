@@ -78,7 +78,9 @@ void Operator::transfer(const std::string& group, const std::string& peer, Durat
 
 void Operator::destroy(const std::string& group, const std::string& peer, Duration patience,
                        std::function<void(Result<>)> done) {
-  client::destroy_group(loop_, session_, group, peer, loop_.now() + patience, std::move(done));
+  client::destroy(loop_, session_, {.group = group, .peer = peer.empty() ? std::nullopt : std::optional(peer)},
+                  loop_.now() + patience,
+                  [done = std::move(done)](const auto& gone) { done(gone ? Result<>() : fail(gone)); });
 }
 
 }  // namespace zraft::sim

@@ -15,11 +15,13 @@
 
 #include "zraft/backup/backup_file.h"
 #include "zraft/backup/backup_job.h"
+#include "zraft/backup/disk_backup.h"
 #include "zraft/backup/import.h"
 #include "zraft/backup/restore_job.h"
 #include "zraft/backup/trial_restore.h"
 #include "zraft/base/codec.h"
 #include "zraft/base/versions.h"
+#include "zraft/directories/stopped_hosts.h"
 #include "zraft/net/address.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/system_seed.h"
@@ -144,6 +146,47 @@ Result<Backup> take_backup(BackupOptions options) {
   });
   if (taken) taken->file = file;
   return taken;
+}
+
+Result<Backup> take_backup_of_disk(const DiskBackupOptions& options) {
+  if (options.data_dir.empty() || options.make_machine == nullptr) {
+    return fail(Code::bad_request, "a backup of a disk needs data_dir and make_machine");
+  }
+  const auto place = place_of(options.file);
+  if (!place) return fail(place);
+  if (Result<> absent = check_absent(*place->files, place->name); !absent) return fail(absent);
+  const auto or_data_dir = [&options](const std::string& path) { return path.empty() ? options.data_dir : path; };
+  const auto node = directories::open_directories({options.data_dir}, {or_data_dir(options.log_dir)},
+                                                  {or_data_dir(options.snapshot_dir)});
+  const auto survey = node ? directories::survey(node->hosts, options.group) : fail(node);
+  if (!survey) return fail(survey);
+  // The copy of a removed member may be the last one.
+  const auto chosen = directories::choose(*survey, survey->copies.size() == 1 ? survey->copies.front().entry.peer : "");
+  if (!chosen) return fail(chosen);
+  const directories::GroupCopy& copy = survey->copies[*chosen];
+  TemporaryDirectory temporary;
+  const auto directory = temporary.make({});
+  const auto scratch = directory ? place_of(*directory + "/any") : fail(directory);
+  if (!scratch) return fail(scratch);
+  if (Result<> made = scratch->files->make_directory("machine"); !made) return fail(made);
+  auto machine = node::guarded([&] { return options.make_machine(copy.entry.backend, *directory + "/machine"); });
+  if (!machine) return fail(machine);
+  if (*machine == nullptr) return fail(Code::bad_request, "make_machine has returned a null pointer");
+  BackupWriter writer(*place->files, place->name, place->name + ".tmp-" + std::to_string(net::seed_of_the_system()),
+                      options.group, /*is_unconfirmed=*/true);
+  const Result<> written = back_up_copy(node->hosts[copy.host], copy, std::move(*machine), *scratch->files, writer);
+  if (!written) return fail(written);
+  return summary_of(writer.header(), options.file, writer.bytes(), copy.entry.peer);
+}
+
+Result<raft::GroupId> group_id_in(const std::string& file) {
+  const auto place = place_of(file);
+  const auto opened = place ? place->files->open(place->name, storage::OpenMode::read) : fail(place);
+  const auto head = opened ? (*opened)->read(0, backup_head_size) : fail(opened);
+  const auto length = head ? backup_header_length(*head) : fail(head);
+  const auto bytes = length ? (*opened)->read(0, *length) : fail(length);
+  const auto header = bytes ? decode_backup_header(*bytes) : fail(bytes);
+  return header ? Result<raft::GroupId>(header->manifest.group) : fail(header);
 }
 
 Result<Backup> verify_backup(const std::string& file) {

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -37,6 +38,8 @@ struct Backup {
   std::uint64_t state_files = 0;     // number of files that contain the state
   std::uint64_t state_bytes = 0;     // their size
   std::string peer = {};             // the member that delivered the state; empty: unknown
+  // From take_backup_of_disk(): it may lack acknowledged writes, and have others that were never acknowledged.
+  bool is_unconfirmed = false;
 };
 
 // Options of take_backup().
@@ -45,16 +48,37 @@ struct BackupOptions {
   std::string group = "kv";                 // name of the group
   std::string file = {};                    // must not exist
   std::uint64_t bytes_per_second = 0;       // limit of the transfer; 0: unlimited
-  Duration timeout = Duration::seconds(5);  // to find the members
+  Duration timeout = Duration::seconds(5);  // to find the members and their leader
   client::Progress progress = nullptr;      // called on the caller's thread, several times a second; may be null
   net::TlsFiles tls = {};                   // needed if the hosts use TLS
 };
 
-// Makes a member write a snapshot of its current state, and fetches it into `file`. Starts with the member that has
-// applied the most entries, and tries the others if it fails. After an error there is no file. Errors: bad_request,
-// already_present, not_found (the directory or the group), all_failed, timeout, no_space, io, and those of the last
+// Makes a member write a snapshot with every write that was acknowledged before the call, and fetches it into `file`.
+// Starts with the member that has applied the most entries, and tries the others if it fails. After an error there is
+// no file. Errors: bad_request, already_present, not_found (the directory or the group), not_leader (the group has no
+// leader), conflict (two groups with this name have one), all_failed, timeout, no_space, io, and those of the last
 // member.
 [[nodiscard]] Result<Backup> take_backup(BackupOptions options);
+
+// Options of take_backup_of_disk().
+struct DiskBackupOptions {
+  std::string data_dir = {};      // of a node that does not run
+  std::string log_dir = {};       // empty: the same as `data_dir`, like the next one
+  std::string snapshot_dir = {};
+  std::string group = "kv";
+  std::string file = {};  // must not exist
+  // Returns a new state machine of this backend. If it needs files, it keeps them in `directory`, which is temporary.
+  std::function<Result<std::unique_ptr<node::StateMachine>>(const std::string& backend, const std::string& directory)>
+      make_machine = nullptr;
+};
+
+// For a group without a majority: saves all that one node has of it, and changes nothing there. Needs the memory of a
+// member, and space for one snapshot in $TMPDIR. Errors: busy (the node runs), not_found, corrupt, unsupported (a
+// DiskStateMachine), already_present, no_space, io, and those of the state machine.
+[[nodiscard]] Result<Backup> take_backup_of_disk(const DiskBackupOptions& options);
+
+// Returns the id of the group in a backup, from its header alone. Errors: those of verify_backup().
+[[nodiscard]] Result<raft::GroupId> group_id_in(const std::string& file);
 
 // Reads a backup completely and verifies its checksums. Errors: not_found, corrupt, unsupported, io.
 [[nodiscard]] Result<Backup> verify_backup(const std::string& file);

@@ -125,7 +125,8 @@ Backup summary_of(const BackupHeader& header, std::string file, std::uint64_t by
           .membership = manifest.meta.membership,
           .state_files = manifest.files.size(),
           .state_bytes = manifest.bytes(),
-          .peer = std::move(peer)};
+          .peer = std::move(peer),
+          .is_unconfirmed = header.is_unconfirmed};
 }
 
 }  // namespace zraft::backup

@@ -20,8 +20,12 @@ namespace zraft::backup {
 class BackupWriter final : public snapshots::SnapshotTarget {
  public:
   // `temporary` is a name in the same directory as `path`.
-  BackupWriter(storage::Files& files, std::string path, std::string temporary, std::string group)
-      : files_(files), path_(std::move(path)), temporary_(std::move(temporary)), header_{std::move(group), {}} {}
+  BackupWriter(storage::Files& files, std::string path, std::string temporary, std::string group,
+               bool is_unconfirmed = false)
+      : files_(files),
+        path_(std::move(path)),
+        temporary_(std::move(temporary)),
+        header_{std::move(group), {}, is_unconfirmed} {}
   ~BackupWriter() override { discard(); }
 
   Result<storage::FoundSnapshots> find() override { return storage::FoundSnapshots{}; }

@@ -16,6 +16,7 @@ namespace {
 
 constexpr BytesView magic = "zraftbak";
 constexpr std::uint32_t backup_version = 1;
+constexpr std::uint32_t unconfirmed_version = 2;  // the same layout
 constexpr std::size_t checksum_size = sizeof(std::uint32_t);
 constexpr std::size_t chunk_head_size = 8;
 constexpr int level = 3;  // the default of zstd: about as fast as a disk writes
@@ -58,7 +59,7 @@ Bytes encode(const BackupHeader& header) {
   Bytes out;
   Encoder to(out);
   to.raw(magic);
-  to.u32(backup_version);
+  to.u32(header.is_unconfirmed ? unconfirmed_version : backup_version);
   to.u32(static_cast<std::uint32_t>(header.group.size()));
   to.u32(static_cast<std::uint32_t>(manifest.size()));
   to.u32(crc32c(out));
@@ -79,9 +80,9 @@ Result<std::size_t> backup_header_length(BytesView head) {
   if (from.u32() != crc32c(head.substr(0, backup_head_size - checksum_size))) {
     return fail(Code::corrupt, "the first 24 bytes of the backup have a wrong checksum");
   }
-  if (found_version != backup_version) {
+  if (found_version != backup_version && found_version != unconfirmed_version) {
     return fail(Code::unsupported, "the backup has format version " + std::to_string(found_version) +
-                                       "; this build reads version 1: run a newer build");
+                                       "; this build reads versions 1 and 2: run a newer build");
   }
   if (name == 0 || name > backup_name_max || manifest > storage::manifest_bytes_max) {
     return fail(Code::corrupt, "the backup has an invalid length in its header");
@@ -98,11 +99,12 @@ Result<BackupHeader> decode_backup_header(BytesView bytes) {
     return fail(Code::corrupt, "the header of the backup has a wrong checksum");
   }
   Decoder from(checked);
-  from.raw(magic.size() + sizeof(std::uint32_t));
+  from.raw(magic.size());
+  const bool is_unconfirmed = from.u32() == unconfirmed_version;
   const std::size_t name = from.u32();
   const std::size_t manifest_size = from.u32();
   from.u32();
-  BackupHeader header{.group = std::string(from.raw(name)), .manifest = {}};
+  BackupHeader header{.group = std::string(from.raw(name)), .manifest = {}, .is_unconfirmed = is_unconfirmed};
   auto manifest = storage::decode_manifest(from.raw(manifest_size));
   if (!manifest) return fail(manifest.error().code, "the backup has " + manifest.error().text);
   header.manifest = std::move(*manifest);

@@ -7,7 +7,7 @@
 //   head, 24 bytes | the group's name | manifest | checksum || chunk | chunk | ...
 //
 //   head   0  8 bytes  "zraftbak"                   chunk  0  u32  length of the frame
-//          8  u32  version, 1                              4  u32  checksum of bytes 0 to 3 and the frame
+//          8  u32  version, 1; 2: unconfirmed              4  u32  checksum of bytes 0 to 3 and the frame
 //         12  u32  length of the group's name              8       a frame of zstd
 //         16  u32  length of the manifest
 //         20  u32  checksum of bytes 0 to 19
@@ -32,6 +32,7 @@ constexpr std::size_t backup_frame_max = storage::snapshot_chunk_size + (std::si
 struct BackupHeader {
   std::string group;
   storage::SnapshotManifest manifest;
+  bool is_unconfirmed = false;  // see Backup
   friend bool operator==(const BackupHeader&, const BackupHeader&) = default;
 };
 

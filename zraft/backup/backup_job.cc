@@ -7,7 +7,9 @@
 #include <tuple>
 #include <utility>
 
+#include "zraft/base/versions.h"
 #include "zraft/client/async_admin.h"
+#include "zraft/client/member_problem.h"
 #include "zraft/net/address.h"
 
 namespace zraft::backup {
@@ -15,12 +17,19 @@ namespace {
 
 constexpr Duration write_timeout = Duration::seconds(3600);  // for a member to write its snapshot
 constexpr Duration silence_max = Duration::seconds(60);      // a host may be configured to send slowly
+constexpr Duration look_pause = Duration::milliseconds(100);
 constexpr Duration progress_pause = Duration::milliseconds(250);
 
 bool can_deliver(const client::MemberStatus& member) {
   using enum net::MemberRole;
   return member.error.code == Code::ok && !member.status.is(removed, loading, stopped, damaged) &&
          net::parse_peer(member.peer).has_value();
+}
+
+Error no_leader(const std::string& group) {
+  return {Code::not_leader, "no leader confirms that a member has all writes of " + group +
+                                "; see zraft health. To save all that one node has, stop it, and run there: " +
+                                client::shell_line({"zraft", "backup", group, "FILE", "--data", "DIR"})};
 }
 
 }  // namespace
@@ -34,6 +43,10 @@ BackupJob::BackupJob(Seams seams, BackupOptions options, Random random, MoveOnly
               random_.fork()),
       tasks_(seams.worker),
       rate_(seams.loop, options_.bytes_per_second) {
+  look();
+}
+
+void BackupJob::look() {
   client::gather_status(seams_.loop, client_, options_.hosts, options_.group, seams_.loop.now() + options_.timeout,
                         [this](std::vector<client::MemberStatus> members) { choose(std::move(members)); });
 }
@@ -43,7 +56,16 @@ void BackupJob::choose(std::vector<client::MemberStatus> members) {
   for (const client::MemberStatus& member : members) {
     if (member.error.code != Code::ok) last_failure_ = member.error;
   }
+  if (const Result<> one = client::check_one_group(members); !one) return done_(fail(one));
   std::erase_if(members, [](const client::MemberStatus& member) { return !can_deliver(member); });
+  const client::MemberStatus* const leader = client::leader_of(members);
+  const raft::Index committed = leader == nullptr ? raft::Index{UINT64_MAX} : leader->status.commit;
+  // An earlier node cannot ask the leader, so its status has to do.
+  lacks_leader_ = 0 < std::erase_if(members, [committed](const client::MemberStatus& member) {
+    const net::PeerStatus& status = member.status;
+    return status.leader.empty() || (status.version_newest < versions::v13 && status.applied < committed);
+  });
+  if (lacks_leader_) last_failure_ = no_leader(options_.group);
   // Of members that have applied the same, the leader comes last: it has other work to do.
   std::ranges::sort(members, {}, [](const client::MemberStatus& member) {
     return std::tuple(member.status.applied, !member.status.is(net::MemberRole::leader), member.peer);
@@ -53,14 +75,23 @@ void BackupJob::choose(std::vector<client::MemberStatus> members) {
 }
 
 void BackupJob::ask_next() {
+  if (members_.empty() && lacks_leader_ && seams_.loop.now() + look_pause < deadline_) {
+    progress_timer_ = seams_.loop.wake_at(seams_.loop.now() + look_pause, [this] { look(); });
+    return;
+  }
   if (members_.empty()) return done_(std::unexpected(last_failure_));
   member_ = std::move(members_.back());
   members_.pop_back();
   if (options_.progress) options_.progress({.what = "waiting for a snapshot of " + member_.peer, .fetching = {}});
-  client_.ask(net::parse_peer(member_.peer)->address, net::SaveSnapshot{options_.group},
+  client_.ask(net::parse_peer(member_.peer)->address, net::SaveSnapshot{.group = options_.group, .is_current = true},
               seams_.loop.now() + write_timeout, [this](const net::Reply& reply) {
                 if (reply.error.code == Code::ok) return fetch();
                 last_failure_ = {reply.error.code, member_.peer + ": " + reply.error.text};
+                const Code code = reply.error.code;
+                if (code == Code::not_leader || code == Code::timeout || code == Code::leader_changed) {
+                  lacks_leader_ = true;
+                  last_failure_ = no_leader(options_.group);
+                }
                 ask_next();
               });
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Takes one backup, on a loop: asks a member to write a snapshot, and fetches it into the file. If that fails, it
-// begins again with the next member. Knows the world through its seams only, so it can be simulated; take_backup()
-// connects it to the real ones.
+// Takes one backup, on a loop: asks a member to write a snapshot that a leader has confirmed as current, and fetches it
+// into the file. If that fails, it begins again with the next member. Knows the world through its seams only, so it can
+// be simulated; take_backup() connects it to the real ones.
 #pragma once
 
 #include <memory>
@@ -33,6 +33,7 @@ class BackupJob {
   BackupJob& operator=(const BackupJob&) = delete;
 
  private:
+  void look();
   void choose(std::vector<client::MemberStatus> members);
   void ask_next();
   void fetch();
@@ -48,7 +49,9 @@ class BackupJob {
   snapshots::RateLimiter rate_;
   std::vector<client::MemberStatus> members_;  // the next one to ask is the last
   client::MemberStatus member_;                // the one that sends the snapshot
+  const Instant deadline_ = seams_.loop.now() + options_.timeout;
   Error last_failure_;
+  bool lacks_leader_ = false;  // so another look may help
   std::shared_ptr<BackupWriter> writer_;
   std::unique_ptr<snapshots::SnapshotFetcher> fetcher_;
   node::TimerId progress_timer_;

@@ -248,6 +248,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
       }
     } else {
       failures_[address] = reply.error;
+      if (std::holds_alternative<net::Data>(reply.body)) destroyed_.insert(address);
     }
     if (--under_way_ == 0) finish();
   }
@@ -261,7 +262,10 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
       if (peers.empty()) peers.push_back(address);
       for (const std::string& peer : peers) {
         rows_.push_back({.peer = peer, .host = {}, .version = {}, .error = error, .status = {}, .address = address});
-        if (error.code == Code::not_found && is_member(peer)) rows_.back().error.text = problem_of_lost(group_, peer);
+        rows_.back().was_destroyed = destroyed_.contains(address);
+        if (error.code == Code::not_found && is_member(peer)) {
+          rows_.back().error.text = problem_of_lost(group_, peer, leader_of(rows_) != nullptr);
+        }
       }
     }
     // Compares all fields that can differ, because clang cannot compile stable_sort of this standard library.
@@ -287,6 +291,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
   std::size_t under_way_ = 0;
   std::map<std::string, bool> asked_;
   std::map<std::string, Error> failures_;
+  std::set<std::string> destroyed_;
   std::map<std::string, std::vector<std::string>> named_;  // peers at each address, according to the memberships
   std::vector<MemberStatus> rows_;
 };
@@ -351,9 +356,18 @@ void restore_group(node::Loop& loop, AsyncClient& session, NewGroup group, Bring
   loop.post([creation, random, term] { creation->start(random, term); });
 }
 
-void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::string> hosts, std::string group,
+Result<> check_group_name(const std::string& group) {
+  if (!group.empty()) return {};
+  return fail(Code::bad_request, "the name of the group is empty; nothing was changed");
+}
+
+void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::string> hosts, Scope group,
                    Instant deadline, MoveOnlyFunction<void(std::vector<MemberStatus>)> done, Former former) {
-  auto gathering = std::make_shared<Gathering>(session, std::move(group), deadline, std::move(done), former);
+  const auto* const name = std::get_if<std::string>(&group);
+  if (const Result<> good = name == nullptr ? Result<>() : check_group_name(*name); !good) {
+    return loop.post([good, done = std::move(done)]() mutable { done({{.error = good.error()}}); });
+  }
+  auto gathering = std::make_shared<Gathering>(session, name == nullptr ? "" : *name, deadline, std::move(done), former);
   loop.post([gathering, hosts = std::move(hosts)] {
     for (const std::string& host : hosts) gathering->ask(host);
   });

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,16 @@ struct NewGroup {
   bool founds_with_majority = false;
 };
 
+// What to destroy.
+struct Destruction {
+  std::string group = {};                // its name
+  std::optional<std::string> peer = {};  // only the member at this peer; no value: all members
+  std::optional<raft::GroupId> id = {};  // only if the group has this id, and not another one with its name
+  bool is_forced = false;                // destroy `peer` even if that loses acknowledged writes or the majority
+  bool is_only_if_needed = false;        // succeed even if no node remembers the group
+  bool is_dry_run = false;               // check everything, but change nothing
+};
+
 // The status of one member, as its host reports it, or the reason why it is not available.
 struct MemberStatus {
   std::string peer = {};        // "name@host:port"; only the address if the name is unknown
@@ -35,6 +46,7 @@ struct MemberStatus {
   Error error = {};             // code ok: `status` is valid
   net::PeerStatus status = {};  // the member's own report
   std::string address = {};     // "host:port" that was asked
+  bool was_destroyed = false;   // with the error not_found: an operator has destroyed the member of this node
 
   // That of the member; "missing": the host answers, but does not have it; "unreachable": the host does not answer.
   [[nodiscard]] std::string role() const {

@@ -15,6 +15,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "zraft/base/move_only_function.h"
@@ -59,9 +60,19 @@ void restore_group(node::Loop& loop, AsyncClient& session, NewGroup group, Bring
 // A host whose member was removed from the group can name one that is still in it.
 enum class Former : std::uint8_t { is_the_end, leads_on };
 
-// Collects the status of all members of a group, sorted by peer. Starts with `hosts`, and continues with the members
-// that they name. An empty `group` means all groups.
-void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::string> hosts, std::string group,
+// Errors: bad_request (it is empty).
+[[nodiscard]] Result<> check_group_name(const std::string& group);
+
+struct AllGroups {};
+using Scope = std::variant<AllGroups, std::string>;  // all groups, or those with this name
+// An empty Settings::group has always meant all groups, for the status only.
+[[nodiscard]] inline Scope scope_of(const Settings& settings) {
+  return settings.group.empty() ? Scope(AllGroups{}) : settings.group;
+}
+
+// Collects the status of all members, sorted by peer. Starts with `hosts`, and continues with the members that they
+// name. An empty name gives one row, with the error of check_group_name().
+void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::string> hosts, Scope group,
                    Instant deadline, MoveOnlyFunction<void(std::vector<MemberStatus>)> done,
                    Former former = Former::is_the_end);
 
@@ -69,7 +80,7 @@ void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::stri
 // those in the settings fail later.
 class StatusReader {
  public:
-  explicit StatusReader(std::vector<std::string> hosts = {}, std::string group = {})
+  explicit StatusReader(std::vector<std::string> hosts = {}, Scope group = AllGroups{})
       : given_(std::move(hosts)), group_(std::move(group)) {}
   // Requires: this object lives until `done` was called.
   void gather(node::Loop& loop, AsyncClient& session, Instant deadline,
@@ -77,7 +88,7 @@ class StatusReader {
 
  private:
   std::vector<std::string> given_;
-  std::string group_;
+  Scope group_;
   std::set<std::string> met_;
 };
 
@@ -91,8 +102,18 @@ void change_members(node::Loop& loop, AsyncClient& session, MemberChange change,
 void transfer_leadership(node::Loop& loop, AsyncClient& session, std::string group, std::string peer, Instant deadline,
                          MoveOnlyFunction<void(Result<std::string>)> done);
 
-// See Client::destroy_group().
-void destroy_group(node::Loop& loop, AsyncClient& session, std::string group, std::string at, Instant deadline,
-                   MoveOnlyFunction<void(Result<>)> done);
+// --- destroy_group.cc ---
+
+// See Client::destroy().
+void destroy(node::Loop& loop, AsyncClient& session, Destruction wanted, Instant deadline,
+             MoveOnlyFunction<void(Result<std::vector<std::string>>)> done);
+
+struct Caution {
+  bool is_checked = true;  // by copy_gate.h
+  bool is_dry_run = false;
+};
+// Deletes the member of one row, which has answered. May call `done` at once. Errors: conflict, and those of its node.
+void destroy_copy(AsyncClient& client, const std::vector<MemberStatus>& rows, const MemberStatus& copy, Caution caution,
+                  Instant deadline, MoveOnlyFunction<void(Result<>)> done);
 
 }  // namespace zraft::client

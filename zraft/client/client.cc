@@ -80,7 +80,7 @@ Result<std::unique_ptr<Client>> Client::connect(Settings settings) {
   world->loop = std::move(*loop);
   world->network = std::make_unique<net::TcpNetwork>(*world->loop, net::NetworkSettings{.tls = settings.loaded_tls});
   world->settings = settings;
-  world->members = StatusReader(settings.hosts, settings.group);
+  world->members = StatusReader(settings.hosts, scope_of(settings));
   world->random = Random(net::seed_of_the_system());
   world->session =
       std::make_unique<AsyncClient>(*world->loop, *world->network, std::move(settings), world->random.fork());
@@ -301,14 +301,19 @@ Result<> Client::upgrade_group(Duration timeout) {
   return error.code == Code::ok ? Result<>() : std::unexpected(std::move(error));
 }
 
-Result<> Client::destroy_group(const std::string& group, const std::string& at, Duration timeout) {
+Result<std::vector<std::string>> Client::destroy(const Destruction& wanted, Duration timeout) {
   if (const Result<> good = may_block(); !good) return fail(good);
-  Awaited<Result<>> answer;
+  Awaited<Result<std::vector<std::string>>> answer;
   post([&](AsyncClient& session, node::Loop& loop) {
-    client::destroy_group(loop, session, group, at, deadline_of(loop, timeout),
-                          [&answer](Result<> result) { answer.give(std::move(result)); });
+    client::destroy(loop, session, wanted, deadline_of(loop, timeout),
+                    [&answer](Result<std::vector<std::string>> result) { answer.give(std::move(result)); });
   });
   return answer.wait();
+}
+
+Result<> Client::destroy_group(const std::string& group, const std::string& at, Duration timeout) {
+  const auto gone = destroy({.group = group, .peer = at.empty() ? std::nullopt : std::optional(at)}, timeout);
+  return gone ? Result<>() : fail(gone);
 }
 
 }  // namespace zraft::client

@@ -99,7 +99,8 @@ class Client : public ClientInside {
   // Changes the members of a group; see members.h. Retries until the timeout. `progress` runs on the client's thread
   // and may be null. Errors: bad_request (the peer to remove does not exist, no voter would remain, or a peer is not
   // "name@host:port"), peers_changed, already_present (a host has another peer of this group), wrong_owner (a new host
-  // belongs to another cluster), not_found (no such group), timeout (the change may still complete), all_failed.
+  // belongs to another cluster), not_found (no such group), conflict (two groups with this name have leaders, or the
+  // group needs the data that would be deleted), timeout (the change may still complete), all_failed.
   [[nodiscard]] Result<> change_members(const MemberChange& change, Progress progress, Duration timeout);
   // Makes `peer` the leader, or the most suitable member if `peer` is empty. Returns the new leader. Errors:
   // bad_request (not a member, or not a voter), not_found (no such group), timeout.
@@ -108,8 +109,12 @@ class Client : public ClientInside {
   // Raises the version of the client's group to the latest that all members support (docs/versions.md). Older versions
   // of zraft then cannot run its members. Errors: unsupported (a member supports only the current version), timeout.
   [[nodiscard]] Result<> upgrade_group(Duration timeout);
-  // Stops the group at all members and deletes its data, or only at the peer `at` if it is not empty. Errors: not_found
-  // (no such member), all_failed. If the text names an unreachable host, call this again when the host is back.
+  // Stops members and deletes their data, and returns their peers. A repeated call succeeds, and returns none. Errors:
+  // bad_request (an empty name or peer), not_found (no node has or remembers such a member), conflict (the group has no
+  // majority without Destruction::peer), all_failed. If the text names an unreachable host, call this again when the
+  // host is back.
+  [[nodiscard]] Result<std::vector<std::string>> destroy(const Destruction& wanted, Duration timeout);
+  // An older form of destroy(), in which an empty `at` means all members.
   [[nodiscard]] Result<> destroy_group(const std::string& group, const std::string& at, Duration timeout);
 
  private:

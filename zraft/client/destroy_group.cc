@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Implements destroy_group() of async_admin.h: finds all members, and tells each member's node to delete it. The
-// address in the membership may be outdated, so each request goes to the address that returned the member's status.
+// Implements destroy() of async_admin.h: finds all members, and tells each member's node to delete it. The address in
+// the membership may be outdated, so each request goes to the address that returned the member's status.
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -9,89 +9,133 @@
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/client/async_admin.h"
+#include "zraft/client/copy_gate.h"
+#include "zraft/client/member_problem.h"
 #include "zraft/net/address.h"
 
 namespace zraft::client {
 namespace {
 
 using Rows = std::vector<MemberStatus>;
+using Destroyed = MoveOnlyFunction<void(Result<std::vector<std::string>>)>;
 
 class Destroying : public std::enable_shared_from_this<Destroying> {
  public:
-  Destroying(AsyncClient& client, std::string group, std::string at, Instant deadline,
-             MoveOnlyFunction<void(Result<>)> done)
-      : client_(client), group_(std::move(group)), at_(std::move(at)), deadline_(deadline), done_(std::move(done)) {}
+  Destroying(AsyncClient& client, Destruction wanted, Instant deadline, Destroyed done)
+      : client_(client), wanted_(std::move(wanted)), deadline_(deadline), done_(std::move(done)) {}
 
-  void take(const Rows& rows) {
-    for (const MemberStatus& row : rows) {
-      if (!at_.empty() && row.peer != at_ && !is_at_new_address(row)) continue;
-      if (row.error.code == Code::not_found || (row.error.code != Code::ok && does_answer(rows, row.peer))) continue;
+  // The nodes that the caller has named come last, so that a repeated call finds the remaining members through them.
+  void take(Rows rows) {
+    rows_ = std::move(rows);
+    std::vector<const MemberStatus*> first;
+    for (const MemberStatus& row : rows_) {
+      if (wanted_.peer && row.peer != *wanted_.peer && !is_at_new_address(row)) continue;
+      was_destroyed_ = was_destroyed_ || row.was_destroyed;
+      if (row.error.code == Code::not_found || (row.error.code != Code::ok && does_answer(row.peer))) continue;
       if (row.error.code != Code::ok) {
-        note({row.error.code, row.peer + ": " + row.error.text});
-        continue;
+        note(row, row.error);
+      } else if (!wanted_.id || *wanted_.id == row.status.group_id) {
+        (std::ranges::count(given_, row.address) == 0 ? first : last_).push_back(&row);
       }
-      ++under_way_;
-      is_found_ = true;
-      client_.ask(row.address, net::DestroyPeer{group_, row.status.group_id, row.status.self}, deadline_,
-                  [self = shared_from_this(), peer = row.peer](const net::Reply& reply) {
-                    if (reply.error.code != Code::ok) self->note({reply.error.code, peer + ": " + reply.error.text});
-                    if (--self->under_way_ == 0) self->finish();
-                  });
     }
-    if (under_way_ == 0) finish();
+    destroy(first);
   }
 
  private:
-  // True if `at_` names the row's node by its new address, while the membership still has the old address.
+  void destroy(const std::vector<const MemberStatus*>& members) {
+    under_way_ = members.size() + 1;
+    for (const MemberStatus* row : members) {
+      destroy_copy(client_, rows_, *row, {.is_checked = wanted_.peer && !wanted_.is_forced, .is_dry_run = wanted_.is_dry_run},
+                   deadline_, [self = shared_from_this(), row](const Result<>& gone) {
+                     gone ? self->peers_.push_back(row->peer) : self->note(*row, gone.error());
+                     self->end_one();
+                   });
+    }
+    end_one();
+  }
+  void end_one() {
+    if (--under_way_ == 0) last_.empty() ? finish() : destroy(std::exchange(last_, {}));
+  }
+
+  // True if the peer names the row's node by its new address, while the membership still has the old address.
   [[nodiscard]] bool is_at_new_address(const MemberStatus& row) const {
-    const auto at = net::parse_peer(at_);
-    return at && at->address == row.address && (row.error.code != Code::ok || at->name == row.host);
+    const auto at = net::parse_peer(*wanted_.peer);
+    return at->address == row.address && (row.error.code != Code::ok || at->name == row.host);
   }
   // True if any row has a status from this member. Its node may have moved, and answer only at the new address.
-  [[nodiscard]] static bool does_answer(const Rows& rows, const std::string& peer) {
+  [[nodiscard]] bool does_answer(const std::string& peer) const {
     return std::ranges::any_of(
-        rows, [&peer](const MemberStatus& row) { return row.peer == peer && row.error.code == Code::ok; });
+        rows_, [&peer](const MemberStatus& row) { return row.peer == peer && row.error.code == Code::ok; });
   }
-  void note(Error why) {
-    if (!first_error_) first_error_ = std::move(why);
+
+  void note(const MemberStatus& row, const Error& why) {
+    if (first_error_) return;
+    first_error_ = why.code == Code::conflict ? why : Error{why.code, row.peer + ": " + why.text};
+    if (why.code == Code::conflict || why.code == Code::denied) return;
+    // The id keeps the command from deleting a later group with this name.
+    const auto lists_it = std::ranges::find_if(rows_, [&row](const MemberStatus& one) {
+      return std::ranges::count(one.status.membership.members, row.peer, &raft::Member::peer) != 0;
+    });
+    std::vector<std::string> again{"zraft", "--hosts", row.address, "destroy", wanted_.group};
+    if (wanted_.peer) again.push_back(*wanted_.peer);
+    if (lists_it != rows_.end()) again.insert(again.end(), {"--id", std::to_string(lists_it->status.group_id.value)});
+    first_error_->text += "; destroy the group again when this node is back: " + shell_line(again);
   }
+
   void finish() {
-    if (first_error_) {
-      const bool has_refused = first_error_->code == Code::denied;
-      if (!has_refused) {
-        first_error_->text += "; destroy the group again when this node is back, unless a new group has its name";
-      }
-      return std::exchange(done_, nullptr)(std::unexpected(*first_error_));
+    Destroyed done = std::exchange(done_, nullptr);
+    if (first_error_ && !peers_.empty() && !wanted_.is_dry_run) first_error_->text += ". Other members were destroyed";
+    if (first_error_) return done(std::unexpected(*first_error_));
+    if (peers_.empty() && !was_destroyed_ && !wanted_.id && !wanted_.is_only_if_needed) {
+      const std::string where = wanted_.peer ? *wanted_.peer + " has no" : "none of the nodes has a";
+      return done(fail(Code::not_found, where + " member of the group " + wanted_.group));
     }
-    if (!is_found_) {
-      return std::exchange(
-          done_, nullptr)(fail(Code::not_found, at_.empty() ? "none of the nodes has a member of the group " + group_
-                                                            : at_ + " has no member of the group " + group_));
-    }
-    std::exchange(done_, nullptr)({});
+    std::ranges::sort(peers_);
+    done(std::move(peers_));
   }
 
   AsyncClient& client_;
-  const std::string group_;
-  const std::string at_;
+  const std::vector<std::string> given_ = client_.hosts();
+  const Destruction wanted_;
   const Instant deadline_;
-  MoveOnlyFunction<void(Result<>)> done_;
+  Destroyed done_;
+  Rows rows_;
+  std::vector<const MemberStatus*> last_;
+  std::vector<std::string> peers_;  // whose copies are gone
   std::size_t under_way_ = 0;
-  bool is_found_ = false;
+  bool was_destroyed_ = false;
   std::optional<Error> first_error_;
 };
 
 }  // namespace
 
-void destroy_group(node::Loop& loop, AsyncClient& client, std::string group, std::string at, Instant deadline,
-                   MoveOnlyFunction<void(Result<>)> done) {
-  std::vector<std::string> hosts = client.hosts();
-  if (const auto peer = net::parse_peer(at)) hosts.push_back(peer->address);  // the members may not know this address
-  auto destroying = std::make_shared<Destroying>(client, group, std::move(at), deadline, std::move(done));
-  // Gathering gets half of the time, so that a silent node leaves time for the requests to the others.
-  const Instant patience = loop.now() + (deadline - loop.now()) / 2;
-  gather_status(loop, client, std::move(hosts), std::move(group), patience,
-                [destroying](const Rows& rows) { destroying->take(rows); });
+// A node of version 13 asks the other members itself, and so notices another deletion at the same time.
+void destroy_copy(AsyncClient& client, const Rows& rows, const MemberStatus& copy, Caution caution, Instant deadline,
+                  MoveOnlyFunction<void(Result<>)> done) {
+  const net::PeerStatus& member = copy.status;
+  if (caution.is_checked && (caution.is_dry_run || member.version_newest < versions::v13)) {
+    if (Result<> may = check_deletion(member, statuses_in(rows)); !may) return done(std::move(may));
+  }
+  if (caution.is_dry_run) return done({});
+  const net::DestroyPeer body{
+      .group = member.group, .group_id = member.group_id, .self = member.self, .is_checked = caution.is_checked};
+  client.ask(copy.address, body, deadline, [done = std::move(done)](const net::Reply& reply) mutable {
+    done(reply.error.code == Code::ok ? Result<>() : std::unexpected(reply.error));
+  });
+}
+
+void destroy(node::Loop& loop, AsyncClient& session, Destruction wanted, Instant deadline, Destroyed done) {
+  const auto peer = wanted.peer ? net::parse_peer(*wanted.peer) : net::PeerName();
+  const Result<> good = peer ? check_group_name(wanted.group) : fail(peer);
+  if (!good) return loop.post([good, done = std::move(done)]() mutable { done(fail(good)); });
+  std::vector<std::string> hosts = session.hosts();
+  if (wanted.peer) hosts.push_back(peer->address);  // the members may not know this address
+  const std::string group = wanted.group;
+  auto destroying = std::make_shared<Destroying>(session, std::move(wanted), deadline, std::move(done));
+  // Gathering gets a third of the time, so that a silent node leaves time for the requests to the others.
+  const Instant patience = loop.now() + ((deadline - loop.now()) / 3);
+  gather_status(loop, session, std::move(hosts), group, patience,
+                [destroying](Rows rows) { destroying->take(std::move(rows)); });
 }
 
 }  // namespace zraft::client

@@ -12,6 +12,9 @@
 
 namespace zraft::client {
 
+// The end of the log of a new group without data, which starts with its members and its version.
+constexpr raft::Position first_entries{{1}, {2}};
+
 // If the group lists this id as removed, the node knows that it was removed, and is not new.
 [[nodiscard]] inline raft::NodeId first_id_of(raft::GroupId group, std::string_view peer) {
   return {mix(group.value, net::name_in(peer)) | 1};

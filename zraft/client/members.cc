@@ -11,6 +11,10 @@
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/client/async_admin.h"
+#include "zraft/client/copy_gate.h"
+#include "zraft/client/member_problem.h"
+#include "zraft/net/peer_name.h"
+#include "zraft/raft/quorum.h"
 
 namespace zraft::client {
 namespace {
@@ -32,6 +36,15 @@ bool has(const std::vector<raft::NodeId>& list, raft::NodeId id) {
 }
 void insert(std::vector<raft::NodeId>& list, raft::NodeId id) {
   if (!has(list, id)) list.insert(std::ranges::lower_bound(list, id), id);
+}
+
+void erase_member(raft::Membership& membership, raft::NodeId id) {
+  std::erase(membership.voters, id);
+  std::erase(membership.promoting, id);
+  std::erase_if(membership.members, [id](const raft::Member& one) { return one.id == id; });
+}
+bool is_to_vote(const raft::Membership& membership, raft::NodeId id) {
+  return has(membership.voters, id) || has(membership.promoting, id);
 }
 
 Result<> check_peers(const std::vector<std::string>& peers) {
@@ -92,6 +105,8 @@ class Looking : public std::enable_shared_from_this<Looking> {
   }
 
   void take(const Rows& rows) {
+    if (const Result<> named = check_group_name(group_); !named) return end(named.error());
+    if (const Result<> one = check_one_group(rows); !one) return end(one.error());
     learn_members(rows);
     const bool is_anybody_there =
         std::ranges::any_of(rows, [](const MemberStatus& row) { return row.error.code == Code::ok; });
@@ -129,6 +144,9 @@ class Changing final : public Looking {
                                          " bytes: give 1 to " + std::to_string(raft::note_bytes_max)});
     }
     find_moves();
+    for (const std::string& peer : change_.gone) {
+      if (is_to_stay(peer)) more_hosts_.push_back(net::address_in(peer));
+    }
     look();
   }
 
@@ -138,8 +156,9 @@ class Changing final : public Looking {
     if (!is_begun_) {
       if (Result<> good = begin(now); !good) return end(good.error());
     }
+    if (change_.is_dry_run) return finish(try_out(rows, leader));
     if (now.is_joint()) return wait("the previous change is being completed");
-    if (!renewed_.empty()) return renew(leader, renewed_.begin()->first, renewed_.begin()->second);
+    if (!renewed_.empty()) return renew(rows, leader, std::string(renewed_.begin()->first), renewed_.begin()->second);
     for (const auto& [old, peer] : moves_) {
       const raft::Member* member = member_at(now, old);
       if (member != nullptr && move(rows, leader, *member, peer)) return;
@@ -156,7 +175,9 @@ class Changing final : public Looking {
     }
     const raft::Membership wanted = next_towards_goal(now);
     if (wanted != now) return change_to(leader, wanted);
-    if (!now.promoting.empty()) return wait("the new members catch up", fetching_of(rows, now));
+    // A learner of another change may never catch up.
+    const auto catches_up = [&now](const std::string& peer) { return has(now.promoting, member_at(now, peer)->id); };
+    if (std::ranges::any_of(change_.voters, catches_up)) return wait("the new members catch up", fetching_of(rows, now));
     if (!has_changed_) return check_members(rows);
     finish({});
   }
@@ -210,33 +231,168 @@ class Changing final : public Looking {
     return false;
   }
 
-  // A member that lost its data is removed, then the rest of its data is deleted, and then it is added with a new id.
-  void renew(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
-    raft::Membership wanted = leader.status.membership;
-    if (wanted.find(id) != nullptr) {
+  // The copies at the node of `peer` that stand in the way of a new member. An interrupted change may have started that
+  // member already.
+  [[nodiscard]] static std::vector<const MemberStatus*> old_copies(const Rows& rows, const MemberStatus& leader,
+                                                                   const std::string& peer, raft::NodeId id) {
+    const raft::Membership& now = leader.status.membership;
+    std::vector<const MemberStatus*> copies;
+    for (const MemberStatus& row : rows) {
+      const net::PeerStatus& there = row.status;
+      if (row.error.code != Code::ok || row.peer != peer || there.backend.empty()) continue;
+      const bool is_ours = there.group_id == leader.status.group_id && !there.is(net::MemberRole::removed);
+      if (!is_ours || there.self == id || has(now.removed, there.self)) copies.push_back(&row);
+    }
+    return copies;
+  }
+
+  // Makes a member anew. Its data is deleted, it stops voting, and then a member with a new id takes its place. After
+  // each of these steps, the membership still says whether it is to vote, and with which priority. `id` 0: an earlier
+  // attempt has removed it.
+  void renew(const Rows& rows, const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
+    const raft::Membership& now = leader.status.membership;
+    const raft::Member* const listed = member_at(now, peer);
+    const auto is_running = [&](const MemberStatus& row) {
+      return row.status.group_id == leader.status.group_id && row.status.self == id &&
+             (can_vote(row.status) || row.status.is(net::MemberRole::incomplete));
+    };
+    const bool is_needless = change_.is_only_if_needed && listed != nullptr && std::ranges::any_of(rows, is_running);
+    if (is_needless || (listed != nullptr && listed->id != id)) return end_renewal(peer);
+    for (const MemberStatus& row : rows) {
+      if (row.address != net::address_in(peer) || row.error.code == Code::not_found) continue;
+      if (row.error.code != Code::ok) return wait(peer + ": " + row.error.text);
+      if (row.status.is(net::MemberRole::loading)) return wait(peer + " is loading its data");
+    }
+    if (leader.status.self == id) return hand_over(leader);
+    if (const auto copies = old_copies(rows, leader, peer, id); !copies.empty()) {
+      return delete_copy(rows, leader, *copies.front());
+    }
+    if (listed == nullptr) return end_renewal(peer);
+    if (!has(emptied_, peer)) return keep_empty(leader, peer, id);
+    raft::Membership wanted = now;
+    if (has(now.voters, id)) {
       std::erase(wanted.voters, id);
-      std::erase(wanted.promoting, id);
-      std::erase_if(wanted.members, [id](const raft::Member& one) { return one.id == id; });
+      if (has(change_.voters, peer)) insert(wanted.promoting, id);
       return change_to(leader, std::move(wanted));
     }
-    tell({"deleting the old data of " + peer, {}});
-    session_.ask(net::parse_peer(peer)->address, net::DestroyPeer{group_, leader.status.group_id, id}, deadline_,
-                 [self = shared_from_this(), this, peer](const net::Reply& reply) {
-                   if (reply.error.code != Code::ok) return look_again(peer + ": " + reply.error.text);
-                   renewed_.erase(peer);
-                   look();
+    MemberStatus without = leader;
+    erase_member(without.status.membership, id);
+    if (!started_.contains(peer)) return check_and_start(without, peer);
+    change_to(leader, with_new_members(without.status.membership));
+  }
+
+  void end_renewal(const std::string& peer) {
+    renewed_.erase(peer);
+    look();
+  }
+
+  void hand_over(const MemberStatus& leader) {
+    tell({"transferring the leadership", {}});
+    ask_leader(leader, net::TransferLeadership{group_, {}}, [this](const net::Reply& reply) {
+      if (reply.error.code == Code::denied) return end(reply.error);
+      look_again(reply.error.code == Code::ok ? "the new leader is being elected" : reply.error.text);
+    });
+  }
+
+  // A voter that the majority needs, as in a group of two, is removed first. The leader refuses that unless it is safe.
+  void delete_copy(const Rows& rows, const MemberStatus& leader, const MemberStatus& copy) {
+    tell({"deleting the old data of " + copy.peer, {}});
+    raft::Membership without = leader.status.membership;
+    const bool votes = copy.status.group_id == leader.status.group_id && without.is_voter(copy.status.self);
+    erase_member(without, copy.status.self);
+    const bool can_leave = votes && has_majority(rows, leader, without);
+    destroy_copy(session_, rows, copy, {.is_checked = !change_.is_forced}, deadline_,
+                 [self = shared_from_this(), this, leader, without, can_leave, peer = copy.peer](const Result<>& gone) {
+                   has_taken_step_ = has_taken_step_ || gone.has_value();
+                   if (gone) return look();
+                   const Code code = gone.error().code;
+                   if (code == Code::conflict && can_leave) return change_to(leader, without);
+                   if (code == Code::conflict || code == Code::denied) return end(gone.error());
+                   look_again(peer + ": " + gone.error().text);
                  });
+  }
+
+  // A node that forms the group by itself would start the old member again.
+  void keep_empty(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
+    const net::DestroyPeer body{.group = group_, .group_id = leader.status.group_id, .self = id, .is_checked = true};
+    session_.ask(net::address_in(peer), body, deadline_, [self = shared_from_this(), this, peer](const net::Reply& reply) {
+      if (reply.error.code == Code::denied) return end(reply.error);
+      if (reply.error.code != Code::ok) return look_again(peer + ": " + reply.error.text);
+      emptied_.push_back(peer);
+      look();
+    });
+  }
+
+  [[nodiscard]] static bool has_majority(const Rows& rows, const MemberStatus& leader, const raft::Membership& of) {
+    return !of.voters.empty() && raft::is_quorum(of, [&](raft::NodeId id) {
+      return std::ranges::any_of(rows, [&](const MemberStatus& row) {
+        return row.status.group_id == leader.status.group_id && row.status.self == id && can_vote(row.status);
+      });
+    });
+  }
+
+  // A dry run. New voters are taken to work.
+  [[nodiscard]] Result<> try_out(const Rows& rows, const MemberStatus& leader) const {
+    const raft::Membership& now = leader.status.membership;
+    raft::Membership rest = now;
+    for (const raft::Member& member : now.members) {
+      const bool leaves = has(change_.gone, member.peer) || has(change_.learners, member.peer);
+      if (leaves || renewed_.contains(member.peer)) erase_member(rest, member.id);
+    }
+    const auto is_new = [&now](const std::string& peer) { return member_at(now, peer) == nullptr; };
+    if (change_.is_forced || std::ranges::any_of(change_.voters, is_new) || has_majority(rows, leader, rest)) return {};
+    return fail(Code::conflict, "too few of the remaining voters of " + group_ + " work; see zraft health");
+  }
+
+  // True if the members are the expected ones, or what this change makes of them, step by step.
+  [[nodiscard]] bool is_expected(const raft::Membership& now) const {
+    const auto is_member = [&now](const std::string& peer) { return member_at(now, peer) != nullptr; };
+    const auto is_or_has_moved = [&](const std::string& peer) {
+      return is_member(peer) || (moves_.contains(peer) && is_member(moves_.at(peer)));
+    };
+    const auto is_named = [this](const raft::Member& member) {
+      return has(*change_.only_if, member.peer) || has(change_.voters, member.peer);
+    };
+    const bool is_complete =
+        now.members.size() == change_.voters.size() && std::ranges::all_of(change_.voters, is_member);
+    return is_complete ||
+           (std::ranges::all_of(now.members, is_named) && std::ranges::all_of(*change_.only_if, is_or_has_moved));
+  }
+
+  // For a peer to remove that is no member. It is more likely a typing error if the group has never removed anybody, or
+  // has a member with its name or its address.
+  [[nodiscard]] bool was_removed_before(const raft::Membership& now, const std::string& peer) const {
+    const auto is_member = [&now](const std::string& any) { return member_at(now, any) != nullptr; };
+    if (!std::ranges::all_of(change_.voters, is_member) || !std::ranges::all_of(change_.learners, is_member)) return false;
+    const auto is_similar = [&](const raft::Member& member) {
+      return !is_to_stay(member.peer) &&
+             (net::name_in(member.peer) == net::name_in(peer) || net::address_in(member.peer) == net::address_in(peer));
+    };
+    return change_.is_only_if_needed || moves_.contains(peer) ||
+           (!now.removed.empty() && std::ranges::none_of(now.members, is_similar));
+  }
+
+  // See MemberChange::keeps_kinds.
+  void keep_kinds(const raft::Membership& now) {
+    const raft::Member* const model = change_.gone.size() == 1 ? member_at(now, change_.gone.front()) : nullptr;
+    const std::vector<std::string> voters = std::exchange(change_.voters, {});
+    std::vector<std::string> all = std::exchange(change_.learners, {});
+    all.insert(all.end(), voters.begin(), voters.end());
+    for (const std::string& peer : all) {
+      const raft::Member* const own = member_at(now, peer);
+      const bool inherits_vote = model != nullptr ? is_to_vote(now, model->id) : own == nullptr && has(voters, peer);
+      ((own != nullptr && is_to_vote(now, own->id)) || inherits_vote ? change_.voters : change_.learners).push_back(peer);
+      if (model != nullptr && own == nullptr) change_.priorities.try_emplace(peer, model->priority);
+    }
   }
 
   // Checks the change against the current membership.
   Result<> begin(const raft::Membership& now) {
     if (change_.only_if) {
-      std::vector<std::string> old = *change_.only_if;
       std::vector<std::string> found;
       for (const raft::Member& member : now.members) found.push_back(member.peer);
-      std::ranges::sort(old);
       std::ranges::sort(found);
-      if (old != found) {
+      if (!is_expected(now)) {
         std::string names;
         for (const std::string& peer : found) names += (names.empty() ? "" : ", ") + peer;
         return fail(Code::peers_changed, "the current members are not the expected ones: they are " + names);
@@ -247,9 +403,9 @@ class Changing final : public Looking {
     }
     for (const std::string& peer : change_.gone) {
       if (is_to_stay(peer)) {
-        // If it is not a member, an earlier attempt has removed it, and it must only be added.
-        if (const raft::Member* member = member_at(now, peer)) renewed_.emplace(peer, member->id);
-      } else if (member_at(now, peer) == nullptr) {
+        const raft::Member* member = member_at(now, peer);
+        renewed_.emplace(peer, member == nullptr ? raft::NodeId{} : member->id);
+      } else if (member_at(now, peer) == nullptr && !was_removed_before(now, peer)) {
         return fail(Code::bad_request, peer + " is not a member of " + group_);
       }
     }
@@ -266,12 +422,20 @@ class Changing final : public Looking {
       if (member_at(now, peer) != nullptr || is_to_stay(peer)) continue;
       return fail(Code::bad_request, peer + " is not a member of " + group_);
     }
+    if (change_.keeps_kinds) keep_kinds(now);
+    for (const auto& [peer, id] : renewed_) {
+      if (now.find(id) == nullptr) continue;
+      change_.priorities.try_emplace(peer, now.find(id)->priority);
+      // A member for etcd introduces itself again.
+      if (now.notes.contains(id) && !now.notes.contains({})) change_.notes.try_emplace(peer, now.notes.at(id));
+    }
     std::erase_if(change_.gone, [this](const std::string& peer) { return is_to_stay(peer); });
     const bool is_any_new = std::ranges::any_of(
         change_.voters, [this](const std::string& peer) { return !renewed_.contains(peer); });
     const bool is_any_left = is_any_new || std::ranges::any_of(now.voters, [&](raft::NodeId id) {
       const std::string& peer = now.find(id)->peer;
-      return !has(change_.gone, peer) && !has(change_.learners, peer) && !renewed_.contains(peer);
+      return !has(change_.gone, peer) && !has(change_.learners, peer) &&
+             (change_.is_only_if_needed || !renewed_.contains(peer));
     });
     if (!is_any_left) return fail(Code::bad_request, "no voter would remain: to delete the group, destroy it");
     is_begun_ = true;
@@ -282,22 +446,19 @@ class Changing final : public Looking {
     return has(change_.voters, peer) || has(change_.learners, peer);
   }
 
-  // Returns the membership after the next step. Old members are removed only when all new voters vote.
-  raft::Membership next_towards_goal(const raft::Membership& now) const {
+  // Adds the peers that were started, and sets priorities and notes.
+  [[nodiscard]] raft::Membership with_new_members(const raft::Membership& now) const {
     raft::Membership wanted = now;
     for (const auto* peers : {&change_.voters, &change_.learners}) {
       for (const std::string& peer : *peers) {
-        if (member_at(now, peer) != nullptr) continue;
+        if (member_at(now, peer) != nullptr || !started_.contains(peer)) continue;
         const raft::Member member{.id = started_.at(peer), .peer = peer};
         wanted.members.insert(std::ranges::lower_bound(wanted.members, member.id, {}, &raft::Member::id), member);
       }
     }
-    bool do_all_vote = true;
     for (const std::string& peer : change_.voters) {
-      const raft::NodeId id = member_at(wanted, peer)->id;
-      if (has(now.voters, id)) continue;
-      insert(wanted.promoting, id);
-      do_all_vote = false;
+      const raft::Member* member = member_at(wanted, peer);
+      if (member != nullptr && !has(now.voters, member->id)) insert(wanted.promoting, member->id);
     }
     for (raft::Member& member : wanted.members) {
       if (const auto found = change_.priorities.find(member.peer); found != change_.priorities.end()) {
@@ -307,18 +468,20 @@ class Changing final : public Looking {
         wanted.notes[member.id] = found->second;
       }
     }
-    if (!do_all_vote) return wanted;
+    return wanted;
+  }
+
+  // Returns the membership after the next step. Old members are removed only when all new voters vote.
+  [[nodiscard]] raft::Membership next_towards_goal(const raft::Membership& now) const {
+    raft::Membership wanted = with_new_members(now);
+    const auto votes = [&](const std::string& peer) { return has(now.voters, member_at(wanted, peer)->id); };
+    if (!std::ranges::all_of(change_.voters, votes)) return wanted;
     for (const std::string& peer : change_.learners) {
       std::erase(wanted.voters, member_at(wanted, peer)->id);
       std::erase(wanted.promoting, member_at(wanted, peer)->id);
     }
     for (const std::string& peer : change_.gone) {
-      const raft::Member* member = member_at(wanted, peer);
-      if (member == nullptr) continue;
-      const raft::NodeId id = member->id;
-      std::erase(wanted.voters, id);
-      std::erase(wanted.promoting, id);
-      std::erase_if(wanted.members, [id](const raft::Member& one) { return one.id == id; });
+      if (const raft::Member* member = member_at(wanted, peer)) erase_member(wanted, member->id);
     }
     return wanted;
   }
@@ -340,7 +503,8 @@ class Changing final : public Looking {
   // An interrupted change may have started this peer without adding it to the group. It keeps its id.
   void use_started(const net::Status& status, const MemberStatus& leader, const std::string& peer) {
     for (const net::PeerStatus& there : status.peers) {
-      const bool is_one = there.peer == peer && there.group_id == leader.status.group_id;
+      const bool is_one = there.peer == peer && there.group_id == leader.status.group_id &&
+                          (!renewed_.contains(peer) || there.self != renewed_.at(peer));
       if (is_one && !has(leader.status.membership.removed, there.self)) ids_.try_emplace(peer, there.self);
     }
   }
@@ -385,6 +549,7 @@ class Changing final : public Looking {
     ask_leader(leader, net::ChangeMembers{group_, leader.status.membership_index, std::move(wanted)},
                [this](const net::Reply& reply) {
                  const Code code = reply.error.code;
+                 has_taken_step_ = has_taken_step_ || code == Code::ok || code == Code::timeout_unknown_outcome;
                  if (code == Code::ok) return look();
                  const bool is_final = code == Code::bad_request || code == Code::unsupported ||
                                        code == Code::stopped || code == Code::denied;
@@ -412,7 +577,10 @@ class Changing final : public Looking {
     told_ = waiting;
     if (progress_) progress_(waiting);
   }
-  void end(Error why) override { finish(std::unexpected(std::move(why))); }
+  void end(Error why) override {
+    if (has_taken_step_ && why.code != Code::timeout) why.text += "; earlier steps of this change have taken effect";
+    finish(std::unexpected(std::move(why)));
+  }
   void finish(Result<> result) { std::exchange(done_, nullptr)(std::move(result)); }
 
   MemberChange change_;
@@ -420,9 +588,11 @@ class Changing final : public Looking {
   const Progress progress_;
   MoveOnlyFunction<void(Result<>)> done_;
   bool is_begun_ = false;
-  bool has_changed_ = false;                     // this operation has changed the membership
+  bool has_changed_ = false;                     // this operation has asked for a change of the membership
+  bool has_taken_step_ = false;                  // and one may have taken effect, or it has deleted data
+  std::vector<std::string> emptied_;             // peers whose nodes will not start the old member again
   std::map<std::string, std::string> moves_;     // from the old peer to the new one
-  std::map<std::string, raft::NodeId> renewed_;  // members that lost their data, not removed yet
+  std::map<std::string, raft::NodeId> renewed_;  // members that are made anew, and their old ids
   // One id for each new peer, so that starting it again after a lost answer succeeds.
   std::map<std::string, raft::NodeId> ids_;
   std::map<std::string, raft::NodeId> started_;

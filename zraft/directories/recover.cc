@@ -59,7 +59,10 @@ Result<> find_snapshot(const StoppedHost& host, GroupCopy& copy, std::vector<std
 Result<bool> has_machine(const StoppedHost& host, raft::GroupId log) {
   const auto mark = snapshots::read_machine_mark(host.snapshot_files, log);
   if (!mark) return fail(mark);
-  return *mark == snapshots::MachineMark::whole ? host.files.exists(snapshots::machine_directory_of(log)) : false;
+  if (*mark != snapshots::MachineMark::whole) return false;
+  const auto is_intact = snapshots::is_journal_intact(host.files, host.snapshot_files, log);
+  if (!is_intact || !*is_intact) return is_intact;
+  return host.files.exists(snapshots::machine_directory_of(log));
 }
 
 // Gives each file below `from` a second name below `to`, durably. A symbolic link stays a link, also if it is `from`.
@@ -107,7 +110,7 @@ Result<GroupCopy> copy_of(std::size_t number, const StoppedHost& host, const Cat
                    snapshots::snapshot_directory_of(entry.log) +
                    " reaches this index, so earlier data is missing. Restore these files, or pass the "
                    "snapshot_dir of the node with --snapshot-dir. A state machine on disk needs its files in " +
-                   snapshots::machine_directory_of(entry.log) + ", and any in " +
+                   snapshots::machine_directory_of(entry.log) + ", and the intact journal of its sessions in " +
                    snapshots::journal_directory_of(entry.log);
   }
   auto newest = check_entries(entry, copy.log);
@@ -236,6 +239,9 @@ class Recovering {
       if (linked) linked = host().files.sync_directory(folder);
       if (!linked) return linked;
     }
+    if (Result<> noted = snapshots::copy_journal_note(host().snapshot_files, chosen_.entry.log, new_log_); !noted) {
+      return noted;
+    }
     return snapshots::write_machine_mark(host().snapshot_files, new_log_, snapshots::MachineMark::whole);
   }
 
@@ -358,6 +364,7 @@ std::optional<raft::Term> GroupCopy::term_at(raft::Index index) const {
 }
 
 Result<Survey> survey(const std::vector<StoppedHost>& hosts, const std::string& group) {
+  if (group.empty()) return fail(Code::bad_request, "the name of the group is empty");
   Survey survey;
   for (std::size_t number = 0; number < hosts.size(); ++number) {
     if (Result<> looked = look_at(number, hosts[number], group, survey); !looked) {
@@ -405,6 +412,28 @@ Result<std::size_t> choose(const Survey& survey, const std::string& peer) {
   return fail(Code::bad_request,
               "all members found here were removed from the group; to recover from one of them anyway, "
               "choose it with --peer");
+}
+
+net::PeerStatus status_of(const GroupCopy& copy) {
+  return {.group = copy.entry.group,
+          .group_id = copy.entry.group_id,
+          .backend = copy.entry.backend,
+          .peer = copy.entry.peer,
+          .self = copy.entry.self,
+          .term = copy.log.hard_state.term,
+          .last = copy.last().index,
+          .membership = copy.membership,
+          .membership_index = copy.membership_index,
+          .last_term = copy.last().term};
+}
+
+std::vector<raft::NodeId> voters_in(const Survey& survey, const GroupCopy& chosen) {
+  std::vector<raft::NodeId> ids;
+  for (const GroupCopy& copy : survey.copies) {
+    const bool is_whole = !copy.is_empty() && copy.problem.empty() && !copy.log.hard_state.is_incomplete;
+    if (is_whole && copy.entry.group_id == chosen.entry.group_id && !copy.entry.is_removed) ids.push_back(copy.entry.self);
+  }
+  return ids;
 }
 
 std::vector<Loss> losses(const Survey& survey, std::size_t chosen) {

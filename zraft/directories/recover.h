@@ -21,6 +21,7 @@
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/directories/catalogue.h"
+#include "zraft/net/status.h"
 #include "zraft/node/loop.h"
 #include "zraft/node/worker.h"
 #include "zraft/raft/core.h"
@@ -75,6 +76,11 @@ struct Survey {
 // was not removed from the group. Errors: not_found (no such member), bad_request (it has no data), corrupt (no copy
 // can be used), conflict (several groups have this name, so `peer` must be given).
 [[nodiscard]] Result<std::size_t> choose(const Survey& survey, const std::string& peer);
+
+// What a running member would report of this copy.
+[[nodiscard]] net::PeerStatus status_of(const GroupCopy& copy);
+// The members of the group of `chosen` whose copies could vote if they were started.
+[[nodiscard]] std::vector<raft::NodeId> voters_in(const Survey& survey, const GroupCopy& chosen);
 
 // Entries of another copy of the same group that are missing in the chosen one.
 struct Loss {

@@ -53,6 +53,7 @@ class Host::Formations {
   [[nodiscard]] bool has_destroyed(const net::StartPeer& member) const {
     return destroyed_.find(member.group) == directories::PeerKey{member.group_id, member.self};
   }
+  [[nodiscard]] bool was_destroyed(const std::string& group) const { return destroyed_.find(group).has_value(); }
   // What this node reports of each group while it has no member of it.
   [[nodiscard]] const std::map<std::string, net::PeerStatus>& announced() const { return announced_; }
 

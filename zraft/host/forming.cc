@@ -58,7 +58,7 @@ Step step_into(const Wish& wish, const Survey& survey, const net::PeerStatus& ro
   // Without a group id, the node was destroyed while it had no member yet.
   if (survey.destroyed == directories::PeerKey{row.group_id, id} || survey.destroyed == directories::PeerKey{}) {
     return Wait{For::destroyed, "its member of " + wish.group + " was destroyed on purpose",
-                "To get a new one, run: zraft replace " + wish.group + " " + self->peer + " " + self->peer, row};
+                "To get a new one, run: zraft replace " + wish.group + " " + self->peer + " " + self->peer + " --if-needed", row};
   }
   for (const net::PeerStatus& other : survey.others) {
     if (other.group_id != row.group_id || other.self != id) continue;

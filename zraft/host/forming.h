@@ -23,6 +23,7 @@
 #include <variant>
 #include <vector>
 
+#include "zraft/client/first_ids.h"
 #include "zraft/directories/catalogue.h"
 #include "zraft/net/wire.h"
 
@@ -30,8 +31,7 @@ namespace zraft::host {
 
 using Statuses = std::vector<net::PeerStatus>;
 
-// The end of the log of a new group without data, which starts with its members and its version.
-constexpr raft::Position first_entries{{1}, {2}};
+using client::first_entries;
 
 // How long a node waits before a step that slow nodes could make wrong. The wait also reveals members of an earlier
 // group that the wish does not name, because they connect to this node at least once a second.

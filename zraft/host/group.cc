@@ -274,7 +274,8 @@ net::PeerStatus Group::status(Instant now) const {
           .history_bytes = usage_.history_bytes,
           .quota_bytes = store_keeper_.quota(),
           .program_version = parts_.machine->program_version(),
-          .has_revisions = usage_.has_revisions};
+          .has_revisions = usage_.has_revisions,
+          .last_term = core.log().last().term};
 }
 
 void Group::add_lists(net::PeerStatus& status, Instant now) const {

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "zraft/base/versions.h"
+#include "zraft/client/async_client.h"
 #include "zraft/host/formations.h"
 #include "zraft/host/inbound.h"
 #include "zraft/host/link_rules.h"
@@ -89,6 +90,7 @@ Host::Host(std::vector<Seams> seams, Options options, Backends backends, LogSink
 
 Host::~Host() {
   spares_.reset();
+  checker_.reset();
   listener_.reset();
   bulk_listener_.reset();
   inbound_.clear();
@@ -485,6 +487,8 @@ void Host::add_ports(net::Reply& reply) const {
   if (status == nullptr) return;
   for (net::PeerStatus& peer : status->peers) {
     if (ports_) peer.etcd_address = etcd_address_of(peer);
+    peer.serves_only_peers = options_.serves_only_peers;
+    peer.is_being_destroyed = being_destroyed_.contains({peer.group_id, peer.self});
     if (!peer.problem.empty() || peer.is(net::MemberRole::removed)) continue;
     if (const auto known = problems_.find(peer.group); known != problems_.end()) peer.problem = known->second;
     if (peer.problem.empty() && ports_) peer.problem = ports_->problem;
@@ -508,29 +512,6 @@ Host::Answer Host::to_here(std::size_t from, Answer answer) {
 }
 
 // The disk remembers the member first, so that the node cannot take it for lost after a crash.
-void Host::destroy(net::Request request, Answer answer) {
-  const auto body = std::get<net::DestroyPeer>(request.body);
-  formations_->hold(body.group);
-  if (request.outsider != nullptr || request.is_of_outsider) {
-    // Only the shard knows the client's rights. It checks them for a request whose condition never holds.
-    net::Request trial = request;
-    std::get<net::DestroyPeer>(trial.body).only_at = raft::Index{UINT64_MAX};
-    request.outsider = nullptr;
-    request.is_of_outsider = false;
-    return serve_at(shard_of(body.group_id), std::move(trial),
-                    [this, body, request = std::move(request), answer = std::move(answer)](net::Reply reply) mutable {
-                      if (reply.error.code == Code::conflict) return destroy(std::move(request), std::move(answer));
-                      answer(std::move(reply));
-                      formations_->release(body.group);
-                    });
-  }
-  formations_->on(body, [this, body, request = std::move(request), answer = std::move(answer)](Result<> saved) mutable {
-    saved ? serve_change(shard_of(body.group_id), body.group, std::move(request), std::move(answer))
-          : answer(reply_of(saved));
-    formations_->release(body.group);
-  });
-}
-
 // Serves a request that may create or remove a group.
 void Host::serve_change(std::size_t number, const std::string& group, net::Request request, Answer answer) {
   change(number, group,

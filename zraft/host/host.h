@@ -27,6 +27,10 @@
 #include "zraft/host/audit.h"
 #include "zraft/host/shard.h"
 
+namespace zraft::client {
+class AsyncClient;
+}
+
 namespace zraft::host {
 
 constexpr std::size_t host_links_max = 8'000;  // connections from other hosts: two for each of their shards
@@ -172,6 +176,7 @@ class Host {
   void serve_of_all(net::Request request, Answer answer);
   void serve_at(std::size_t shard, net::Request request, Answer answer);
   void destroy(net::Request request, Answer answer);
+  void check_deletion(const net::DestroyPeer& body, MoveOnlyFunction<void(const Result<>&)> then);
   void serve_change(std::size_t shard, const std::string& group, net::Request request, Answer answer);
   using Change = MoveOnlyFunction<void(Shard&, Answer)>;
   void change(std::size_t shard, const std::string& group, Change change, Answer answer);
@@ -197,6 +202,8 @@ class Host {
   std::map<std::uint64_t, std::shared_ptr<const void>> client_links_;  // links of clients, with their memory
   std::optional<Ports> ports_;
   std::unique_ptr<Formations> formations_;
+  std::set<directories::PeerKey> being_destroyed_;
+  std::unique_ptr<client::AsyncClient> checker_;  // asks the other members before a deletion
   std::unique_ptr<Spares> spares_;  // null: there are none
   std::map<std::string, std::string> problems_;  // by group
   struct CallOfEtcd {

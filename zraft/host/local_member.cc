@@ -513,7 +513,12 @@ void LocalMember::transfer_leadership(std::string peer, Duration timeout, Done<s
 }
 
 void LocalMember::destroy_member(Duration timeout, Done<void> done) {
-  state_->accept("the callback of destroy_member()", 0, std::move(done), &MemberRequests::destroy_member,
+  state_->accept("the callback of destroy_member()", 0, std::move(done), &MemberRequests::destroy_member, false,
+                 state_->deadline_of(timeout));
+}
+
+void LocalMember::destroy_member_by_force(Duration timeout, Done<void> done) {
+  state_->accept("the callback of destroy_member_by_force()", 0, std::move(done), &MemberRequests::destroy_member, true,
                  state_->deadline_of(timeout));
 }
 

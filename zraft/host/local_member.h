@@ -113,8 +113,10 @@ class LocalMember {
   void change_members(client::MemberChange change, Duration timeout, Done<void> done);   // and their notes
   void transfer_leadership(std::string peer, Duration timeout, Done<std::string> done);  // gives the new leader
   // Stops the member in this process and deletes its data. A node whose member was removed needs that before it can
-  // join again. Errors: not_found (it has none).
+  // join again. Errors: not_found (it has none), conflict (the group has no majority without this member).
   void destroy_member(Duration timeout, Done<void> done);
+  // The same, even if that loses acknowledged writes or the majority. Each node calls it to delete a whole group.
+  void destroy_member_by_force(Duration timeout, Done<void> done);
   // Lets this member write a snapshot, and ends when that is durable. Errors: those of the state machine and the disk.
   void take_snapshot(Duration timeout, Done<void> done);
 

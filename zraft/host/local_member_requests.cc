@@ -187,14 +187,18 @@ void MemberRequests::transfer_leadership(std::string peer, Instant deadline, Don
 }
 
 // Only this node is asked: a later member elsewhere may have the same name and address.
-void MemberRequests::destroy_member(Instant deadline, Done<void> done) {
-  status([this, deadline, done = std::move(done)](const Result<net::PeerStatus>& member) mutable {
+void MemberRequests::destroy_member(bool is_forced, Instant deadline, Done<void> done) {
+  status([this, is_forced, deadline, done = std::move(done)](const Result<net::PeerStatus>& member) mutable {
     if (!member) return done(fail(member));
     const auto timeout_ms = std::clamp<std::int64_t>((deadline - loop_.now()).to_milliseconds(), 1, UINT32_MAX);
     const auto told = std::make_shared<Done<void>>(tracked(std::move(done)));
     const node::TimerId timer = loop_.wake_at(
         deadline, [told] { (*told)(fail(Code::timeout, "the member was not destroyed in time; it may still be")); });
-    const net::DestroyPeer body{client_->group(), member->group_id, member->self, /*is_remembered=*/false};
+    const net::DestroyPeer body{.group = client_->group(),
+                                .group_id = member->group_id,
+                                .self = member->self,
+                                .is_remembered = false,
+                                .is_checked = !is_forced};
     hub_.door().submit({.timeout_ms = static_cast<std::uint32_t>(timeout_ms), .body = body},
                        loop_.from_any_thread([this, told, timer](net::Reply reply) {
                          loop_.cancel(timer);

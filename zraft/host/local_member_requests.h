@@ -41,7 +41,7 @@ class MemberRequests {
   void ensure_group(client::NewGroup group, Instant deadline, Done<void> done);
   void change_members(client::MemberChange change, Instant deadline, Done<void> done);
   void transfer_leadership(std::string peer, Instant deadline, Done<std::string> done);
-  void destroy_member(Instant deadline, Done<void> done);
+  void destroy_member(bool is_forced, Instant deadline, Done<void> done);
   void take_snapshot(Instant deadline, Done<void> done);
 
  private:

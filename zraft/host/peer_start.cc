@@ -102,10 +102,13 @@ class MachineStart {
                    .is_restoring = mark_ == snapshots::MachineMark::restoring,
                    .set_restoring = [&files = files_.snapshots, log = entry_.log](bool is_restoring) {
                      using Mark = snapshots::MachineMark;
-                     return snapshots::write_machine_mark(files, log, is_restoring ? Mark::restoring : Mark::whole);
+                     const Result<> marked =
+                         snapshots::write_machine_mark(files, log, is_restoring ? Mark::restoring : Mark::whole);
+                     return marked && is_restoring ? snapshots::forget_journal_note(files, log) : marked;
                    },
                    .journal = {std::bind_front(snapshots::read_journal_file, std::ref(files_.data), entry_.log),
-                               std::bind_front(snapshots::write_journal_file, std::ref(files_.data), entry_.log)},
+                               std::bind_front(snapshots::write_noted_journal, std::ref(files_.data),
+                                               std::ref(files_.snapshots), entry_.log)},
                    .measure = std::bind_front(snapshots::machine_bytes, std::ref(files_.data), entry_.log)};
     }
     auto with_sessions = session::SessionMachine::open(std::move(*machine), options_.entries_compared, options_.version,

@@ -31,7 +31,11 @@ struct MemberData {
 
 // Changes nothing.
 [[nodiscard]] Result<MemberData> inspect_member(const EmbedOptions& node, const std::string& group);
-// Returns the data as it was before. After an error nothing has changed, except after timeout_unknown_outcome.
+// Returns the data as it was before. After an error nothing has changed, except after timeout_unknown_outcome. It asks
+// the other members first, with the certificates of the node. Errors: conflict (those that answer have a leader or a
+// newer copy, or are a majority together with this one).
 [[nodiscard]] Result<MemberData> recover_group(const EmbedOptions& node, const std::string& group);
+// The same without asking.
+[[nodiscard]] Result<MemberData> recover_group_by_force(const EmbedOptions& node, const std::string& group);
 
 }  // namespace zraft::host

@@ -329,6 +329,16 @@ void Shard::on(net::TransferLeadership&& body, Instant deadline, Answer answer) 
 // After a restart, a member without a snapshot has no state until a leader tells it what is committed. A new group has
 // a leader soon.
 void Shard::on(net::SaveSnapshot&& body, Instant, Answer answer) {
+  if (body.is_current) {
+    // Posted, because the barrier is answered within the member's turn.
+    return read_barrier(body.group, options_.request_timeout * 2,
+                        [this, name = body.group, answer = std::move(answer)](net::Reply reply) mutable {
+                          if (reply.error.code != Code::ok) return answer(std::move(reply));
+                          seams_.loop.post([this, life = lifetime_.watch(), name, answer = std::move(answer)]() mutable {
+                            if (!life.is_over()) save_snapshot(name, false, std::move(answer));
+                          });
+                        });
+  }
   const Group* group = find(body.group);
   if (group == nullptr || !lacks_state(*group)) return save_snapshot(body.group, body.tidies, std::move(answer));
   seams_.loop.wake_at(seams_.loop.now() + options_.election_timeout * 4,

@@ -32,7 +32,7 @@ GroupRequests::GroupRequests(node::Loop& loop, node::Network& network, const cli
       client_(loop, network, settings, random_.fork(), client::AsyncClient::Place::inside_first_host),
       writes_(loop, client_, random_.fork()),
       watches_(loop, client_, random_.fork()),
-      members_(settings.hosts, settings.group) {}
+      members_(settings.hosts, client::scope_of(settings)) {}
 
 Duration GroupRequests::request_time() const {
   return std::max(Duration::seconds(10), client::request_time_for(client_.attempt_timeout()));

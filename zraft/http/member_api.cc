@@ -27,6 +27,12 @@ bool read(const Json& json, const char* name, std::vector<std::string>& peers) {
   return true;
 }
 
+bool read(const Json& json, const char* name, bool& flag) {
+  const auto found = json.find(name);
+  flag = found != json.end() && *found == true;
+  return found == json.end() || found->is_boolean();
+}
+
 }  // namespace
 
 void MemberApi::add_to(HttpServer& server) {
@@ -56,7 +62,7 @@ void MemberApi::add_to(HttpServer& server) {
   server.add({"POST",
               "/v1/groups/NAME/members",
               {"group"},
-              with(&MemberApi::change, net::ChangeMembers(), {"add", "learners", "remove"})});
+              with(&MemberApi::change, net::ChangeMembers(), {"add", "learners", "remove", "if_needed", "force", "dry_run"})});
   server.add(
       {"POST", "/v1/groups/NAME/leader", {"group"}, with(&MemberApi::transfer, net::TransferLeadership(), {"to"})});
 }
@@ -68,6 +74,10 @@ void MemberApi::change(const CallPtr& call, GroupRequests& group, const Json& wa
                         read(wanted, "remove", change.gone);
   if (!is_valid || change.voters.size() + change.learners.size() + change.gone.size() == 0) {
     return call->refuse({Code::bad_request, "\"add\", \"learners\" and \"remove\" are lists of NAME@HOST:PORT"});
+  }
+  if (!read(wanted, "if_needed", change.is_only_if_needed) || !read(wanted, "force", change.is_forced) ||
+      !read(wanted, "dry_run", change.is_dry_run)) {
+    return call->refuse({Code::bad_request, R"("if_needed", "force" and "dry_run" are true or false)"});
   }
   client::change_members(group.loop(), group.client(), std::move(change), group.loop().now() + change_timeout,
                          group.fork_random(), nullptr, [call](const Result<>& changed) {

@@ -101,6 +101,7 @@ struct QueryChanges {
   raft::Index after;
   Bytes data;
 };
+// The error not_found comes with Data if an operator has destroyed the member there.
 struct GetStatus {
   std::string group;  // empty: all groups of the host
 };
@@ -135,7 +136,7 @@ struct StartPeer {
   bool is_incomplete = false;
 };
 // Reverts the StartPeer of a failed creation. A StartPeer that is in progress or arrives later is refused. Errors:
-// conflict (the member has an entry of a leader, so it may have acknowledged writes).
+// conflict (the member has taken part in an election, so the group may have acknowledged writes).
 struct UndoPeer {
   std::string group;
   raft::GroupId group_id;
@@ -176,6 +177,9 @@ struct DestroyPeer {
   // Not on the wire, for the node and its program:
   bool is_remembered = true;               // the node does not bring the member or its group back by itself
   std::optional<raft::Index> only_at = {};  // conflict, unless the member's log ends here
+  // On the wire since version 13: the host asks the other members, and answers conflict unless the copy may go
+  // (client/copy_gate.h).
+  bool is_checked = false;
 };
 
 // Raises the version of the group, and then that of its program, to the latest one that all its members support.
@@ -189,6 +193,9 @@ struct UpgradeGroup {
 struct SaveSnapshot {
   std::string group;
   bool tidies = false;  // frees as much disk space as possible. Builds before group version 11 refuse it
+  // The snapshot must have every write that was acknowledged before the request, which a leader has to confirm. Since
+  // version 13, and not together with `tidies`. Errors: not_leader, timeout.
+  bool is_current = false;
 };
 
 // Starts the first peer of a new group from a snapshot that the caller has. The snapshot must contain the id and

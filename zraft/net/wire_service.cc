@@ -69,7 +69,12 @@ struct ServiceFields {
   static void list(Is<GetStatus, UpgradeGroup> auto& self, auto& fields) { fields(self.group); }
   static void list(Is<SaveSnapshot> auto& self, auto& fields) {
     fields(self.group);
-    fields.ending(self.tidies, [](bool tidies) { return tidies; });
+    auto kind = static_cast<std::uint8_t>(self.is_current ? 2 : self.tidies);
+    fields.ending(kind, [](std::uint8_t number) { return number == 1 || number == 2; });
+    if constexpr (requires { self.tidies = true; }) {
+      self.tidies = kind == 1;
+      self.is_current = kind == 2;
+    }
   }
   static void list(Is<CheckPeer> auto& self, auto& fields) { fields(self.group, self.peer, self.backend); }
   static void list(Is<StartPeer, RestorePeer> auto& self, auto& fields) {
@@ -85,7 +90,10 @@ struct ServiceFields {
   }
   static void list(Is<ChangeMembers> auto& self, auto& fields) { fields(self.group, self.expected, self.wanted); }
   static void list(Is<TransferLeadership> auto& self, auto& fields) { fields(self.group, self.target); }
-  static void list(Is<DestroyPeer, UndoPeer> auto& self, auto& fields) { fields(self.group, self.group_id, self.self); }
+  static void list(Is<DestroyPeer, UndoPeer> auto& self, auto& fields) {
+    fields(self.group, self.group_id, self.self);
+    if constexpr (requires { self.is_checked; }) fields.ending(self.is_checked, [](bool is_checked) { return is_checked; });
+  }
   static void list(Is<QueryChanges> auto& self, auto& fields) { fields(self.group, self.after, self.data); }
   static void list(Is<AwaitStatus> auto& self, auto& fields) { fields(self.group, self.seen); }
   static void list(Is<CancelWatch> auto& self, auto& fields) { fields(self.watch); }
@@ -189,6 +197,7 @@ struct ServiceFields {
       if (version >= versions::v5) fields(peer.etcd_address);
       if (version >= versions::v10) fields(peer.data_bytes, peer.history_bytes, peer.quota_bytes, peer.contacts);
       if (version >= versions::v11) fields(peer.program_version, peer.program_version_newest, peer.has_revisions);
+      if (version >= versions::v13) fields(peer.last_term, peer.serves_only_peers, peer.is_being_destroyed);
     }
   }
 };
@@ -241,6 +250,13 @@ Bytes encode(const Request& request, std::uint16_t version) {
     Watch instead = *watch;
     instead.life = {};
     return encode({.id = request.id, .timeout_ms = request.timeout_ms, .body = std::move(instead)}, version);
+  }
+  // For an earlier host, the client has made these two checks itself.
+  if (const auto* body = std::get_if<DestroyPeer>(&request.body); version < versions::v13 && body && body->is_checked) {
+    return encode({request.id, request.timeout_ms, DestroyPeer{body->group, body->group_id, body->self}}, version);
+  }
+  if (const auto* body = std::get_if<SaveSnapshot>(&request.body); version < versions::v13 && body && body->is_current) {
+    return encode({request.id, request.timeout_ms, SaveSnapshot{body->group}}, version);
   }
   Bytes bytes =
       encode_fields<ServiceFields>(request.id, request.timeout_ms, static_cast<const AnyRequest&>(request.body));

@@ -21,7 +21,9 @@ std::string machine_directory_of(raft::GroupId log) {
   return storage::join(machines_directory, storage::hex(log.value));
 }
 
-bool is_name_of_mark(const std::string& name) { return name == "machine" || name == "machine.tmp"; }
+bool is_name_of_mark(const std::string& name) {
+  return name == "machine" || name == "machine.tmp" || name == "journal" || name == "journal.tmp";
+}
 
 Result<MachineMark> read_machine_mark(storage::Files& files, raft::GroupId log) {
   const auto is_there = files.exists(mark_path_of(log));

@@ -23,7 +23,7 @@ enum class MachineMark : std::uint8_t {
   restoring,  // a restore has begun, and may have replaced a part of the state
 };
 
-// Whether the name is that of the mark, or of its temporary file.
+// Whether the name is that of the mark or of the journal's note (machine_files.h), or of their temporary files.
 [[nodiscard]] bool is_name_of_mark(const std::string& name);
 
 // `files`: those of the snapshots. A damaged file counts as `restoring`. Errors: io.

@@ -1,0 +1,356 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See health.h.
+#include "cli/health.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <optional>
+#include <set>
+#include <sstream>
+#include <tuple>
+#include <utility>
+
+#include "zraft/client/copy_gate.h"
+#include "zraft/client/json.h"
+#include "zraft/client/member_problem.h"
+#include "zraft/net/peer_name.h"
+#include "zraft/raft/lineage.h"
+#include "zraft/raft/quorum.h"
+#include "zraft/roles/roles.h"
+
+namespace zraft::cli {
+namespace {
+
+using client::MemberStatus;
+using net::MemberRole;
+using Action = Advice::Action;
+using Line = std::vector<std::string>;
+
+bool is_present(const MemberStatus& row) { return row.error.code == Code::ok && !row.status.is(MemberRole::removed); }
+bool is_forming(const MemberStatus& row) { return row.status.role == "forming" || row.status.role == "founding"; }
+
+// An argument that begins with a dash must follow `--`, and so must all others then.
+Line zraft_line(const std::string& host, const std::string& verb, const Line& arguments, const Line& options = {}) {
+  Line line{"zraft"};
+  if (!host.empty()) line.insert(line.end(), {"--hosts", host});
+  line.push_back(verb);
+  const bool has_dash = std::ranges::any_of(arguments, [](const std::string& word) { return word.starts_with('-'); });
+  const Line dashes{"--"};
+  for (const Line* part : has_dash ? std::vector{&options, &dashes, &arguments} : std::vector{&arguments, &options}) {
+    line.insert(line.end(), part->begin(), part->end());
+  }
+  return line;
+}
+
+// All that the nodes report under one name.
+class GroupHealth {
+ public:
+  GroupHealth(std::string name, const std::vector<const MemberStatus*>& present,
+              const std::map<std::string, const MemberStatus*>& failed, std::vector<HealthProblem>& problems)
+      : name_(std::move(name)), failed_(failed), problems_(problems) {
+    for (const MemberStatus* row : present) {
+      (is_forming(*row) ? forming_ : members_).push_back(row);
+      if (!is_forming(*row)) reports_.push_back(row->status);
+      has_etcd_flags_ = has_etcd_flags_ || row->status.serves_only_peers;
+    }
+    if (members_.empty()) return;
+    id_ = (*std::ranges::max_element(members_, {}, [this](const MemberStatus* row) { return rank(row->status); }))
+              ->status.group_id;
+    if (const net::PeerStatus* best = client::best_informed(reports_, id_)) membership_ = best->membership;
+    for (const MemberStatus* row : members_) {
+      if (row->status.group_id == id_ && !row->status.leader.empty()) led_ = row;
+    }
+  }
+
+  [[nodiscard]] const raft::Membership& membership() const { return membership_; }
+
+  void check() {
+    const bool has_rival = check_other_groups();
+    if (led_ == nullptr && !members_.empty() && !has_rival) check_majority();
+    for (const MemberStatus* row : members_) {
+      if (row->status.group_id == id_) check_member(*row);
+    }
+    for (const MemberStatus* row : forming_) check_forming(*row);
+    for (const raft::Member& member : membership_.members) {
+      if (find(member.id) == nullptr) check_absent(member);
+    }
+  }
+
+ private:
+  void tell(std::string text, Advice advice = {}) { problems_.push_back({name_, std::move(text), std::move(advice)}); }
+
+  [[nodiscard]] bool is_continued(raft::GroupId id) const {
+    return std::ranges::any_of(reports_, [id](const auto& row) { return raft::continues(row.membership, id); });
+  }
+  // True for a store that has never had a key.
+  [[nodiscard]] bool is_unused(raft::GroupId id) const {
+    const auto is_empty = [](const net::PeerStatus& row) {
+      return row.has_revisions && row.data_bytes == 0 && row.history_bytes == 0;
+    };
+    const auto shows_it = [&](const net::PeerStatus& row) {
+      return row.group_id == id && row.is(MemberRole::leader) && row.applied == row.last && is_empty(row);
+    };
+    return std::ranges::any_of(reports_, shows_it);
+  }
+  // The group of the highest member is the one that the name stands for.
+  [[nodiscard]] std::tuple<bool, bool, bool, raft::Index, raft::GroupId> rank(const net::PeerStatus& row) const {
+    const bool is_needed = !row.leader.empty() || !client::check_deletion(row, reports_);
+    return {!is_continued(row.group_id), is_needed && !is_unused(row.group_id), !row.leader.empty(), row.last,
+            row.group_id};
+  }
+  [[nodiscard]] const MemberStatus* find(raft::NodeId self) const {
+    const auto found = std::ranges::find_if(
+        members_, [&](const MemberStatus* row) { return row->status.group_id == id_ && row->status.self == self; });
+    return found == members_.end() ? nullptr : *found;
+  }
+  // Null: the node of this member answers.
+  [[nodiscard]] const MemberStatus* silence_of(const raft::Member& member) const {
+    const auto found = failed_.find(member.peer);
+    const bool answers = found == failed_.end() || found->second->error.code == Code::not_found;
+    return answers || find(member.id) != nullptr ? nullptr : found->second;
+  }
+
+  // Returns true if the operator must settle which group to keep, before anything else.
+  bool check_other_groups() {
+    std::set<raft::GroupId> told;
+    for (const MemberStatus* row : members_) {
+      const net::PeerStatus& other = row->status;
+      if (other.group_id == id_) continue;
+      if (other.leader.empty() && client::check_deletion(other, reports_)) {
+        tell_left_over(*row);
+      } else if (is_continued(other.group_id)) {
+        tell(row->peer + ": its group was rebuilt without it, and it stops when it hears of that", {Action::wait});
+      } else if (other.is(MemberRole::loading)) {
+        told.insert(other.group_id);
+        tell(row->peer + ": " + client::problem_of(other), {Action::wait});
+      } else if (told.insert(other.group_id).second) {
+        tell_rival(*row);
+      }
+    }
+    return !told.empty();
+  }
+
+  void tell_left_over(const MemberStatus& row) {
+    const std::string text = row.peer + ": the group continues without it, and does not need its data: ";
+    if (row.status.serves_only_peers) return tell(text + "stop its node, and move its data directory away");
+    const Line line = zraft_line(row.address, "destroy", {name_, row.peer});
+    tell(text + "run: " + client::shell_line(line), {Action::run, row.peer, line});
+  }
+
+  void tell_rival(const MemberStatus& row) {
+    const auto destruction_of = [this](const MemberStatus& at) {
+      return zraft_line(at.address, "destroy", {name_}, {"--id", std::to_string(at.status.group_id.value)});
+    };
+    const MemberStatus& own = **std::ranges::find(members_, id_, [](const auto* one) { return one->status.group_id; });
+    const std::string text = "two different groups have this name, one at " + own.peer + " and one at " + row.peer +
+                             (led_ != nullptr && !row.status.leader.empty() ? ", and both take writes. " : ". ");
+    if (has_etcd_flags_) return tell(text + "Stop the nodes of the one that you give up, and move their data away");
+    if (is_unused(row.status.group_id)) {
+      return tell(text + "The second has never had a key. Delete it: " + client::shell_line(destruction_of(row)),
+                  {Action::run, row.peer, destruction_of(row)});
+    }
+    tell(text + "Each may have writes that the other lacks. Save both with zraft backup, and choose. To give up the " +
+         "first: " + client::shell_line(destruction_of(own)) + ". To give up the second: " +
+         client::shell_line(destruction_of(row)));
+  }
+
+  void check_majority() {
+    const std::string text = "no leader, so it accepts no writes: ";
+    const auto will_vote = [this](raft::NodeId id) {
+      const MemberStatus* row = find(id);
+      return row != nullptr && (client::can_vote(row->status) || row->status.is(MemberRole::loading));
+    };
+    const auto is_loading = [](const MemberStatus* row) { return row->status.is(MemberRole::loading); };
+    // After a start or a failure, an election takes a moment. Nobody should think of zraft recover then.
+    if (std::ranges::any_of(members_, is_loading) || (!membership_.voters.empty() && can_elect(will_vote))) {
+      return tell(text + "the members elect one. If this lasts, their nodes cannot reach each other, or have a " +
+                      "problem below",
+                  {Action::wait});
+    }
+    const MemberStatus* newest = nullptr;
+    for (const MemberStatus* row : members_) {
+      if (row->status.group_id != id_ || row->status.last == raft::Index{}) continue;
+      if (newest == nullptr || client::has_newer_log(row->status, newest->status)) newest = row;
+    }
+    const bool is_any_silent =
+        std::ranges::any_of(membership_.members, [this](const auto& member) { return silence_of(member) != nullptr; });
+    const std::string start = "a majority of the voters must run and reach each other";
+    if (newest == nullptr) {
+      return tell(text + (is_any_silent ? start : "no member has a usable copy. Mount their disks, or restore a backup"),
+                  {is_any_silent ? Action::wait : Action::decide});
+    }
+    const Advice rebuild =
+        has_etcd_flags_ ? Advice{Action::restart_with, newest->peer, {"--force-new-cluster"}}
+                        : Advice{Action::run_stopped, newest->peer, zraft_line({}, "recover", {name_}, {"--data", "DIR", "--apply"})};
+    const std::string how = (has_etcd_flags_ ? "restart the node of " + newest->peer + " once with "
+                                             : "stop the node of " + newest->peer + ", and run there: ") +
+                            client::shell_line(rebuild.command);
+    if (is_any_silent) return tell(text + start + ". If a majority is lost for good, " + how, {Action::wait});
+    tell(text + "too few voters have their data. If their disks are only not mounted, mount them. Otherwise " + how,
+         rebuild);
+  }
+
+  // In a group of two, a member that has lost its data counts as well (raft/quorum.h).
+  [[nodiscard]] bool can_elect(const auto& will_vote) const {
+    const auto is_incomplete = [this](raft::NodeId id) {
+      return find(id) != nullptr && find(id)->status.is(MemberRole::incomplete);
+    };
+    const auto is_there = [&](raft::NodeId id) { return will_vote(id) || is_incomplete(id); };
+    return raft::is_quorum(membership_, is_there, is_incomplete);
+  }
+
+  void check_member(const MemberStatus& row) {
+    const net::PeerStatus& member = row.status;
+    // Its node did not run when it was removed, and so it cannot know.
+    const bool has_joined = member.membership.find(member.self) != nullptr || raft::was_removed(membership_, member.self);
+    const bool is_left_over = has_joined && member.leader.empty() && membership_.find(member.self) == nullptr;
+    if (is_left_over && client::check_deletion(member, reports_)) return tell_left_over(row);
+    if (led_ == nullptr && member.problem.empty()) return;
+    const std::string problem = client::problem_of(member);
+    if (problem.empty()) return;
+    // An interrupted change has started this member, and has not added it. The group does not count on it.
+    const bool is_unlisted = membership_.find(member.self) == nullptr && member.last == raft::Index{};
+    if (is_unlisted && member.problem.empty() && !member.is(MemberRole::loading)) return;
+    tell(row.peer + ": " + problem, {member.problem.empty() ? Action::wait : Action::decide, row.peer});
+  }
+
+  // The node says what it waits for, and for etcd's flags also the command that adds it.
+  void check_forming(const MemberStatus& row) {
+    const std::string& problem = row.status.problem;
+    Advice advice{Action::wait, row.peer};
+    const std::size_t command = std::min(problem.find("etcdctl member add "), problem.find("zraft add "));
+    if (led_ != nullptr && command != std::string::npos) {
+      advice.action = Action::run;
+      if (!has_etcd_flags_) advice.command = zraft_line(led_->address, "add", {name_, row.peer});
+      std::istringstream words(has_etcd_flags_ ? problem.substr(command, problem.find(", ", command) - command) : "");
+      for (std::string word; words >> word;) advice.command.push_back(word);
+      if (has_etcd_flags_) advice.command.insert(advice.command.begin() + 1, {"--endpoints", led_->status.etcd_address});
+    }
+    tell(row.peer + ": " + (problem.empty() ? "it is about to form or join the group" : problem), std::move(advice));
+  }
+
+  void check_absent(const raft::Member& member) {
+    const bool is_voter = membership_.is_voter(member.id);
+    if (const MemberStatus* silence = silence_of(member)) {
+      // Without a leader, a learner may have the newest copy.
+      if (!is_voter && led_ != nullptr) return;
+      if (silence->error.code == Code::loading) return tell(member.peer + ": " + silence->error.text, {Action::wait});
+      return tell(member.peer + " does not answer (" + silence->error.text + "): start this node" + if_lost(member),
+                  {Action::start, member.peer});
+    }
+    const auto is_its_node = [&member](const MemberStatus* row) { return row->address == net::address_in(member.peer); };
+    const bool is_to_vote = is_voter || std::ranges::count(membership_.promoting, member.id) != 0;
+    if (!is_to_vote || std::ranges::any_of(forming_, is_its_node)) return;
+    const bool can_replace = led_ != nullptr && !has_etcd_flags_;
+    const bool has_other_group = std::ranges::any_of(members_, [&](const MemberStatus* row) {
+      return is_its_node(row) && !client::check_deletion(row->status, reports_);
+    });
+    if (has_other_group) return;  // which was told
+    const Line line = zraft_line(can_replace ? led_->address : "", "replace", {name_, member.peer, member.peer}, {"--if-needed"});
+    tell(member.peer + ": " + (can_replace ? client::problem_of_lost(name_, member.peer, true) : "its node has no data for it"),
+         can_replace ? Advice{Action::run, member.peer, line} : Advice{Action::wait});
+  }
+
+  // Members can be changed only with a leader.
+  [[nodiscard]] std::string if_lost(const raft::Member& member) const {
+    if (led_ == nullptr) return {};
+    if (!has_etcd_flags_) {
+      return ". If it is lost for good: " + client::shell_line(zraft_line({}, "replace", {name_, member.peer, "NEW"}));
+    }
+    std::ostringstream id;
+    id << std::hex << member.id.value;
+    return ". If it is lost for good: etcdctl member remove " + id.str() + ", and then add another node";
+  }
+
+  const std::string name_;
+  const std::map<std::string, const MemberStatus*>& failed_;  // by peer
+  std::vector<HealthProblem>& problems_;
+  std::vector<const MemberStatus*> members_;  // of any group with the name
+  std::vector<const MemberStatus*> forming_;
+  std::vector<net::PeerStatus> reports_;  // of members_
+  raft::GroupId id_;
+  raft::Membership membership_;
+  const MemberStatus* led_ = nullptr;  // a member that knows a leader
+  bool has_etcd_flags_ = false;
+};
+
+// A node without a member of the group `_roles` does not know what its clients may do. If that member was removed, the
+// node refuses them after its next start. If it was destroyed, or there was none, the node allows everything.
+void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const raft::Membership& of_roles,
+                             std::vector<HealthProblem>& to) {
+  std::set<std::string> told;
+  for (const raft::Member& member : of_roles.members) told.insert(net::name_in(member.peer));
+  for (const MemberStatus& row : rows) {
+    if (!is_present(row) || !told.insert(net::name_in(row.peer)).second) continue;
+    const Line arguments{roles::roles_group, row.peer};
+    const std::string host = of_roles.members.empty() ? "" : net::address_in(of_roles.members.front().peer);
+    to.push_back({roles::roles_group,
+                  row.peer + ": its node does not know what clients may do; run: " +
+                      client::shell_line(zraft_line({}, "add", arguments)),
+                  {Action::run, row.peer, zraft_line(host, "add", arguments)}});
+  }
+}
+
+}  // namespace
+
+std::vector<HealthProblem> health_problems(const std::vector<MemberStatus>& rows) {
+  std::map<std::string, std::vector<const MemberStatus*>> groups;
+  std::map<std::string, const MemberStatus*> failed;
+  for (const MemberStatus& row : rows) {
+    if (is_present(row)) groups[row.status.group].push_back(&row);
+    if (row.error.code != Code::ok) failed.emplace(row.peer, &row);
+  }
+  std::vector<HealthProblem> problems;
+  std::set<std::string> members_of_all;  // answering or not
+  std::optional<raft::Membership> of_roles;
+  for (const auto& [name, present] : groups) {
+    GroupHealth group(name, present, failed, problems);
+    group.check();
+    for (const raft::Member& member : group.membership().members) members_of_all.insert(member.peer);
+    if (name == roles::roles_group) of_roles = group.membership();
+  }
+  if (of_roles) add_nodes_without_roles(rows, *of_roles, problems);
+  for (const auto& [peer, row] : failed) {
+    const bool answers = row->error.code == Code::not_found;
+    // A node without the requested group is not a problem.
+    if (members_of_all.contains(peer) || (answers && !groups.empty())) continue;
+    problems.push_back({"", peer + ": " + row->error.text + (answers ? "; " : "; start this node, or ") + "check --hosts and --group",
+                        {answers ? Action::decide : Action::start, peer}});
+  }
+  // A node without groups has no row.
+  if (groups.empty() && problems.empty()) {
+    problems.push_back({"", "the nodes have no groups: if they had some, mount their disks and restart them, or run "
+                            "zraft restore; if they are new, run zraft create"});
+  }
+  return problems;
+}
+
+std::string health_text(const std::vector<HealthProblem>& problems) {
+  if (problems.empty()) return "healthy\n";
+  std::string text;
+  for (const HealthProblem& problem : problems) {
+    text += (problem.group.empty() ? "" : "group " + problem.group + ": ") + problem.text + "\n";
+  }
+  return text;
+}
+
+std::string health_json(const std::vector<HealthProblem>& problems, const std::vector<std::string>& options) {
+  constexpr std::array actions{"decide", "wait", "start", "run", "run_stopped", "restart_with"};
+  client::Json list = client::Json::array();
+  for (const HealthProblem& problem : problems) {
+    Advice advice = problem.advice;
+    if (!advice.command.empty() && advice.command.front() == "zraft") {
+      advice.command.insert(advice.command.begin() + 1, options.begin(), options.end());
+    }
+    list.push_back({{"group", problem.group},
+                    {"text", problem.text},
+                    {"action", actions.at(static_cast<std::size_t>(advice.action))},
+                    {"node", advice.node},
+                    {"command", advice.command}});
+  }
+  return client::line_of({{"healthy", problems.empty()}, {"problems", std::move(list)}});
+}
+
+}  // namespace zraft::cli

@@ -1,0 +1,143 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Does what `zraft health` advises, without a thought, and checks what it calls healthy.
+from __future__ import annotations
+
+import contextlib
+import re
+import shlex
+import time
+
+from careless_ledger import NO_ANSWER, Ledger
+from careless_site import Failure, Json, Site
+from harness import etcd_json, wait
+
+PATIENCE = 60
+LOOK_PAUSE = 0.2
+
+
+def check_health(site: Site, ledger: Ledger) -> None:
+    """Requires: health has just succeeded, and no command runs."""
+    for group in site.groups:
+        if complaint := complaint_about(site, ledger, group):
+            # The state may have changed by itself, as when a node learns that it was removed.
+            site.tell(f"({complaint})")
+            if site.look("health").get("healthy") and complaint_about(site, ledger, group) == complaint:
+                raise Failure(f"health says healthy, but {complaint}")
+
+
+def complaint_about(site: Site, ledger: Ledger, group: str) -> str:
+    rows = site.rows(group)
+    leaders = [row for row in rows if row["role"] == "leader"]
+    if all(row["role"] == "removed" for row in rows):
+        return ""
+    if len({row["group_id"] for row in leaders}) > 1:
+        return f"{group} has two leaders"
+    for member in site.look("members", group).get("members", []):
+        if member["member"] == "voter" and member["role"] not in ("leader", "follower", "learner", "candidate"):
+            return f"the voter {member['peer']} of {group} is {member['role']}"
+    nodes = [node for row in leaders if (node := site.node_at(row["peer"]))]
+    return "" if any(ledger.write(group, node) for node in nodes * 3) else f"a write to {group} fails"
+
+
+def choose_group(site: Site, ledger: Ledger, problem: Json) -> bool:
+    """Of two groups with one name, the operator keeps the one that was there before."""
+    account = ledger.accounts.get(problem["group"])
+    if "two different groups" not in problem["text"]:
+        return False
+    if account is not None and not account.may_have_rival:
+        raise Failure(f"{problem['group']} is split without a cause")
+    rows = [row for row in site.rows(problem["group"]) if row["role"] != "removed"]
+    ids = sorted({row["group_id"] for row in rows})
+    if account is not None and account.id not in ids:
+        ledger.excuse(problem["group"], "the operator chooses one of two new groups")
+    kept = account.id if account is not None and account.id in ids else ids[0] if ids else ""
+    site.counted.append("choices")
+    for command in re.findall(r"zraft (--hosts \S+ destroy \S+ --id (\d+))", problem["text"]):
+        if command[1] != kept:
+            site.run(*shlex.split(command[0]))
+    for row in rows if site.way == "etcd" else []:
+        if row["group_id"] != kept and (node := site.node_at(row["peer"])):
+            site.tell(f"{node.name} is given up")
+            site.kill(node)
+            site.down.remove(node.name)
+            site.nodes.remove(node)
+    return True
+
+
+def follow(site: Site, ledger: Ledger, problem: Json) -> bool:
+    """Returns false if there is nothing to do."""
+    action, command, node = problem["action"], problem["command"], site.node_at(problem["node"])
+    if action == "decide":
+        return choose_group(site, ledger, problem)
+    if action == "wait":
+        return False
+    site.tell(f"health: {problem['text']}")
+    site.counted.append(f"advice:{action}")
+    if "--force" in command:
+        raise Failure("health advises --force")
+    if action == "run" and command[0] == "etcdctl":
+        with contextlib.suppress(*NO_ANSWER):
+            etcd_json.call(command[2], "cluster/member/add", 3, peerURLs=command[-1].split("=")[1].split(","))
+    elif action == "run":
+        site.run(*command[1:])
+    elif node is None:
+        return False
+    elif action == "start":
+        site.start(node)
+    else:
+        if account := ledger.accounts.get(problem["group"]):
+            account.id = ""
+        site.kill(node)
+        if action == "run_stopped":
+            site.run(*(site.directory_of(node) if word == "DIR" else word for word in command[1:]))
+        site.start(node, *(command if action == "restart_with" else []))
+    return True
+
+
+def make_missing_groups(site: Site, ledger: Ledger) -> bool:
+    """Health cannot know of a group that is gone altogether."""
+    missing = [group for group in site.groups if all(row["role"] == "removed" for row in site.rows(group))]
+    for group in missing if site.way != "etcd" else []:
+        ledger.check(group, ledger.expected(group), set(), "the vanished group")
+        ledger.note_rival(group)
+        site.run("destroy", group, "--if-needed")
+        site.run("create", group, *site.first_peers(), "--if-needed")
+    return bool(missing)
+
+
+def cure(site: Site, ledger: Ledger) -> None:
+    deadline = time.monotonic() + PATIENCE
+    while True:
+        site.check_processes()
+        if not site.nodes:
+            raise Failure("all nodes have ended")
+        problems = site.look("health")["problems"]
+        if time.monotonic() > deadline:
+            raise Failure(f"the advice does not end in health: {problems}")
+        if any(follow(site, ledger, problem) for problem in problems):
+            continue
+        is_quiet = all(not problem["group"] or "it waits to join" in problem["text"] for problem in problems)
+        if is_quiet and not make_missing_groups(site, ledger) and not problems:
+            if site.is_whole():
+                break
+            # Such as the node of a learner.
+            for node in site.nodes:
+                site.start(node)
+        time.sleep(LOOK_PAUSE)
+    check_health(site, ledger)
+    for group in site.groups:
+        expected = ledger.expected(group)
+        leader, found = wait.until(f"{group} can be read", lambda: read_at_leader(site, ledger, group))  # noqa: B023
+        ledger.check(group, expected, found, "the healthy group")
+        voters = sum(one["member"] == "voter" for one in site.look("members", group).get("members", []))
+        ledger.begin_again(group, leader["group_id"], voters)
+    site.tell("healthy")
+
+
+def read_at_leader(site: Site, ledger: Ledger, group: str) -> tuple[Json, set[str]] | None:
+    for row in site.rows(group):
+        node = site.node_at(row["peer"])
+        if node is not None and row["role"] == "leader" and (keys := ledger.keys_at(group, node)) is not None:
+            return row, keys
+    return None

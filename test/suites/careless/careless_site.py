@@ -1,0 +1,188 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# The nodes of one seed, what can happen to them, and the command `zraft`. The first three nodes begin with the groups,
+# and the fourth is free. A fifth one is no part of the site: backups are restored there, to look into them.
+from __future__ import annotations
+
+import json
+import os
+import pathlib
+import shlex
+import shutil
+import signal
+import subprocess
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from harness import wait
+from harness.nodes import EtcdNode, Node, Server, initial_cluster
+from harness.ports import is_listening
+from harness.programs import BIN, need
+
+WAYS = ("plain", "initial_cluster", "etcd")
+ELECTION_MS = 400
+TIMEOUT = "3"
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("ZRAFT_")}
+
+Json = dict[str, Any]
+
+
+class Failure(Exception):
+    pass
+
+
+@dataclass
+class Ran:
+    code: int
+    out: str
+    err: str
+
+    def json(self) -> Json:
+        return dict(json.loads(self.out or "{}"))
+
+
+class Site:
+    def __init__(self, way: str, place: pathlib.Path):
+        self.way, self.place, self.began = way, place, time.monotonic()
+        self.groups = ["kv"] if way == "etcd" else ["kv", "orders"]
+        self.nodes = [self.make_node(number) for number in range(1, 4 if way == "etcd" else 5)]
+        self.scratch = Node("n9", 7109, place)
+        self.down: set[str] = set()  # killed or stopped on purpose
+        self.frozen: set[str] = set()
+        self.cut: set[str] = set()
+        self.counted: list[str] = []
+        (place / "backups").mkdir()
+
+    def make_node(self, number: int) -> Server:
+        if self.way == "etcd":
+            timing = ["--election-timeout", ELECTION_MS, "--heartbeat-interval", ELECTION_MS // 10]
+            return EtcdNode(f"n{number}", self.place, [BIN / "zraftd", "etcd"], timing, 7100 + number,
+                            f"127.0.0.1:{2300 + number}")
+        flags = [f"--election_timeout={ELECTION_MS}", "--max_segment_size=256K", "--max_log_count=40"]
+        if self.way == "initial_cluster" and number <= 3:
+            flags.append("--initial_cluster=" + ",".join(f"n{n}=http://127.0.0.1:{7100 + n}" for n in (1, 2, 3)))
+        node = Node(f"n{number}", 7100 + number, self.place, flags)
+        node.admin = f"127.0.0.1:{8100 + number}"
+        return node
+
+    def begin(self) -> None:
+        # The rules that cut a node off must come before the one for local addresses.
+        need(["sh", "-c", "PATH=$PATH:/usr/sbin; ip rule add pref 100 lookup local && ip rule del pref 0"])
+        etcd_nodes = [node for node in self.nodes if isinstance(node, EtcdNode)]
+        for member in etcd_nodes:
+            member.members = initial_cluster(etcd_nodes)
+        self.tell(f"the way is {self.way}")
+        for node in (*self.nodes, self.scratch):
+            node.start()
+        for group in self.groups[self.way != "plain" :]:
+            self.must("create", group, *self.first_peers())
+
+    def tell(self, line: str) -> None:
+        with open(self.place / "story", "a") as story:
+            story.write(f"{time.monotonic() - self.began:6.2f} {line}\n")
+
+    def first_peers(self) -> list[str]:
+        return [node.peer for node in self.nodes[:3]]
+
+    def node_at(self, peer: str) -> Server | None:
+        return next((node for node in self.nodes if peer.endswith(node.address)), None)
+
+    def directory_of(self, node: Server) -> str:
+        return str(node.data / "member/zraft" if self.way == "etcd" else node.data)
+
+    # --- the command ---
+
+    def launch(self, words: Sequence[str]) -> subprocess.Popen[str]:
+        variables = {**ENVIRONMENT, "ZRAFT_HOSTS": ",".join(node.address for node in self.nodes)}
+        timeout = [] if "--timeout" in words else ["--timeout", TIMEOUT]
+        return subprocess.Popen([str(BIN / "zraft"), *timeout, *words], stdin=subprocess.DEVNULL, cwd=self.place,
+                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=variables)
+
+    def finish(self, child: subprocess.Popen[str], words: Sequence[str], is_told: bool = True) -> Ran:
+        try:
+            out, err = child.communicate(timeout=60)
+        except subprocess.TimeoutExpired as error:
+            raise Failure(f"zraft {shlex.join(words)} does not end") from error
+        if is_told:
+            self.tell(f"zraft {shlex.join(words)} -> {child.returncode} {' '.join((err or out[:160]).split())}")
+        if child.returncode < 0 and child.returncode != -signal.SIGKILL:
+            raise Failure(f"zraft {shlex.join(words)} has crashed")
+        return Ran(child.returncode, out, err)
+
+    def run(self, *words: str) -> Ran:
+        return self.finish(self.launch(words), words)
+
+    def must(self, *words: str) -> Ran:
+        ran = self.run("--timeout", "20", *words)
+        if ran.code != 0:
+            raise Failure(f"zraft {shlex.join(words)} has failed")
+        return ran
+
+    def look(self, *words: str) -> Json:
+        asked = ["--timeout", "1", "--output", "json", *words]
+        return self.finish(self.launch(asked), asked, is_told=False).json()
+
+    def rows(self, group: str) -> list[Json]:
+        """Of the members that answer."""
+        return [row for row in self.look("status", group).get("members", []) if row.get("backend")]
+
+    # --- the nodes ---
+
+    def is_whole(self) -> bool:
+        return not (self.down or self.frozen or self.cut)
+
+    def is_reachable(self, node: Server) -> bool:
+        return node.name not in self.down | self.frozen | self.cut
+
+    def kill(self, node: Server) -> None:
+        self.down.add(node.name)
+        self.frozen.discard(node.name)
+        node.kill()
+
+    def freeze(self, node: Server) -> None:
+        if node.is_running():
+            self.frozen.add(node.name)
+            node.signal(signal.SIGSTOP)
+
+    def set_cut(self, node: Server, is_cut: bool) -> None:
+        """Nothing reaches the port of the node for other nodes and for `zraft`."""
+        if is_cut == (node.name in self.cut):
+            return
+        self.cut ^= {node.name}
+        for end in ("dport", "sport"):
+            rule = f"ip rule {'add' if is_cut else 'del'} pref 10 ipproto tcp {end} {node.port} unreachable"
+            need(["sh", "-c", f"PATH=$PATH:/usr/sbin; {rule}"])
+
+    def start(self, node: Server, *flags: str) -> None:
+        """Also ends what else keeps the node from answering."""
+        self.set_cut(node, False)
+        if node.name in self.frozen:
+            self.frozen.remove(node.name)
+            node.signal(signal.SIGCONT)
+        if node.name not in self.down:
+            return
+        self.down.remove(node.name)
+        usual = node.flags
+        node.flags = [*usual, *flags]
+        node.launch()
+        node.flags = usual
+        wait.until(f"{node.name} listens", lambda: is_listening(node.port) or not node.is_running())
+
+    def replace_disk(self, node: Server, by: pathlib.Path | None) -> None:
+        self.kill(node)
+        shutil.rmtree(node.data, ignore_errors=True)
+        if by is not None:
+            shutil.copytree(by, node.data)
+
+    def check_processes(self) -> None:
+        """As etcd does, a node with its flags ends when it was removed. The operator then gives it up."""
+        for node in list(self.nodes):
+            if node.name in self.down or node.is_running():
+                continue
+            if self.way != "etcd" or "permanently removed" not in node.log()[-2000:] or node.started().returncode < 0:
+                raise Failure(f"{node.name} has ended with {node.started().returncode}: {node.log()[-600:]}")
+            self.tell(f"{node.name} was removed, and is given up")
+            self.set_cut(node, False)
+            self.nodes.remove(node)

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See copy_gate.h.
+#include "zraft/client/copy_gate.h"
+
+#include <algorithm>
+#include <string>
+
+#include "zraft/client/first_ids.h"
+#include "zraft/raft/lineage.h"
+#include "zraft/raft/quorum.h"
+
+namespace zraft::client {
+namespace {
+
+using net::MemberRole;
+using Reports = std::vector<net::PeerStatus>;
+
+// A member that does not run cannot show that.
+bool has_no_writes(const net::PeerStatus& copy) {
+  if (copy.is(MemberRole::loading, MemberRole::damaged)) return false;
+  if (copy.is(MemberRole::incomplete) && copy.last == raft::Index{}) return true;
+  if (copy.term <= first_entries.term && copy.last <= first_entries.index) return true;
+  return copy.self == founder_id_of(copy.group_id, copy.peer, copy.term);  // it has begun no election
+}
+
+bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row) {
+  if (row.group_id != copy.group_id) return copy.leader.empty() && raft::continues(row.membership, copy.group_id);
+  return row.membership_index <= row.commit && raft::was_removed(row.membership, copy.self);
+}
+
+bool is_voting(const Reports& rows, raft::GroupId group, raft::NodeId id) {
+  return std::ranges::any_of(
+      rows, [&](const net::PeerStatus& row) { return row.group_id == group && row.self == id && can_vote(row); });
+}
+
+}  // namespace
+
+bool can_vote(const net::PeerStatus& member) {
+  using enum MemberRole;
+  return member.is(leader, follower, candidate, learner) && !member.is_being_destroyed;
+}
+
+bool has_newer_log(const net::PeerStatus& member, const net::PeerStatus& other) {
+  const bool has_terms = member.last_term != raft::Term{} && other.last_term != raft::Term{};
+  if (has_terms && member.last_term != other.last_term) return other.last_term < member.last_term;
+  return other.last < member.last;
+}
+
+const net::PeerStatus* best_informed(const Reports& rows, raft::GroupId group) {
+  const auto leads = [](const net::PeerStatus& one, const net::PeerStatus& other) {
+    return one.is(MemberRole::leader) && other.term <= one.term;
+  };
+  const net::PeerStatus* best = nullptr;
+  for (const net::PeerStatus& row : rows) {
+    if (row.group_id != group || row.membership.members.empty()) continue;
+    if (best == nullptr || leads(row, *best) || (!leads(*best, row) && has_newer_log(row, *best))) best = &row;
+  }
+  return best;
+}
+
+Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows) {
+  const auto has_left_out = [&copy](const net::PeerStatus& row) { return was_left_out(copy, row); };
+  if (copy.is(MemberRole::removed) || has_no_writes(copy) || std::ranges::any_of(rows, has_left_out)) return {};
+  Reports all = rows;
+  all.push_back(copy);
+  const net::PeerStatus* const best = best_informed(all, copy.group_id);
+  const auto remains = [&](raft::NodeId id) { return id != copy.self && is_voting(rows, copy.group_id, id); };
+  if (best != nullptr && raft::is_quorum(best->membership, remains)) return {};
+  std::string absent;
+  for (const raft::Member& member : best == nullptr ? std::vector<raft::Member>() : best->membership.members) {
+    if (member.id == copy.self || !best->membership.is_voter(member.id) || remains(member.id)) continue;
+    absent += (absent.empty() ? "" : ", ") + member.peer;
+  }
+  const std::string why = best == nullptr  ? "no other member of its group answers"
+                          : absent.empty() ? "the group has too few other voters"
+                                           : "these voters do not work: " + absent;
+  return fail(Code::conflict, "the group " + copy.group + " has no majority without " + copy.peer +
+                                  ", which may have the only copy of acknowledged writes: " + why);
+}
+
+Result<> check_recovery(const net::PeerStatus& copy, const std::vector<raft::NodeId>& stopped, const Reports& rows) {
+  const auto refuse = [&copy](const std::string& why) {
+    return fail(Code::conflict, "a recovery from " + copy.peer + " could lose acknowledged writes: " + why);
+  };
+  bool is_any_voting = false;
+  for (const net::PeerStatus& row : rows) {
+    if (row.is(MemberRole::removed) || raft::continues(copy.membership, row.group_id)) continue;
+    const bool is_same = row.group_id == copy.group_id;
+    if (raft::continues(row.membership, copy.group_id)) {
+      return refuse(row.peer + " has been recovered already. Start this node as it is, and see zraft health");
+    }
+    if (row.is(MemberRole::leader)) {
+      return refuse(row.peer + (is_same ? " leads the group" : " leads another group with this name") +
+                    ". Start this node as it is, and see zraft health");
+    }
+    if (!is_same) continue;
+    if (row.is(MemberRole::loading)) return refuse(row.peer + " is still loading its copy. Try again");
+    if (has_newer_log(row, copy)) return refuse(row.peer + " has a newer copy. Stop its node, and recover there");
+    is_any_voting = is_any_voting || can_vote(row);
+  }
+  const auto is_there = [&](raft::NodeId id) {
+    return std::ranges::count(stopped, id) != 0 || is_voting(rows, copy.group_id, id);
+  };
+  if (!is_any_voting || !raft::is_quorum(copy.membership, is_there)) return {};
+  return refuse("it is a majority together with the members that run. Start this node as it is");
+}
+
+}  // namespace zraft::client

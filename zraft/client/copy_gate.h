@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Decides whether one member's data, its copy, may be deleted, or may replace the whole group. Both functions are pure.
+// Their evidence is what the nodes report of all groups with that name. A group is known by its id.
+#pragma once
+
+#include <vector>
+
+#include "zraft/base/result.h"
+#include "zraft/net/status.h"
+
+namespace zraft::client {
+
+// True if the member runs with its whole log, and is not about to be destroyed.
+[[nodiscard]] bool can_vote(const net::PeerStatus& member);
+// True if `member` would win an election against `other`. Nodes before version 13 tell only the length of the log.
+[[nodiscard]] bool has_newer_log(const net::PeerStatus& member, const net::PeerStatus& other);
+// The member of this group that knows most: the leader of the latest term, or the one with the newest log. Null: none
+// of them shows a membership.
+[[nodiscard]] const net::PeerStatus* best_informed(const std::vector<net::PeerStatus>& rows, raft::GroupId group);
+
+// A copy may go if it has never taken a write, if its group has gone on without it, or if a majority of the voters
+// works without it: that majority has every acknowledged write. `rows` may include the copy. Errors: conflict.
+[[nodiscard]] Result<> check_deletion(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
+
+// A group may be rebuilt from a stopped copy unless the running members show a better way. `stopped`: the voters whose
+// intact copies could be started too. Errors: conflict.
+[[nodiscard]] Result<> check_recovery(const net::PeerStatus& copy, const std::vector<raft::NodeId>& stopped,
+                                      const std::vector<net::PeerStatus>& rows);
+
+}  // namespace zraft::client

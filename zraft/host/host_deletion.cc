@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The steps of a DestroyPeer at the host: the client's rights, the gate (client/copy_gate.h), the memory of the disk,
+// and then the shard. Meanwhile, other requests that create or remove a member of the group wait.
+#include <algorithm>
+#include <utility>
+
+#include "zraft/client/async_admin.h"
+#include "zraft/client/copy_gate.h"
+#include "zraft/host/formations.h"
+#include "zraft/host/host.h"
+#include "zraft/net/peer_name.h"
+
+namespace zraft::host {
+
+void Host::destroy(net::Request request, Answer answer) {
+  const auto body = std::get<net::DestroyPeer>(request.body);
+  // Clients before version 13 took an empty name for all groups, and sent it to each member.
+  if (const Result<> named = client::check_group_name(body.group); !named) return answer(reply_of(named));
+  formations_->hold(body.group);
+  auto go_on = [this, body, request, answer = std::move(answer)](const Result<>& may) mutable {
+    if (!may) {
+      answer(reply_of(may));
+      return formations_->release(body.group);
+    }
+    if (request.outsider != nullptr || request.is_of_outsider) {
+      request.outsider = nullptr;
+      request.is_of_outsider = false;
+      return destroy(std::move(request), std::move(answer));
+    }
+    Answer told = [this, life = lifetime_.watch(), body, answer = std::move(answer)](net::Reply reply) mutable {
+      if (!life.is_over()) being_destroyed_.erase({body.group_id, body.self});
+      answer(std::move(reply));
+    };
+    formations_->on(body, [this, body, request = std::move(request), told = std::move(told)](Result<> saved) mutable {
+      saved ? serve_change(shard_of(body.group_id), body.group, std::move(request), std::move(told))
+            : told(reply_of(saved));
+      formations_->release(body.group);
+    });
+  };
+  if (request.outsider != nullptr || request.is_of_outsider) {
+    // Only the shard knows the client's rights. It checks them for a request whose condition never holds.
+    std::get<net::DestroyPeer>(request.body).only_at = raft::Index{UINT64_MAX};
+    return serve_at(shard_of(body.group_id), std::move(request), [go_on = std::move(go_on)](net::Reply reply) mutable {
+      go_on(reply.error.code == Code::conflict ? Result<>() : std::unexpected(std::move(reply.error)));
+    });
+  }
+  body.is_checked ? check_deletion(body, std::move(go_on)) : go_on({});
+}
+
+// The member shows first that it is being destroyed, and only then are the others asked. So of two members that are
+// destroyed at the same time, at least one sees the other.
+void Host::check_deletion(const net::DestroyPeer& body, MoveOnlyFunction<void(const Result<>&)> then) {
+  const directories::PeerKey key{body.group_id, body.self};
+  being_destroyed_.insert(key);
+  const auto judged = std::make_shared<MoveOnlyFunction<void(const Result<>&)>>(std::move(then));
+  const auto end = [this, key, judged](const Result<>& may) {
+    if (!may) being_destroyed_.erase(key);
+    (*judged)(may);
+  };
+  serve({.body = net::GetStatus{body.group}}, [this, life = lifetime_.watch(), key, end](net::Reply reply) {
+    if (life.is_over()) return;
+    auto* const status = std::get_if<net::Status>(&reply.body);
+    const Statuses own = status == nullptr ? Statuses() : std::move(status->peers);
+    const auto copy = std::ranges::find(own, key, [](const auto& row) { return std::pair(row.group_id, row.self); });
+    if (copy == own.end() || client::check_deletion(*copy, {})) return end({});
+    // A member that cannot run shows no membership, but the others connect to its node.
+    std::set<std::string> addresses;
+    for (const raft::Member& member : copy->membership.members) {
+      if (member.id != copy->self) addresses.insert(net::address_in(member.peer));
+    }
+    for (std::string& caller : callers().hosts) addresses.insert(std::move(caller));
+    if (checker_ == nullptr) {
+      checker_ = std::make_unique<client::AsyncClient>(loop(), seams_.front().network, client_settings(), random_.fork());
+    }
+    const auto judge = [copy = *copy, end](const Survey& survey, const auto& /*silent*/) {
+      end(client::check_deletion(copy, survey.others));
+    };
+    survey_nodes(loop(), *checker_, copy->group, addresses, judge, options_.cluster);
+  });
+}
+
+}  // namespace zraft::host
