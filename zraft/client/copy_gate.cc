@@ -59,9 +59,13 @@ const net::PeerStatus* best_informed(const Reports& rows, raft::GroupId group) {
   return best;
 }
 
-Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows) {
+bool is_needless(const net::PeerStatus& copy, const Reports& rows) {
   const auto has_left_out = [&copy](const net::PeerStatus& row) { return was_left_out(copy, row); };
-  if (copy.is(MemberRole::removed) || has_no_writes(copy) || std::ranges::any_of(rows, has_left_out)) return {};
+  return copy.is(MemberRole::removed) || has_no_writes(copy) || std::ranges::any_of(rows, has_left_out);
+}
+
+Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows) {
+  if (is_needless(copy, rows)) return {};
   Reports all = rows;
   all.push_back(copy);
   const net::PeerStatus* const best = best_informed(all, copy.group_id);

@@ -19,8 +19,10 @@ namespace zraft::client {
 // of them shows a membership.
 [[nodiscard]] const net::PeerStatus* best_informed(const std::vector<net::PeerStatus>& rows, raft::GroupId group);
 
-// A copy may go if it has never taken a write, if its group has gone on without it, or if a majority of the voters
-// works without it: that majority has every acknowledged write. `rows` may include the copy. Errors: conflict.
+// True if the copy has never taken a write, or its group has gone on without it.
+[[nodiscard]] bool is_needless(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
+// A copy may go if it is needless, or if a majority of the voters works without it: that majority has every
+// acknowledged write. `rows` may include the copy. Errors: conflict.
 [[nodiscard]] Result<> check_deletion(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
 
 // A group may be rebuilt from a stopped copy unless the running members show a better way. `stopped`: the voters whose

@@ -113,6 +113,9 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
 void destroy_copy(AsyncClient& client, const Rows& rows, const MemberStatus& copy, Caution caution, Instant deadline,
                   MoveOnlyFunction<void(Result<>)> done) {
   const net::PeerStatus& member = copy.status;
+  // The node may not know where the group is that has gone on without it.
+  const bool is_left_over = is_needless(member, statuses_in(rows)) && !is_needless(member, {});
+  caution.is_checked = caution.is_checked && !is_left_over;
   if (caution.is_checked && (caution.is_dry_run || member.version_newest < versions::v13)) {
     if (Result<> may = check_deletion(member, statuses_in(rows)); !may) return done(std::move(may));
   }

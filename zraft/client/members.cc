@@ -256,8 +256,8 @@ class Changing final : public Looking {
       return row.status.group_id == leader.status.group_id && row.status.self == id &&
              (can_vote(row.status) || row.status.is(net::MemberRole::incomplete));
     };
-    const bool is_needless = change_.is_only_if_needed && listed != nullptr && std::ranges::any_of(rows, is_running);
-    if (is_needless || (listed != nullptr && listed->id != id)) return end_renewal(peer);
+    const bool works = change_.is_only_if_needed && listed != nullptr && std::ranges::any_of(rows, is_running);
+    if (works || (listed != nullptr && listed->id != id)) return end_renewal(peer);
     for (const MemberStatus& row : rows) {
       if (row.address != net::address_in(peer) || row.error.code == Code::not_found) continue;
       if (row.error.code != Code::ok) return wait(peer + ": " + row.error.text);

@@ -63,7 +63,7 @@ void Host::check_deletion(const net::DestroyPeer& body, MoveOnlyFunction<void(co
     auto* const status = std::get_if<net::Status>(&reply.body);
     const Statuses own = status == nullptr ? Statuses() : std::move(status->peers);
     const auto copy = std::ranges::find(own, key, [](const auto& row) { return std::pair(row.group_id, row.self); });
-    if (copy == own.end() || client::check_deletion(*copy, {})) return end({});
+    if (copy == own.end() || client::is_needless(*copy, {})) return end({});
     // A member that cannot run shows no membership, but the others connect to its node.
     std::set<std::string> addresses;
     for (const raft::Member& member : copy->membership.members) {
