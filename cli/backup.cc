@@ -65,7 +65,8 @@ class TemporaryDirectory {
 Result<std::unique_ptr<node::StateMachine>> make_store(const std::string& backend, const std::string& directory) {
   if (backend == "rocksdb") return machines::RocksKv::open(directory);
   if (backend == "memory") return std::make_unique<machines::MemoryKv>();
-  if (backend == "memory-counted") return std::make_unique<machines::MemoryKv>(machines::KvLimits{}, machines::Revisions::counted);
+  if (backend == "memory-counted")
+    return std::make_unique<machines::MemoryKv>(machines::KvLimits{}, machines::Revisions::counted);
   return fail(Code::unsupported, "zraft does not contain the state machine " + backend +
                                      "; its program can call zraft::backup::take_backup_of_disk()");
 }
@@ -138,21 +139,28 @@ Outcome back_up_to_stdout(const Command& command, Backup backup) {
 }
 
 // The nodes without a member join those that have one.
-Outcome complete_restore(const Command& command, const Restore& restore) {
+Outcome complete_restore(const Command& command, const Restore& restore, const Error& exists) {
   const auto client =
       client::Client::connect({.hosts = command.hosts, .group = command.group, .name = "zraft", .tls = command.tls});
   if (!client) return failed(command, client.error());
   const std::vector<client::MemberStatus> rows = (*client)->status(command.timeout);
-  const auto member = std::ranges::find_if(rows, [](const client::MemberStatus& row) {
+  const auto is_member = [](const client::MemberStatus& row) {
     return !row.status.backend.empty() && !row.status.is(net::MemberRole::removed);
-  });
-  if (member == rows.end()) {
-    return failed(command, {Code::already_present, "only removed members have the name " + command.group + "; destroy them first"});
+  };
+  const auto member = std::ranges::max_element(
+      rows, {}, [&](const client::MemberStatus& row) { return std::pair(is_member(row), row.status.last); });
+  if (member == rows.end() || !is_member(*member)) return failed(command, exists);
+  // The log of a restored group begins where the backup ends.
+  if (const auto backup = backup::verify_backup(restore.file); backup && member->status.last < backup->index) {
+    return failed(command, {exists.code, exists.text + "; that group was not restored from this backup"});
   }
-  const Result<> whole = (*client)->ensure_group({command.group, restore.peers, member->status.backend}, command.timeout);
+  const Result<> whole =
+      (*client)->ensure_group({command.group, restore.peers, member->status.backend}, command.timeout);
   if (!whole) return failed(command, whole.error());
   const std::string text = "the group " + command.group + " exists already, and was not restored again\n";
-  return {Exit::done, command.format == Format::json ? client::line_of({{"group", command.group}, {"existed", true}}) : text, {}};
+  return {Exit::done,
+          command.format == Format::json ? client::line_of({{"group", command.group}, {"existed", true}}) : text,
+          {}};
 }
 
 }  // namespace
@@ -227,7 +235,7 @@ Outcome run_restore(const Command& command, const Restore& restore) {
   const auto tell = [](LogLevel, std::string_view text) { std::cerr << "zraft: " << text << "\n"; };
   const auto restored = *is_of_etcd ? etcd::restore_snapshot_file(options, tell) : backup::restore_backup(options);
   if (!restored && restored.error().code == Code::already_present && command.is_only_if_needed) {
-    return complete_restore(command, restore);
+    return complete_restore(command, restore, restored.error());
   }
   if (!restored) return failed_to_read(command, restored.error());
   if (restored->backup.is_unconfirmed) print_problem("zraft: " + restore.file + unconfirmed_text + "\n");

@@ -65,7 +65,8 @@ void remove_old(const BackupAll& all, const std::string& group, raft::GroupId id
     }
   }
   if (of_others > 0 && older.empty() && all.keep > 0) {
-    print_problem("zraft: " + group + " is another group than that of the earlier backups with its name; they are kept " +
+    print_problem("zraft: " + group +
+                  " is another group than that of the earlier backups with its name; they are kept " +
                   "until you delete them\n");
   }
   while (all.keep > 0 && older.size() >= all.keep) excess.insert(older.extract(older.begin()));
@@ -119,7 +120,8 @@ Outcome back_up(const Command& command, const BackupAll& all, bool& has_begun) {
     const Outcome outcome = run_backup(one, {all.directory + "/" + name, all.bytes_per_second, true});
     if (!print(outcome)) return unprinted();
     if (outcome.status == Exit::done) {
-      if (const auto its_id = backup::group_id_in(all.directory + "/" + name)) remove_old(all, group, *its_id, name, false);
+      if (const auto its_id = backup::group_id_in(all.directory + "/" + name))
+        remove_old(all, group, *its_id, name, false);
     } else {
       std::fprintf(stderr, "zraft: the group %s has no new backup that can be used\n", group.c_str());
       if (all_done.status == Exit::done) all_done.status = outcome.status;

@@ -114,7 +114,8 @@ std::string first_empty_in(const CLI::App& app) {
     // A list may end with a comma.
     const bool is_list = option->get_delimiter() != '\0';
     const auto& words = option->results();
-    if (is_list ? std::ranges::all_of(words, is_blank) : std::ranges::any_of(words, is_blank)) return option->get_name();
+    if (is_list ? std::ranges::all_of(words, is_blank) : std::ranges::any_of(words, is_blank))
+      return option->get_name();
   }
   return app.get_subcommands().empty() ? "" : first_empty_in(*app.get_subcommands().front());
 }
@@ -168,7 +169,8 @@ class Grammar {
     add_tls(app_, words_.tls, words_.certificates);
     on("certs", {.action = [](const Words& words) { return words.certificates; }});
     add_role(app_, words_.role);
-    add_if_needed(add_dry_run(app_.get_subcommand("role")->get_subcommand("remove")), "Succeed if CLIENT has no roles.");
+    add_if_needed(add_dry_run(app_.get_subcommand("role")->get_subcommand("remove")),
+                  "Succeed if CLIENT has no roles.");
     on("role", {.action = [](const Words& words) { return checked(words.role); }});
   }
 
@@ -404,7 +406,11 @@ class Grammar {
                              change.voters = words.new_peers;
                              change.only_if = words.old_peers;
                            });
-    add_dry_run(set)->add_option("--old", words_.old_peers, "Current members.")->required()->delimiter(',')->type_name("PEER,...");
+    add_dry_run(set)
+        ->add_option("--old", words_.old_peers, "Current members.")
+        ->required()
+        ->delimiter(',')
+        ->type_name("PEER,...");
     set->add_option("--new", words_.new_peers, "New members.")->required()->delimiter(',')->type_name("PEER,...");
   }
 
@@ -473,7 +479,7 @@ class Grammar {
         ->check(not_negative())
         ->type_name("BYTES/s");
     add_dry_run(restore, "Verify the file and ask the nodes, but change nothing.");
-    add_if_needed(restore, "Succeed if a group of this name exists, and start its missing members.");
+    add_if_needed(restore, "Succeed if the group was restored already, and start its missing members.");
   }
 
   void add_sessions() {

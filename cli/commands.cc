@@ -130,14 +130,16 @@ class Conversation {
     return done(members_table(leader->status, rows), members_json(leader->status, rows));
   }
   Outcome operator()(const Change& change) {
-    meet_members();
+    const std::string strangers = strangers_among(change.change.gone, meet_members());
     if (const auto changed = change_members(change.change); !changed) return failed(changed.error());
     Outcome members = (*this)(Members{});
-    if (command_.is_dry_run) members.problem += "zraft: the change is possible; nothing was changed\n";
-    if (members.status == Exit::done || command_.is_dry_run) return members;
-    // A leader that has removed itself leaves a short time without one.
-    members.problem += "zraft: the change is complete, but its result could not be read\n";
-    return {Exit::done, in_json(members_json({}, {})), members.problem};
+    // A leader that has removed itself leaves a short time without one. An empty change waits for the next.
+    if (members.status != Exit::done && client_.change_members({.group = command_.group}, nullptr, command_.timeout)) {
+      members = (*this)(Members{});
+    }
+    if (members.status != Exit::done) members = {Exit::done, in_json("{}\n"), members.problem};
+    members.problem += strangers + (command_.is_dry_run ? "zraft: the change is possible; nothing was changed\n" : "");
+    return members;
   }
   Outcome operator()(const Transfer& transfer) {
     const auto leader = client_.transfer_leadership(command_.group, transfer.peer, command_.timeout);
@@ -206,9 +208,6 @@ class Conversation {
                                  error.code == Code::all_failed || error.code == Code::timeout_unknown_outcome;
     const std::string why =
         may_lack_leader ? no_leader(client_.status(std::min(command_.timeout, explanation_timeout))) : std::string();
-    if (error.code == Code::conflict && error.text.contains("has no majority without") && !command_.is_forced) {
-      error.text += ". See zraft health, or give --force to delete it all the same";
-    }
     const bool is_unknown = error.code == Code::timeout_unknown_outcome;
     if (!why.empty()) error.text = is_unknown ? error.text + "; " + why : why;
     return cli::failed(command_, error);
@@ -217,7 +216,9 @@ class Conversation {
   [[nodiscard]] Outcome strange() { return failed(kv::not_a_store()); }
 
   // After the change, its result is read from any member, because the given host may not run any more.
-  void meet_members() { static_cast<void>(client_.status(std::min(command_.timeout, explanation_timeout))); }
+  std::vector<client::MemberStatus> meet_members() {
+    return client_.status(std::min(command_.timeout, explanation_timeout));
+  }
 
   // A node must not be without the roles until its former member is destroyed and a new one is added.
   Result<> destroy_former_members(const client::MemberChange& change) {

@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <map>
 
+#include "zraft/client/change_plan.h"
+
 namespace zraft::cli {
 namespace {
 
@@ -53,6 +55,16 @@ std::string no_leader(const std::vector<client::MemberStatus>& rows) {
   if (there.empty()) return {};
   if (silent.empty()) return "no leader yet: the members elect one. Try again, or see zraft health";
   return "no leader: a majority does not run. These members answer: " + there + "; these do not: " + silent;
+}
+
+std::string strangers_among(const std::vector<std::string>& peers, const std::vector<client::MemberStatus>& rows) {
+  const client::MemberStatus* const leader = client::leader_of(rows);
+  std::string text;
+  for (const std::string& peer : peers) {
+    if (leader == nullptr || client::member_at(leader->status.membership, peer) != nullptr) continue;
+    text += "zraft: " + peer + " was not a member\n";
+  }
+  return text;
 }
 
 }  // namespace zraft::cli

@@ -20,4 +20,8 @@ namespace zraft::cli {
 // Says which members answer and which do not. Returns an empty text if a member knows a leader, or if none answers.
 [[nodiscard]] std::string no_leader(const std::vector<client::MemberStatus>& rows);
 
+// A line for each of these peers that the leader does not list, because it may be a typing error.
+[[nodiscard]] std::string strangers_among(const std::vector<std::string>& peers,
+                                          const std::vector<client::MemberStatus>& rows);
+
 }  // namespace zraft::cli

@@ -12,6 +12,7 @@
 #include <tuple>
 #include <utility>
 
+#include "zraft/client/advice.h"
 #include "zraft/client/copy_gate.h"
 #include "zraft/client/json.h"
 #include "zraft/client/member_problem.h"
@@ -26,23 +27,10 @@ namespace {
 using client::MemberStatus;
 using net::MemberRole;
 using Action = Advice::Action;
-using Line = std::vector<std::string>;
+using Line = client::CommandWords;
 
 bool is_present(const MemberStatus& row) { return row.error.code == Code::ok && !row.status.is(MemberRole::removed); }
 bool is_forming(const MemberStatus& row) { return row.status.role == "forming" || row.status.role == "founding"; }
-
-// An argument that begins with a dash must follow `--`, and so must all others then.
-Line zraft_line(const std::string& host, const std::string& verb, const Line& arguments, const Line& options = {}) {
-  Line line{"zraft"};
-  if (!host.empty()) line.insert(line.end(), {"--hosts", host});
-  line.push_back(verb);
-  const bool has_dash = std::ranges::any_of(arguments, [](const std::string& word) { return word.starts_with('-'); });
-  const Line dashes{"--"};
-  for (const Line* part : has_dash ? std::vector{&options, &dashes, &arguments} : std::vector{&arguments, &options}) {
-    line.insert(line.end(), part->begin(), part->end());
-  }
-  return line;
-}
 
 // All that the nodes report under one name.
 class GroupHealth {
@@ -56,8 +44,9 @@ class GroupHealth {
       has_etcd_flags_ = has_etcd_flags_ || row->status.serves_only_peers;
     }
     if (members_.empty()) return;
-    id_ = (*std::ranges::max_element(members_, {}, [this](const MemberStatus* row) { return rank(row->status); }))
-              ->status.group_id;
+    id_ = (*std::ranges::max_element(members_, {}, [this](const MemberStatus* row) {
+            return rank(row->status);
+          }))->status.group_id;
     if (const net::PeerStatus* best = client::best_informed(reports_, id_)) membership_ = best->membership;
     for (const MemberStatus* row : members_) {
       if (row->status.group_id == id_ && !row->status.leader.empty()) led_ = row;
@@ -135,13 +124,13 @@ class GroupHealth {
   void tell_left_over(const MemberStatus& row) {
     const std::string text = row.peer + ": the group continues without it, and does not need its data: ";
     if (row.status.serves_only_peers) return tell(text + "stop its node, and move its data directory away");
-    const Line line = zraft_line(row.address, "destroy", {name_, row.peer});
+    const Line line = client::command_of(row.address, "destroy", {name_, row.peer});
     tell(text + "run: " + client::shell_line(line), {Action::run, row.peer, line});
   }
 
   void tell_rival(const MemberStatus& row) {
     const auto destruction_of = [this](const MemberStatus& at) {
-      return zraft_line(at.address, "destroy", {name_}, {"--id", std::to_string(at.status.group_id.value)});
+      return client::command_of(at.address, "destroy", {name_}, {"--id", std::to_string(at.status.group_id.value)});
     };
     const MemberStatus& own = **std::ranges::find(members_, id_, [](const auto* one) { return one->status.group_id; });
     const std::string text = "two different groups have this name, one at " + own.peer + " and one at " + row.peer +
@@ -152,8 +141,8 @@ class GroupHealth {
                   {Action::run, row.peer, destruction_of(row)});
     }
     tell(text + "Each may have writes that the other lacks. Save both with zraft backup, and choose. To give up the " +
-         "first: " + client::shell_line(destruction_of(own)) + ". To give up the second: " +
-         client::shell_line(destruction_of(row)));
+         "first: " + client::shell_line(destruction_of(own)) +
+         ". To give up the second: " + client::shell_line(destruction_of(row)));
   }
 
   void check_majority() {
@@ -178,12 +167,14 @@ class GroupHealth {
         std::ranges::any_of(membership_.members, [this](const auto& member) { return silence_of(member) != nullptr; });
     const std::string start = "a majority of the voters must run and reach each other";
     if (newest == nullptr) {
-      return tell(text + (is_any_silent ? start : "no member has a usable copy. Mount their disks, or restore a backup"),
-                  {is_any_silent ? Action::wait : Action::decide});
+      return tell(
+          text + (is_any_silent ? start : "no member has a usable copy. Mount their disks, or restore a backup"),
+          {is_any_silent ? Action::wait : Action::decide});
     }
-    const Advice rebuild =
-        has_etcd_flags_ ? Advice{Action::restart_with, newest->peer, {"--force-new-cluster"}}
-                        : Advice{Action::run_stopped, newest->peer, zraft_line({}, "recover", {name_}, {"--data", "DIR", "--apply"})};
+    const Advice rebuild = has_etcd_flags_
+                               ? Advice{Action::restart_with, newest->peer, {"--force-new-cluster"}}
+                               : Advice{Action::run_stopped, newest->peer,
+                                        client::command_of({}, "recover", {name_}, {"--data", "DIR", "--apply"})};
     const std::string how = (has_etcd_flags_ ? "restart the node of " + newest->peer + " once with "
                                              : "stop the node of " + newest->peer + ", and run there: ") +
                             client::shell_line(rebuild.command);
@@ -204,7 +195,8 @@ class GroupHealth {
   void check_member(const MemberStatus& row) {
     const net::PeerStatus& member = row.status;
     // Its node did not run when it was removed, and so it cannot know.
-    const bool has_joined = member.membership.find(member.self) != nullptr || raft::was_removed(membership_, member.self);
+    const bool has_joined =
+        member.membership.find(member.self) != nullptr || raft::was_removed(membership_, member.self);
     const bool is_left_over = has_joined && member.leader.empty() && membership_.find(member.self) == nullptr;
     if (is_left_over && client::check_deletion(member, reports_)) return tell_left_over(row);
     if (led_ == nullptr && member.problem.empty()) return;
@@ -213,20 +205,36 @@ class GroupHealth {
     // An interrupted change has started this member, and has not added it. The group does not count on it.
     const bool is_unlisted = membership_.find(member.self) == nullptr && member.last == raft::Index{};
     if (is_unlisted && member.problem.empty() && !member.is(MemberRole::loading)) return;
+    if (member.is(MemberRole::damaged) && led_ != nullptr && client::check_deletion(member, reports_)) {
+      return tell_damaged(row);
+    }
     tell(row.peer + ": " + problem, {member.problem.empty() ? Action::wait : Action::decide, row.peer});
   }
 
-  // The node says what it waits for, and for etcd's flags also the command that adds it.
+  // A new member would fail too if the cause is the disk or the program, so a person must read the cause.
+  void tell_damaged(const MemberStatus& row) {
+    const std::string text = row.peer + ": " + row.status.problem;
+    if (row.status.fetching.bytes_total > 0) return tell(text + ". It fetches a snapshot", {Action::wait, row.peer});
+    const std::string others = ". The others have all its writes. To fetch them anew, ";
+    if (has_etcd_flags_) {
+      return tell(text + others + "stop its node, move its data away, and start it", {Action::decide, row.peer});
+    }
+    const Line line = client::renewal_of(led_->address, name_, row.peer);
+    tell(text + others + "run: " + client::shell_line(line), {Action::decide, row.peer, line});
+  }
+
+  // The node says what it waits for. With etcd's flags, only it knows the arguments of the command that adds it.
   void check_forming(const MemberStatus& row) {
     const std::string& problem = row.status.problem;
     Advice advice{Action::wait, row.peer};
-    const std::size_t command = std::min(problem.find("etcdctl member add "), problem.find("zraft add "));
-    if (led_ != nullptr && command != std::string::npos) {
-      advice.action = Action::run;
-      if (!has_etcd_flags_) advice.command = zraft_line(led_->address, "add", {name_, row.peer});
-      std::istringstream words(has_etcd_flags_ ? problem.substr(command, problem.find(", ", command) - command) : "");
-      for (std::string word; words >> word;) advice.command.push_back(word);
-      if (has_etcd_flags_) advice.command.insert(advice.command.begin() + 1, {"--endpoints", led_->status.etcd_address});
+    const std::size_t of_etcd = problem.find("etcdctl member add ");
+    if (led_ != nullptr && !has_etcd_flags_ && (problem.contains("To add one") || of_etcd != std::string::npos)) {
+      advice = {Action::run, row.peer, client::command_of(led_->address, "add", {name_, row.peer})};
+    } else if (led_ != nullptr && of_etcd != std::string::npos) {
+      advice = {Action::run, row.peer, {"etcdctl", "--endpoints", led_->status.etcd_address}};
+      std::istringstream words(problem.substr(of_etcd, problem.find(", ", of_etcd) - of_etcd));
+      std::string word;
+      for (words >> word; words >> word;) advice.command.push_back(word);
     }
     tell(row.peer + ": " + (problem.empty() ? "it is about to form or join the group" : problem), std::move(advice));
   }
@@ -240,7 +248,9 @@ class GroupHealth {
       return tell(member.peer + " does not answer (" + silence->error.text + "): start this node" + if_lost(member),
                   {Action::start, member.peer});
     }
-    const auto is_its_node = [&member](const MemberStatus* row) { return row->address == net::address_in(member.peer); };
+    const auto is_its_node = [&member](const MemberStatus* row) {
+      return row->address == net::address_in(member.peer);
+    };
     const bool is_to_vote = is_voter || std::ranges::count(membership_.promoting, member.id) != 0;
     if (!is_to_vote || std::ranges::any_of(forming_, is_its_node)) return;
     const bool can_replace = led_ != nullptr && !has_etcd_flags_;
@@ -248,8 +258,9 @@ class GroupHealth {
       return is_its_node(row) && !client::check_deletion(row->status, reports_);
     });
     if (has_other_group) return;  // which was told
-    const Line line = zraft_line(can_replace ? led_->address : "", "replace", {name_, member.peer, member.peer}, {"--if-needed"});
-    tell(member.peer + ": " + (can_replace ? client::problem_of_lost(name_, member.peer, true) : "its node has no data for it"),
+    const Line line = client::renewal_of(can_replace ? led_->address : "", name_, member.peer);
+    tell(member.peer + ": " +
+             (can_replace ? client::problem_of_lost(name_, member.peer, true) : "its node has no data for it"),
          can_replace ? Advice{Action::run, member.peer, line} : Advice{Action::wait});
   }
 
@@ -257,7 +268,8 @@ class GroupHealth {
   [[nodiscard]] std::string if_lost(const raft::Member& member) const {
     if (led_ == nullptr) return {};
     if (!has_etcd_flags_) {
-      return ". If it is lost for good: " + client::shell_line(zraft_line({}, "replace", {name_, member.peer, "NEW"}));
+      return ". If it is lost for good: " +
+             client::shell_line(client::command_of({}, "replace", {name_, member.peer, "NEW"}));
     }
     std::ostringstream id;
     id << std::hex << member.id.value;
@@ -288,8 +300,8 @@ void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const raft::
     const std::string host = of_roles.members.empty() ? "" : net::address_in(of_roles.members.front().peer);
     to.push_back({roles::roles_group,
                   row.peer + ": its node does not know what clients may do; run: " +
-                      client::shell_line(zraft_line({}, "add", arguments)),
-                  {Action::run, row.peer, zraft_line(host, "add", arguments)}});
+                      client::shell_line(client::command_of({}, "add", arguments)),
+                  {Action::run, row.peer, client::command_of(host, "add", arguments)}});
   }
 }
 
@@ -316,13 +328,16 @@ std::vector<HealthProblem> health_problems(const std::vector<MemberStatus>& rows
     const bool answers = row->error.code == Code::not_found;
     // A node without the requested group is not a problem.
     if (members_of_all.contains(peer) || (answers && !groups.empty())) continue;
-    problems.push_back({"", peer + ": " + row->error.text + (answers ? "; " : "; start this node, or ") + "check --hosts and --group",
-                        {answers ? Action::decide : Action::start, peer}});
+    problems.push_back(
+        {"",
+         peer + ": " + row->error.text + (answers ? "; " : "; start this node, or ") + "check --hosts and --group",
+         {answers ? Action::decide : Action::start, peer}});
   }
   // A node without groups has no row.
   if (groups.empty() && problems.empty()) {
-    problems.push_back({"", "the nodes have no groups: if they had some, mount their disks and restart them, or run "
-                            "zraft restore; if they are new, run zraft create"});
+    problems.push_back({"",
+                        "the nodes have no groups: if they had some, mount their disks and restart them, or run "
+                        "zraft restore; if they are new, run zraft create"});
   }
   return problems;
 }

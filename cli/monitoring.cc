@@ -16,7 +16,7 @@
 #include "cli/health.h"
 #include "cli/monitoring_report.h"
 #include "cli/printing.h"
-#include "zraft/client/member_problem.h"
+#include "zraft/client/status_rows.h"
 
 namespace zraft::cli {
 namespace {

@@ -122,12 +122,15 @@ Outcome run_recover(const Command& command, const Recover& recover) {
   const std::vector<raft::NodeId> stopped = directories::voters_in(recovery.survey, copy);
   const bool is_alone = copy.membership.voters == std::vector{copy.entry.self} && !copy.membership.is_joint();
   if (command.is_only_if_needed && is_alone && std::ranges::count(stopped, copy.entry.self) != 0) {
-    return {Exit::done, command.format == Format::json ? recovery_json(recovery) : copy.entry.peer + " is the only voter already\n", {}};
+    return {Exit::done,
+            command.format == Format::json ? recovery_json(recovery) : copy.entry.peer + " is the only voter already\n",
+            {}};
   }
-  Result<> may = command.is_forced
-                     ? Result<>()
-                     : client::ask_before_recovery(directories::status_of(copy), stopped,
-                                                   {.hosts = command.hosts, .name = "zraft", .tls = command.tls}, command.timeout);
+  Result<> may =
+      command.is_forced
+          ? Result<>()
+          : client::ask_before_recovery(directories::status_of(copy), stopped,
+                                        {.hosts = command.hosts, .name = "zraft", .tls = command.tls}, command.timeout);
   if (!may) may.error().text += ". Nothing was changed; --force recovers all the same";
   if (!may && recover.applies) return failed(command, may.error());
   std::string problems = may ? "" : "zraft: --apply would be refused: " + may.error().text + "\n";

@@ -9,6 +9,7 @@
 #include <set>
 #include <utility>
 
+#include "zraft/client/advice.h"
 #include "zraft/client/json.h"
 #include "zraft/client/kv_client.h"
 #include "zraft/roles/roles.h"
@@ -168,8 +169,8 @@ Result<> check_loss_of_roles(const std::vector<client::MemberStatus>& rows, cons
   const std::string group = roles::roles_group;
   return fail(Code::conflict, "the node " + node->name + " has other groups, and without a member of " + group +
                                   " it would let every client do everything; first destroy its other members, or make "
-                                  "this one anew: zraft replace " +
-                                  group + " " + peer + " " + peer);
+                                  "this one anew: " +
+                                  client::shell_line(client::command_of({}, "replace", {group, peer, peer})));
 }
 
 Result<> check_loss_of_roles(const Command& command, const std::string& peer) {

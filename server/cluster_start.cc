@@ -259,6 +259,7 @@ Result<etcd::Candidacy> prepare_cluster(const Settings& settings, const LogSink&
   auto own = candidacy_in_directories(settings, log);
   if (!own) return own;
   own->places = places_of(settings);
+  own->takes_commands = !settings.host.host.serves_only_peers;
   own->self.name = settings.cluster.member_name.empty() ? own->node : settings.cluster.member_name;
   own->self.client_urls = settings.cluster.client_urls;
   std::ranges::sort(own->self.client_urls);

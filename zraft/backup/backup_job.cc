@@ -8,8 +8,9 @@
 #include <utility>
 
 #include "zraft/base/versions.h"
+#include "zraft/client/advice.h"
 #include "zraft/client/async_admin.h"
-#include "zraft/client/member_problem.h"
+#include "zraft/client/status_rows.h"
 #include "zraft/net/address.h"
 
 namespace zraft::backup {
@@ -27,9 +28,10 @@ bool can_deliver(const client::MemberStatus& member) {
 }
 
 Error no_leader(const std::string& group) {
-  return {Code::not_leader, "no leader confirms that a member has all writes of " + group +
-                                "; see zraft health. To save all that one node has, stop it, and run there: " +
-                                client::shell_line({"zraft", "backup", group, "FILE", "--data", "DIR"})};
+  return {Code::not_leader,
+          "no leader confirms that a member has all writes of " + group +
+              "; see zraft health. To save all that one node has, stop it, and run there: " +
+              client::shell_line(client::command_of({}, "backup", {group, "FILE"}, {"--data", "DIR"}))};
 }
 
 }  // namespace

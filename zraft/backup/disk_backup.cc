@@ -61,8 +61,8 @@ Result<> back_up_copy(const directories::StoppedHost& host, const directories::G
                                        "directories of the node, or run zraft recover and then take a backup");
   }
   // The program that has given the state machine can tell which of its versions it understands.
-  const auto machine =
-      session::SessionMachine::open(std::move(state), session::entries_compared, versions::newest, {.program_version = UINT32_MAX});
+  const auto machine = session::SessionMachine::open(std::move(state), session::entries_compared, versions::newest,
+                                                     {.program_version = UINT32_MAX});
   if (!machine) return fail(machine);
   const auto meta = replay(host, copy, **machine);
   if (!meta) return fail(meta);
@@ -70,9 +70,9 @@ Result<> back_up_copy(const directories::StoppedHost& host, const directories::G
   if (!task) return fail(task);
   const std::string directory = "snapshots";
   if (Result<> made = scratch.make_directory(directory); !made) return made;
-  const auto manifest = storage::write_snapshot(
-      scratch, directory, copy.entry.group_id, copy.entry.backend, *meta,
-      [&task](node::SnapshotWriter& to) { return node::guarded([&] { return (*task)(to); }); });
+  const auto manifest =
+      storage::write_snapshot(scratch, directory, copy.entry.group_id, copy.entry.backend, *meta,
+                              [&task](node::SnapshotWriter& to) { return node::guarded([&] { return (*task)(to); }); });
   return manifest ? pack(scratch, directory, *manifest, writer) : fail(manifest);
 }
 

@@ -181,7 +181,7 @@ class Creation : public std::enable_shared_from_this<Creation> {
     std::vector<raft::Member> doubtful = membership_.members;
     std::erase_if(doubtful, [this](const raft::Member& member) { return std::ranges::count(in_use_, member) != 0; });
     finish(fail(why.code, why.text + "; the group has a leader and was kept, but may lack its member at " +
-                              peers_in(doubtful) + ": replace each that `zraft status` shows as missing with itself"));
+                              peers_in(doubtful) + ": repeat the command with --if-needed"));
   }
 
   [[nodiscard]] static std::string peers_in(const std::vector<raft::Member>& members) {
@@ -367,7 +367,8 @@ void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::stri
   if (const Result<> good = name == nullptr ? Result<>() : check_group_name(*name); !good) {
     return loop.post([good, done = std::move(done)]() mutable { done({{.error = good.error()}}); });
   }
-  auto gathering = std::make_shared<Gathering>(session, name == nullptr ? "" : *name, deadline, std::move(done), former);
+  auto gathering =
+      std::make_shared<Gathering>(session, name == nullptr ? "" : *name, deadline, std::move(done), former);
   loop.post([gathering, hosts = std::move(hosts)] {
     for (const std::string& host : hosts) gathering->ask(host);
   });

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <string>
 
-#include "zraft/client/first_ids.h"
 #include "zraft/raft/lineage.h"
 #include "zraft/raft/quorum.h"
 
@@ -17,11 +16,14 @@ using net::MemberRole;
 using Reports = std::vector<net::PeerStatus>;
 
 // A member that does not run cannot show that.
-bool has_no_writes(const net::PeerStatus& copy) {
-  if (copy.is(MemberRole::loading, MemberRole::damaged)) return false;
-  if (copy.is(MemberRole::incomplete) && copy.last == raft::Index{}) return true;
-  if (copy.term <= first_entries.term && copy.last <= first_entries.index) return true;
-  return copy.self == founder_id_of(copy.group_id, copy.peer, copy.term);  // it has begun no election
+bool has_no_writes(const net::PeerStatus& copy, const Reports& rows, raft::Position first) {
+  if (copy.is(MemberRole::loading, MemberRole::damaged, MemberRole::stopped)) return false;
+  if (copy.term <= first.term && copy.last <= first.index) return true;
+  if (copy.self == founder_id_of(copy.group_id, copy.peer, copy.term)) return true;  // it has begun no election
+  if (copy.last != raft::Index{} || rows.empty()) return false;
+  // An empty voter may still be needed for the majority of another one that has a log.
+  const auto has_log = [&copy](const auto& row) { return row.group_id == copy.group_id && row.last != raft::Index{}; };
+  return copy.is(MemberRole::incomplete) || std::ranges::none_of(rows, has_log);
 }
 
 bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row) {
@@ -39,6 +41,16 @@ bool is_voting(const Reports& rows, raft::GroupId group, raft::NodeId id) {
 bool can_vote(const net::PeerStatus& member) {
   using enum MemberRole;
   return member.is(leader, follower, candidate, learner) && !member.is_being_destroyed;
+}
+
+bool is_running(const Reports& rows, raft::GroupId group, raft::NodeId id) {
+  return std::ranges::any_of(rows, [&](const net::PeerStatus& row) {
+    return row.group_id == group && row.self == id && (can_vote(row) || row.is(MemberRole::incomplete));
+  });
+}
+
+bool has_majority(const Reports& rows, raft::GroupId group, const raft::Membership& of) {
+  return !of.voters.empty() && raft::is_quorum(of, [&](raft::NodeId id) { return is_voting(rows, group, id); });
 }
 
 bool has_newer_log(const net::PeerStatus& member, const net::PeerStatus& other) {
@@ -59,16 +71,14 @@ const net::PeerStatus* best_informed(const Reports& rows, raft::GroupId group) {
   return best;
 }
 
-bool is_needless(const net::PeerStatus& copy, const Reports& rows) {
+bool is_needless(const net::PeerStatus& copy, const Reports& rows, raft::Position first) {
   const auto has_left_out = [&copy](const net::PeerStatus& row) { return was_left_out(copy, row); };
-  return copy.is(MemberRole::removed) || has_no_writes(copy) || std::ranges::any_of(rows, has_left_out);
+  return copy.is(MemberRole::removed) || has_no_writes(copy, rows, first) || std::ranges::any_of(rows, has_left_out);
 }
 
-Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows) {
-  if (is_needless(copy, rows)) return {};
-  Reports all = rows;
-  all.push_back(copy);
-  const net::PeerStatus* const best = best_informed(all, copy.group_id);
+Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows, raft::Position first) {
+  if (is_needless(copy, rows, first)) return {};
+  const net::PeerStatus* const best = best_informed(rows, copy.group_id);
   const auto remains = [&](raft::NodeId id) { return id != copy.self && is_voting(rows, copy.group_id, id); };
   if (best != nullptr && raft::is_quorum(best->membership, remains)) return {};
   std::string absent;
@@ -80,7 +90,8 @@ Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows) {
                           : absent.empty() ? "the group has too few other voters"
                                            : "these voters do not work: " + absent;
   return fail(Code::conflict, "the group " + copy.group + " has no majority without " + copy.peer +
-                                  ", which may have the only copy of acknowledged writes: " + why);
+                                  ", which may have the only copy of acknowledged writes: " + why +
+                                  ". See zraft health; only --force deletes it now");
 }
 
 Result<> check_recovery(const net::PeerStatus& copy, const std::vector<raft::NodeId>& stopped, const Reports& rows) {

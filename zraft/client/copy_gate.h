@@ -1,29 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Decides whether one member's data, its copy, may be deleted, or may replace the whole group. Both functions are pure.
-// Their evidence is what the nodes report of all groups with that name. A group is known by its id.
+// Decides whether one member's data, its copy, may be deleted, or may replace the whole group. Whatever deletes a copy
+// asks check_deletion() first: a command, the undo of a creation, and a member that gives way. Only `destroy GROUP` and
+// a forced command do not. All functions are pure. Their evidence is what the nodes report of all groups with that
+// name. A group is known by its id.
 #pragma once
 
 #include <vector>
 
 #include "zraft/base/result.h"
+#include "zraft/client/first_ids.h"
 #include "zraft/net/status.h"
 
 namespace zraft::client {
 
 // True if the member runs with its whole log, and is not about to be destroyed.
 [[nodiscard]] bool can_vote(const net::PeerStatus& member);
+// True if a row shows that this member can vote, or fetches what it has lost.
+[[nodiscard]] bool is_running(const std::vector<net::PeerStatus>& rows, raft::GroupId group, raft::NodeId id);
+// True if the rows show a majority of these voters that can vote.
+[[nodiscard]] bool has_majority(const std::vector<net::PeerStatus>& rows, raft::GroupId group,
+                                const raft::Membership& of);
 // True if `member` would win an election against `other`. Nodes before version 13 tell only the length of the log.
 [[nodiscard]] bool has_newer_log(const net::PeerStatus& member, const net::PeerStatus& other);
 // The member of this group that knows most: the leader of the latest term, or the one with the newest log. Null: none
 // of them shows a membership.
 [[nodiscard]] const net::PeerStatus* best_informed(const std::vector<net::PeerStatus>& rows, raft::GroupId group);
 
-// True if the copy has never taken a write, or its group has gone on without it.
-[[nodiscard]] bool is_needless(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
+// True if the copy has never taken a write, or its group has gone on without it. `first`: where the log of the group
+// began, if the caller knows it. Only an election raises its term.
+[[nodiscard]] bool is_needless(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows,
+                               raft::Position first = first_entries);
 // A copy may go if it is needless, or if a majority of the voters works without it: that majority has every
-// acknowledged write. `rows` may include the copy. Errors: conflict.
-[[nodiscard]] Result<> check_deletion(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
+// acknowledged write. `rows` include the copy, or are empty if nobody was asked. Errors: conflict.
+[[nodiscard]] Result<> check_deletion(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows,
+                                      raft::Position first = first_entries);
 
 // A group may be rebuilt from a stopped copy unless the running members show a better way. `stopped`: the voters whose
 // intact copies could be started too. Errors: conflict.

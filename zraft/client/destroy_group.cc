@@ -8,9 +8,10 @@
 #include <utility>
 
 #include "zraft/base/move_only_function.h"
+#include "zraft/client/advice.h"
 #include "zraft/client/async_admin.h"
 #include "zraft/client/copy_gate.h"
-#include "zraft/client/member_problem.h"
+#include "zraft/client/status_rows.h"
 #include "zraft/net/address.h"
 
 namespace zraft::client {
@@ -45,8 +46,9 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   void destroy(const std::vector<const MemberStatus*>& members) {
     under_way_ = members.size() + 1;
     for (const MemberStatus* row : members) {
-      destroy_copy(client_, rows_, *row, {.is_checked = wanted_.peer && !wanted_.is_forced, .is_dry_run = wanted_.is_dry_run},
-                   deadline_, [self = shared_from_this(), row](const Result<>& gone) {
+      destroy_copy(client_, rows_, *row,
+                   {.is_checked = wanted_.peer && !wanted_.is_forced, .is_dry_run = wanted_.is_dry_run}, deadline_,
+                   [self = shared_from_this(), row](const Result<>& gone) {
                      gone ? self->peers_.push_back(row->peer) : self->note(*row, gone.error());
                      self->end_one();
                    });
@@ -76,10 +78,12 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
     const auto lists_it = std::ranges::find_if(rows_, [&row](const MemberStatus& one) {
       return std::ranges::count(one.status.membership.members, row.peer, &raft::Member::peer) != 0;
     });
-    std::vector<std::string> again{"zraft", "--hosts", row.address, "destroy", wanted_.group};
-    if (wanted_.peer) again.push_back(*wanted_.peer);
-    if (lists_it != rows_.end()) again.insert(again.end(), {"--id", std::to_string(lists_it->status.group_id.value)});
-    first_error_->text += "; destroy the group again when this node is back: " + shell_line(again);
+    CommandWords arguments{wanted_.group};
+    if (wanted_.peer) arguments.push_back(*wanted_.peer);
+    CommandWords id;
+    if (lists_it != rows_.end()) id = {"--id", std::to_string(lists_it->status.group_id.value)};
+    first_error_->text += "; destroy the group again when this node is back: " +
+                          shell_line(command_of(row.address, "destroy", arguments, id));
   }
 
   void finish() {

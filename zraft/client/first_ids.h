@@ -8,7 +8,7 @@
 
 #include "zraft/base/digest.h"
 #include "zraft/net/peer_name.h"
-#include "zraft/raft/numbers.h"
+#include "zraft/raft/types.h"
 
 namespace zraft::client {
 

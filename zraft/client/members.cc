@@ -11,10 +11,10 @@
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/client/async_admin.h"
+#include "zraft/client/change_plan.h"
 #include "zraft/client/copy_gate.h"
-#include "zraft/client/member_problem.h"
+#include "zraft/client/status_rows.h"
 #include "zraft/net/peer_name.h"
-#include "zraft/raft/quorum.h"
 
 namespace zraft::client {
 namespace {
@@ -22,37 +22,6 @@ namespace {
 constexpr Duration pause_between_looks = Duration::milliseconds(50);
 
 using Rows = std::vector<MemberStatus>;
-
-const raft::Member* member_at(const raft::Membership& membership, const std::string& peer) {
-  const auto found = std::ranges::find(membership.members, peer, &raft::Member::peer);
-  return found == membership.members.end() ? nullptr : &*found;
-}
-
-bool has(const std::vector<std::string>& list, const std::string& peer) {
-  return std::ranges::find(list, peer) != list.end();
-}
-bool has(const std::vector<raft::NodeId>& list, raft::NodeId id) {
-  return std::ranges::find(list, id) != list.end();
-}
-void insert(std::vector<raft::NodeId>& list, raft::NodeId id) {
-  if (!has(list, id)) list.insert(std::ranges::lower_bound(list, id), id);
-}
-
-void erase_member(raft::Membership& membership, raft::NodeId id) {
-  std::erase(membership.voters, id);
-  std::erase(membership.promoting, id);
-  std::erase_if(membership.members, [id](const raft::Member& one) { return one.id == id; });
-}
-bool is_to_vote(const raft::Membership& membership, raft::NodeId id) {
-  return has(membership.voters, id) || has(membership.promoting, id);
-}
-
-Result<> check_peers(const std::vector<std::string>& peers) {
-  for (const std::string& peer : peers) {
-    if (const auto parsed = net::parse_peer(peer); !parsed) return fail(parsed);
-  }
-  return {};
-}
 
 // Reads the status of the group and does the next step, until the operation is complete or its deadline has passed.
 class Looking : public std::enable_shared_from_this<Looking> {
@@ -99,7 +68,7 @@ class Looking : public std::enable_shared_from_this<Looking> {
     for (const MemberStatus& row : rows) {
       for (const raft::Member& member : row.status.membership.members) {
         const auto peer = net::parse_peer(member.peer);
-        if (peer && !has(more_hosts_, peer->address)) more_hosts_.push_back(peer->address);
+        if (peer && !is_among(more_hosts_, peer->address)) more_hosts_.push_back(peer->address);
       }
     }
   }
@@ -126,58 +95,53 @@ class Looking : public std::enable_shared_from_this<Looking> {
 
 class Changing final : public Looking {
  public:
-  Changing(node::Loop& loop, AsyncClient& session, MemberChange change, Instant deadline, Random random,
+  Changing(node::Loop& loop, AsyncClient& session, ChangePlan plan, Instant deadline, Random random,
            Progress progress, MoveOnlyFunction<void(Result<>)> done)
-      : Looking(loop, session, change.group, deadline),
-        change_(std::move(change)),
+      : Looking(loop, session, plan.change.group, deadline),
+        plan_(std::move(plan)),
         random_(random),
         progress_(std::move(progress)),
-        done_(std::move(done)) {}
-
-  void start() {
-    for (const auto* peers : {&change_.voters, &change_.learners, &change_.gone}) {
-      if (Result<> good = check_peers(*peers); !good) return end(good.error());
-    }
-    for (const auto& [peer, note] : change_.notes) {
-      if (!note.empty() && note.size() <= raft::note_bytes_max) continue;
-      return end({Code::bad_request, "the note of " + peer + " has " + std::to_string(note.size()) +
-                                         " bytes: give 1 to " + std::to_string(raft::note_bytes_max)});
-    }
-    find_moves();
+        done_(std::move(done)) {
+    for (const auto& [old, peer] : plan_.moves) more_hosts_.push_back(net::address_in(peer));
     for (const std::string& peer : change_.gone) {
-      if (is_to_stay(peer)) more_hosts_.push_back(net::address_in(peer));
+      if (plan_.is_to_stay(peer)) more_hosts_.push_back(net::address_in(peer));
     }
-    look();
   }
 
  private:
   void on_leader(const Rows& rows, const MemberStatus& leader) override {
     const raft::Membership& now = leader.status.membership;
-    if (!is_begun_) {
-      if (Result<> good = begin(now); !good) return end(good.error());
+    if (!std::exchange(is_begun_, true)) {
+      if (Result<> good = begin_plan(plan_, now); !good) return end(good.error());
     }
-    if (change_.is_dry_run) return finish(try_out(rows, leader));
+    if (change_.is_dry_run) return finish(try_out(plan_, leader.status, statuses_in(rows)));
     if (now.is_joint()) return wait("the previous change is being completed");
-    if (!renewed_.empty()) return renew(rows, leader, std::string(renewed_.begin()->first), renewed_.begin()->second);
-    for (const auto& [old, peer] : moves_) {
+    if (!plan_.renewed.empty()) {
+      const auto [peer, id] = *plan_.renewed.begin();
+      return renew(rows, leader, peer, id);
+    }
+    for (const auto& [old, peer] : plan_.moves) {
       const raft::Member* member = member_at(now, old);
       if (member != nullptr && move(rows, leader, *member, peer)) return;
     }
     for (const auto* peers : {&change_.voters, &change_.learners}) {
       for (const std::string& peer : *peers) {
         const raft::Member* member = member_at(now, peer);
-        if (member != nullptr && !has(taken_in_, peer)) taken_in_.push_back(peer);
-        if (member == nullptr && has(taken_in_, peer)) {
+        if (member != nullptr && !is_among(taken_in_, peer)) taken_in_.push_back(peer);
+        if (member == nullptr && is_among(taken_in_, peer)) {
           return end({Code::peers_changed, peer + " was removed by another change: check the members and try again"});
         }
         if (member == nullptr && !started_.contains(peer)) return check_and_start(leader, peer);
       }
     }
-    const raft::Membership wanted = next_towards_goal(now);
+    const raft::Membership wanted = next_towards_goal(change_, now, started_);
     if (wanted != now) return change_to(leader, wanted);
     // A learner of another change may never catch up.
-    const auto catches_up = [&now](const std::string& peer) { return has(now.promoting, member_at(now, peer)->id); };
-    if (std::ranges::any_of(change_.voters, catches_up)) return wait("the new members catch up", fetching_of(rows, now));
+    const auto catches_up = [&now](const std::string& peer) {
+      return is_among(now.promoting, member_at(now, peer)->id);
+    };
+    if (std::ranges::any_of(change_.voters, catches_up))
+      return wait("the new members catch up", fetching_of(rows, now));
     if (!has_changed_) return check_members(rows);
     finish({});
   }
@@ -190,26 +154,10 @@ class Changing final : public Looking {
         if (row == rows.end() || row->error.code == Code::ok || change_.only_if) continue;
         const std::string text = peer + " is already a member, but " + row->error.text;
         if (row->error.code == Code::not_found) return end({Code::not_found, text});
-        return look_again(text + "; if its data is lost, replace it with itself");
+        return look_again(text + "; start its node, or see zraft health");
       }
     }
     finish({});
-  }
-
-  // A peer to remove and a peer to add with the same name are one node whose address may have changed.
-  void find_moves() {
-    for (const std::string& old : change_.only_if ? *change_.only_if : change_.gone) {
-      const auto before = net::parse_peer(old);
-      if (!before || is_to_stay(old)) continue;
-      for (const auto* peers : {&change_.voters, &change_.learners}) {
-        for (const std::string& peer : *peers) {
-          const auto after = net::parse_peer(peer);
-          if (after->name != before->name) continue;
-          moves_.emplace(old, peer);
-          more_hosts_.push_back(after->address);
-        }
-      }
-    }
   }
 
   // If the node at the new address has the data of the member, only its address in the membership changes. If it has no
@@ -241,7 +189,7 @@ class Changing final : public Looking {
       const net::PeerStatus& there = row.status;
       if (row.error.code != Code::ok || row.peer != peer || there.backend.empty()) continue;
       const bool is_ours = there.group_id == leader.status.group_id && !there.is(net::MemberRole::removed);
-      if (!is_ours || there.self == id || has(now.removed, there.self)) copies.push_back(&row);
+      if (!is_ours || there.self == id || is_among(now.removed, there.self)) copies.push_back(&row);
     }
     return copies;
   }
@@ -252,11 +200,8 @@ class Changing final : public Looking {
   void renew(const Rows& rows, const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     const raft::Membership& now = leader.status.membership;
     const raft::Member* const listed = member_at(now, peer);
-    const auto is_running = [&](const MemberStatus& row) {
-      return row.status.group_id == leader.status.group_id && row.status.self == id &&
-             (can_vote(row.status) || row.status.is(net::MemberRole::incomplete));
-    };
-    const bool works = change_.is_only_if_needed && listed != nullptr && std::ranges::any_of(rows, is_running);
+    const bool works = change_.is_only_if_needed && listed != nullptr &&
+                       is_running(statuses_in(rows), leader.status.group_id, id);
     if (works || (listed != nullptr && listed->id != id)) return end_renewal(peer);
     for (const MemberStatus& row : rows) {
       if (row.address != net::address_in(peer) || row.error.code == Code::not_found) continue;
@@ -268,21 +213,21 @@ class Changing final : public Looking {
       return delete_copy(rows, leader, *copies.front());
     }
     if (listed == nullptr) return end_renewal(peer);
-    if (!has(emptied_, peer)) return keep_empty(leader, peer, id);
+    if (!is_among(emptied_, peer)) return keep_empty(leader, peer, id);
     raft::Membership wanted = now;
-    if (has(now.voters, id)) {
+    if (is_among(now.voters, id)) {
       std::erase(wanted.voters, id);
-      if (has(change_.voters, peer)) insert(wanted.promoting, id);
+      if (is_among(change_.voters, peer)) let_catch_up(wanted, id);
       return change_to(leader, std::move(wanted));
     }
     MemberStatus without = leader;
     erase_member(without.status.membership, id);
     if (!started_.contains(peer)) return check_and_start(without, peer);
-    change_to(leader, with_new_members(without.status.membership));
+    change_to(leader, with_new_members(change_, without.status.membership, started_));
   }
 
   void end_renewal(const std::string& peer) {
-    renewed_.erase(peer);
+    plan_.renewed.erase(peer);
     look();
   }
 
@@ -300,7 +245,7 @@ class Changing final : public Looking {
     raft::Membership without = leader.status.membership;
     const bool votes = copy.status.group_id == leader.status.group_id && without.is_voter(copy.status.self);
     erase_member(without, copy.status.self);
-    const bool can_leave = votes && has_majority(rows, leader, without);
+    const bool can_leave = votes && has_majority(statuses_in(rows), leader.status.group_id, without);
     destroy_copy(session_, rows, copy, {.is_checked = !change_.is_forced}, deadline_,
                  [self = shared_from_this(), this, leader, without, can_leave, peer = copy.peer](const Result<>& gone) {
                    has_taken_step_ = has_taken_step_ || gone.has_value();
@@ -315,175 +260,13 @@ class Changing final : public Looking {
   // A node that forms the group by itself would start the old member again.
   void keep_empty(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     const net::DestroyPeer body{.group = group_, .group_id = leader.status.group_id, .self = id, .is_checked = true};
-    session_.ask(net::address_in(peer), body, deadline_, [self = shared_from_this(), this, peer](const net::Reply& reply) {
-      if (reply.error.code == Code::denied) return end(reply.error);
-      if (reply.error.code != Code::ok) return look_again(peer + ": " + reply.error.text);
-      emptied_.push_back(peer);
-      look();
-    });
-  }
-
-  [[nodiscard]] static bool has_majority(const Rows& rows, const MemberStatus& leader, const raft::Membership& of) {
-    return !of.voters.empty() && raft::is_quorum(of, [&](raft::NodeId id) {
-      return std::ranges::any_of(rows, [&](const MemberStatus& row) {
-        return row.status.group_id == leader.status.group_id && row.status.self == id && can_vote(row.status);
-      });
-    });
-  }
-
-  // A dry run. New voters are taken to work.
-  [[nodiscard]] Result<> try_out(const Rows& rows, const MemberStatus& leader) const {
-    const raft::Membership& now = leader.status.membership;
-    raft::Membership rest = now;
-    for (const raft::Member& member : now.members) {
-      const bool leaves = has(change_.gone, member.peer) || has(change_.learners, member.peer);
-      if (leaves || renewed_.contains(member.peer)) erase_member(rest, member.id);
-    }
-    const auto is_new = [&now](const std::string& peer) { return member_at(now, peer) == nullptr; };
-    if (change_.is_forced || std::ranges::any_of(change_.voters, is_new) || has_majority(rows, leader, rest)) return {};
-    return fail(Code::conflict, "too few of the remaining voters of " + group_ + " work; see zraft health");
-  }
-
-  // True if the members are the expected ones, or what this change makes of them, step by step.
-  [[nodiscard]] bool is_expected(const raft::Membership& now) const {
-    const auto is_member = [&now](const std::string& peer) { return member_at(now, peer) != nullptr; };
-    const auto is_or_has_moved = [&](const std::string& peer) {
-      return is_member(peer) || (moves_.contains(peer) && is_member(moves_.at(peer)));
-    };
-    const auto is_named = [this](const raft::Member& member) {
-      return has(*change_.only_if, member.peer) || has(change_.voters, member.peer);
-    };
-    const bool is_complete =
-        now.members.size() == change_.voters.size() && std::ranges::all_of(change_.voters, is_member);
-    return is_complete ||
-           (std::ranges::all_of(now.members, is_named) && std::ranges::all_of(*change_.only_if, is_or_has_moved));
-  }
-
-  // For a peer to remove that is no member. It is more likely a typing error if the group has never removed anybody, or
-  // has a member with its name or its address.
-  [[nodiscard]] bool was_removed_before(const raft::Membership& now, const std::string& peer) const {
-    const auto is_member = [&now](const std::string& any) { return member_at(now, any) != nullptr; };
-    if (!std::ranges::all_of(change_.voters, is_member) || !std::ranges::all_of(change_.learners, is_member)) return false;
-    const auto is_similar = [&](const raft::Member& member) {
-      return !is_to_stay(member.peer) &&
-             (net::name_in(member.peer) == net::name_in(peer) || net::address_in(member.peer) == net::address_in(peer));
-    };
-    return change_.is_only_if_needed || moves_.contains(peer) ||
-           (!now.removed.empty() && std::ranges::none_of(now.members, is_similar));
-  }
-
-  // See MemberChange::keeps_kinds.
-  void keep_kinds(const raft::Membership& now) {
-    const raft::Member* const model = change_.gone.size() == 1 ? member_at(now, change_.gone.front()) : nullptr;
-    const std::vector<std::string> voters = std::exchange(change_.voters, {});
-    std::vector<std::string> all = std::exchange(change_.learners, {});
-    all.insert(all.end(), voters.begin(), voters.end());
-    for (const std::string& peer : all) {
-      const raft::Member* const own = member_at(now, peer);
-      const bool inherits_vote = model != nullptr ? is_to_vote(now, model->id) : own == nullptr && has(voters, peer);
-      ((own != nullptr && is_to_vote(now, own->id)) || inherits_vote ? change_.voters : change_.learners).push_back(peer);
-      if (model != nullptr && own == nullptr) change_.priorities.try_emplace(peer, model->priority);
-    }
-  }
-
-  // Checks the change against the current membership.
-  Result<> begin(const raft::Membership& now) {
-    if (change_.only_if) {
-      std::vector<std::string> found;
-      for (const raft::Member& member : now.members) found.push_back(member.peer);
-      std::ranges::sort(found);
-      if (!is_expected(now)) {
-        std::string names;
-        for (const std::string& peer : found) names += (names.empty() ? "" : ", ") + peer;
-        return fail(Code::peers_changed, "the current members are not the expected ones: they are " + names);
-      }
-      for (const std::string& peer : found) {
-        if (!has(change_.voters, peer)) change_.gone.push_back(peer);
-      }
-    }
-    for (const std::string& peer : change_.gone) {
-      if (is_to_stay(peer)) {
-        const raft::Member* member = member_at(now, peer);
-        renewed_.emplace(peer, member == nullptr ? raft::NodeId{} : member->id);
-      } else if (member_at(now, peer) == nullptr && !was_removed_before(now, peer)) {
-        return fail(Code::bad_request, peer + " is not a member of " + group_);
-      }
-    }
-    for (const auto& [peer, priority] : change_.priorities) {
-      if (member_at(now, peer) == nullptr) return fail(Code::bad_request, peer + " is not a member of " + group_);
-    }
-    for (const std::string& peer : change_.present) {
-      if (member_at(now, peer) == nullptr) return fail(Code::bad_request, peer + " is not a member of " + group_);
-    }
-    if (!change_.notes.empty() && now.notes.contains({})) {
-      return fail(Code::bad_request, "the notes of " + group_ + " describe its members for etcd; use `etcdctl member`");
-    }
-    for (const auto& [peer, note] : change_.notes) {
-      if (member_at(now, peer) != nullptr || is_to_stay(peer)) continue;
-      return fail(Code::bad_request, peer + " is not a member of " + group_);
-    }
-    if (change_.keeps_kinds) keep_kinds(now);
-    for (const auto& [peer, id] : renewed_) {
-      if (now.find(id) == nullptr) continue;
-      change_.priorities.try_emplace(peer, now.find(id)->priority);
-      // A member for etcd introduces itself again.
-      if (now.notes.contains(id) && !now.notes.contains({})) change_.notes.try_emplace(peer, now.notes.at(id));
-    }
-    std::erase_if(change_.gone, [this](const std::string& peer) { return is_to_stay(peer); });
-    const bool is_any_new = std::ranges::any_of(
-        change_.voters, [this](const std::string& peer) { return !renewed_.contains(peer); });
-    const bool is_any_left = is_any_new || std::ranges::any_of(now.voters, [&](raft::NodeId id) {
-      const std::string& peer = now.find(id)->peer;
-      return !has(change_.gone, peer) && !has(change_.learners, peer) &&
-             (change_.is_only_if_needed || !renewed_.contains(peer));
-    });
-    if (!is_any_left) return fail(Code::bad_request, "no voter would remain: to delete the group, destroy it");
-    is_begun_ = true;
-    return {};
-  }
-
-  [[nodiscard]] bool is_to_stay(const std::string& peer) const {
-    return has(change_.voters, peer) || has(change_.learners, peer);
-  }
-
-  // Adds the peers that were started, and sets priorities and notes.
-  [[nodiscard]] raft::Membership with_new_members(const raft::Membership& now) const {
-    raft::Membership wanted = now;
-    for (const auto* peers : {&change_.voters, &change_.learners}) {
-      for (const std::string& peer : *peers) {
-        if (member_at(now, peer) != nullptr || !started_.contains(peer)) continue;
-        const raft::Member member{.id = started_.at(peer), .peer = peer};
-        wanted.members.insert(std::ranges::lower_bound(wanted.members, member.id, {}, &raft::Member::id), member);
-      }
-    }
-    for (const std::string& peer : change_.voters) {
-      const raft::Member* member = member_at(wanted, peer);
-      if (member != nullptr && !has(now.voters, member->id)) insert(wanted.promoting, member->id);
-    }
-    for (raft::Member& member : wanted.members) {
-      if (const auto found = change_.priorities.find(member.peer); found != change_.priorities.end()) {
-        member.priority = found->second;
-      }
-      if (const auto found = change_.notes.find(member.peer); found != change_.notes.end()) {
-        wanted.notes[member.id] = found->second;
-      }
-    }
-    return wanted;
-  }
-
-  // Returns the membership after the next step. Old members are removed only when all new voters vote.
-  [[nodiscard]] raft::Membership next_towards_goal(const raft::Membership& now) const {
-    raft::Membership wanted = with_new_members(now);
-    const auto votes = [&](const std::string& peer) { return has(now.voters, member_at(wanted, peer)->id); };
-    if (!std::ranges::all_of(change_.voters, votes)) return wanted;
-    for (const std::string& peer : change_.learners) {
-      std::erase(wanted.voters, member_at(wanted, peer)->id);
-      std::erase(wanted.promoting, member_at(wanted, peer)->id);
-    }
-    for (const std::string& peer : change_.gone) {
-      if (const raft::Member* member = member_at(wanted, peer)) erase_member(wanted, member->id);
-    }
-    return wanted;
+    session_.ask(net::address_in(peer), body, deadline_,
+                 [self = shared_from_this(), this, peer](const net::Reply& reply) {
+                   if (reply.error.code == Code::denied) return end(reply.error);
+                   if (reply.error.code != Code::ok) return look_again(peer + ": " + reply.error.text);
+                   emptied_.push_back(peer);
+                   look();
+                 });
   }
 
   // The cluster of the node is known when it has answered a request.
@@ -504,8 +287,8 @@ class Changing final : public Looking {
   void use_started(const net::Status& status, const MemberStatus& leader, const std::string& peer) {
     for (const net::PeerStatus& there : status.peers) {
       const bool is_one = there.peer == peer && there.group_id == leader.status.group_id &&
-                          (!renewed_.contains(peer) || there.self != renewed_.at(peer));
-      if (is_one && !has(leader.status.membership.removed, there.self)) ids_.try_emplace(peer, there.self);
+                          (!plan_.renewed.contains(peer) || there.self != plan_.renewed.at(peer));
+      if (is_one && !is_among(leader.status.membership.removed, there.self)) ids_.try_emplace(peer, there.self);
     }
   }
 
@@ -563,7 +346,7 @@ class Changing final : public Looking {
     std::vector<Waiting::Fetching> found;
     for (const MemberStatus& row : rows) {
       const bool is_fetching = row.error.code == Code::ok && row.status.fetching.bytes_total != 0;
-      if (is_fetching && has(now.promoting, row.status.self)) found.push_back({row.peer, row.status.fetching});
+      if (is_fetching && is_among(now.promoting, row.status.self)) found.push_back({row.peer, row.status.fetching});
     }
     return found;
   }
@@ -583,7 +366,8 @@ class Changing final : public Looking {
   }
   void finish(Result<> result) { std::exchange(done_, nullptr)(std::move(result)); }
 
-  MemberChange change_;
+  ChangePlan plan_;
+  const MemberChange& change_ = plan_.change;
   Random random_;
   const Progress progress_;
   MoveOnlyFunction<void(Result<>)> done_;
@@ -591,11 +375,9 @@ class Changing final : public Looking {
   bool has_changed_ = false;                     // this operation has asked for a change of the membership
   bool has_taken_step_ = false;                  // and one may have taken effect, or it has deleted data
   std::vector<std::string> emptied_;             // peers whose nodes will not start the old member again
-  std::map<std::string, std::string> moves_;     // from the old peer to the new one
-  std::map<std::string, raft::NodeId> renewed_;  // members that are made anew, and their old ids
   // One id for each new peer, so that starting it again after a lost answer succeeds.
-  std::map<std::string, raft::NodeId> ids_;
-  std::map<std::string, raft::NodeId> started_;
+  IdsOfPeers ids_;
+  IdsOfPeers started_;
   std::vector<std::string> taken_in_;  // peers that have become members
   Waiting told_;
 };
@@ -651,9 +433,11 @@ const MemberStatus* leader_of(const Rows& rows) {
 
 void change_members(node::Loop& loop, AsyncClient& session, MemberChange change, Instant deadline, Random random,
                     Progress progress, MoveOnlyFunction<void(Result<>)> done) {
-  auto changing = std::make_shared<Changing>(loop, session, std::move(change), deadline, random, std::move(progress),
+  Result<ChangePlan> plan = plan_of(std::move(change));
+  if (!plan) return loop.post([why = plan.error(), done = std::move(done)]() mutable { done(std::unexpected(why)); });
+  auto changing = std::make_shared<Changing>(loop, session, std::move(*plan), deadline, random, std::move(progress),
                                              std::move(done));
-  loop.post([changing] { changing->start(); });
+  loop.post([changing] { changing->look(); });
 }
 
 void transfer_leadership(node::Loop& loop, AsyncClient& session, std::string group, std::string peer, Instant deadline,

@@ -7,7 +7,7 @@
 
 #include "zraft/client/client.h"
 #include "zraft/client/copy_gate.h"
-#include "zraft/client/member_problem.h"
+#include "zraft/client/status_rows.h"
 
 namespace zraft::client {
 

@@ -431,7 +431,8 @@ std::vector<raft::NodeId> voters_in(const Survey& survey, const GroupCopy& chose
   std::vector<raft::NodeId> ids;
   for (const GroupCopy& copy : survey.copies) {
     const bool is_whole = !copy.is_empty() && copy.problem.empty() && !copy.log.hard_state.is_incomplete;
-    if (is_whole && copy.entry.group_id == chosen.entry.group_id && !copy.entry.is_removed) ids.push_back(copy.entry.self);
+    if (is_whole && copy.entry.group_id == chosen.entry.group_id && !copy.entry.is_removed)
+      ids.push_back(copy.entry.self);
   }
   return ids;
 }

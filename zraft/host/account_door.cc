@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "zraft/kv/revisions.h"
+#include "zraft/net/peer_name.h"
 #include "zraft/roles/access.h"
 
 namespace zraft::host {
@@ -51,7 +52,7 @@ bool is_open_to_all(const net::RequestBody& request) {
 }
 
 bool is_node_of(const raft::Member& member, const node::Principal& client) {
-  return client.may_be_host && client.has(member.peer.substr(0, member.peer.find('@')));
+  return client.may_be_host && client.has(net::name_in(member.peer));
 }
 
 bool is_trusted(const kv::StoreUsage& store, const raft::Membership& members, const node::Principal& client,

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "zraft/base/codec.h"
+#include "zraft/client/copy_gate.h"
 #include "zraft/directories/member_files.h"
-#include "zraft/host/forming.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/snapshots/staged_snapshot.h"
 
@@ -59,11 +59,11 @@ std::vector<raft::Record> end_of_sessions(raft::GroupId group, const raft::Snaps
   return entries;
 }
 
-// True if the member may have helped to elect a leader. `began`: the end of the first log of a member that was
-// restored. Only that member can become the first leader, and its log then grows.
-bool may_have_had_leader(const raft::Core& core, std::optional<raft::Index> began) {
-  const raft::Index last = core.log().last().index;
-  return began ? *began < last : first_entries.term < core.term() || first_entries.index < last;
+// `began`: the end of the first log of a member that was restored. Only that member can become the first leader, and
+// its log then grows, so its term does not matter.
+bool may_be_undone(const net::PeerStatus& member, std::optional<raft::Index> began) {
+  const raft::Position first = began ? raft::Position{member.term, *began} : client::first_entries;
+  return client::check_deletion(member, {}, first).has_value();
 }
 
 Result<> check_name(const std::string& group) {
@@ -351,7 +351,7 @@ void Shard::Creations::on(net::UndoPeer&& body, Answer answer) {
   const Group* const member = shard_.find(key);
   // A member that does not run cannot show what it has.
   const bool is_listed = std::ranges::find(shard_.catalogue_, key, key_of_entry) != shard_.catalogue_.end();
-  if (member == nullptr ? is_listed : may_have_had_leader(member->node().core(), began)) {
+  if (member == nullptr ? is_listed : !may_be_undone(member->status(shard_.seams_.loop.now()), began)) {
     return answer(reply_of({Code::conflict, "the group " + body.group + " may be in use and was not undone"}));
   }
   if (undone_.size() == undone_max) undone_.erase(undone_.begin());

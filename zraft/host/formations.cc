@@ -252,10 +252,8 @@ void Host::Formations::decide(const Shared& formation, const Survey& survey) {
         formation->learnt.insert(peer->address);
     }
   }
-  Step step = next_step(wish, survey);
-  auto* const wait = std::get_if<Wait>(&step);
-  // Such a node refuses the commands of zraft, and its owner gives other advice.
-  if (wait != nullptr && wait->what == Wait::For::removed && host_.options_.serves_only_peers) wait->advice.clear();
+  const Step step = next_step(wish, survey);
+  const auto* const wait = std::get_if<Wait>(&step);
   const auto* const found = std::get_if<Found>(&step);
   const auto* const join = std::get_if<Join>(&step);
   const std::string words = wait != nullptr    ? wait->why + (wait->advice.empty() ? "" : ". " + wait->advice)

@@ -7,6 +7,8 @@
 #include <tuple>
 #include <utility>
 
+#include "zraft/client/advice.h"
+#include "zraft/client/copy_gate.h"
 #include "zraft/client/first_ids.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/lineage.h"
@@ -52,13 +54,17 @@ Step step_into(const Wish& wish, const Survey& survey, const net::PeerStatus& ro
     return Wait{was_member ? For::second_addition : For::addition,
                 was_member ? "its member was removed from the group " + wish.group
                            : "the group " + wish.group + " of " + row.peer + " has no member for this node",
-                "To add one, run: zraft add " + wish.group + " " + wish.node + "@" + wish.address, row};
+                "To add one, run: " + client::shell_line(client::command_of(
+                                          address_in(row.peer), "add", {wish.group, wish.node + "@" + wish.address})),
+                row};
   }
   const raft::NodeId id = self->id;
   // Without a group id, the node was destroyed while it had no member yet.
   if (survey.destroyed == directories::PeerKey{row.group_id, id} || survey.destroyed == directories::PeerKey{}) {
     return Wait{For::destroyed, "its member of " + wish.group + " was destroyed on purpose",
-                "To get a new one, run: zraft replace " + wish.group + " " + self->peer + " " + self->peer + " --if-needed", row};
+                "To get a new one, run: " +
+                    client::shell_line(client::renewal_of(address_in(row.peer), wish.group, self->peer)),
+                row};
   }
   for (const net::PeerStatus& other : survey.others) {
     if (other.group_id != row.group_id || other.self != id) continue;
@@ -205,7 +211,8 @@ Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatu
   const auto any = [&survey](const auto& holds) { return std::ranges::any_of(survey.others, holds); };
   if (member.is(MemberRole::removed) || any([&](const auto& row) { return is_left_out(member, row); })) {
     return Wait{For::removed, member.peer + " was removed from the group " + wish.group,
-                "To join again, run `zraft destroy " + wish.group + " " + member.peer + "`, and then `zraft add`"};
+                "To delete its data and join again, run: " +
+                    client::shell_line(client::renewal_of(wish.address, wish.group, member.peer))};
   }
   if (!member.leader.empty()) return Formed{};
   if (is_unready(member)) return Wait{};
@@ -222,7 +229,7 @@ Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatu
     if (may_yield && (!rival.leader.empty() || is_preferred)) return GiveWay{member, address_in(rival.peer)};
     if (rival.leader.empty()) continue;
     return Wait{For::choice, rival.peer + " has begun the cluster again, without the data of this node",
-                "Destroy the members of the group whose data you give up", rival};
+                "See zraft health", rival};
   }
   // The founder has lost its disk, or has given way. After an election, a learner may still have the data.
   const auto is_empty = [](const net::PeerStatus& row) { return row.last == raft::Index{}; };
@@ -235,7 +242,7 @@ Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatu
     return is_orphaned ? Step(GiveWay{member}) : Wait{};
   }
   return Wait{For::leader, "it may have lost data, so it does not vote until the other members have elected a leader",
-              "If too few of them have their data, run `zraft recover` on one that has it"};
+              "If that lasts, see zraft health"};
 }
 
 }  // namespace
@@ -261,8 +268,15 @@ bool Customs::may_yield(const net::PeerStatus& member, const net::PeerStatus& /*
 }
 
 Step next_step(const Wish& wish, const Survey& survey) {
-  return wish.customs->amend(
-      survey.member ? step_of_member(wish, survey, *survey.member) : step_of_candidate(wish, survey), survey);
+  Step step = survey.member ? step_of_member(wish, survey, *survey.member) : step_of_candidate(wish, survey);
+  if (const auto* const giving = std::get_if<GiveWay>(&step)) {
+    const net::PeerStatus& member = giving->member;
+    Statuses rows = survey.others;
+    rows.push_back(member);
+    const raft::Position first{wish.customs->first_term(member).value_or(first_entries.term), member.last};
+    if (!client::check_deletion(member, rows, first)) step = Wait{};
+  }
+  return wish.customs->amend(std::move(step), survey);
 }
 
 // The membership only tells the member whom to answer. It is valid only if some voter may lead.

@@ -8,9 +8,11 @@
 #include <utility>
 
 #include "zraft/base/versions.h"
+#include "zraft/client/advice.h"
 #include "zraft/host/account_door.h"
 #include "zraft/net/address.h"
 #include "zraft/net/frame.h"
+#include "zraft/net/peer_name.h"
 #include "zraft/raft/describe.h"
 #include "zraft/storage/directory.h"
 
@@ -199,7 +201,7 @@ std::string Group::peer_of(std::optional<raft::NodeId> id) const {
 std::string Group::hint_of(std::optional<raft::NodeId> id) const {
   const std::string peer = peer_of(id);
   const std::string address = peer.empty() ? "" : parts_.transport->moved_to(*id);
-  return address.empty() ? peer : peer.substr(0, peer.find('@') + 1) + address;
+  return address.empty() ? peer : net::name_in(peer) + "@" + address;
 }
 
 // The catalogue has the address from the creation of the member. A change of the membership may have replaced it.
@@ -333,12 +335,14 @@ std::string Group::stall(Duration at_least) const {
 std::string Group::difference() const {
   const auto& found = comparison_.difference();
   if (!found) return {};
+  const std::string repair =
+      parts_.serves_only_peers
+          ? "stop it, move its data away, and start it"
+          : "run: " + client::shell_line(client::command_of({}, "replace", {entry_.group, entry_.peer, entry_.peer}));
   return "this member and its leader have different data: their digests at index " +
          std::to_string(found->here.index.value) + " are " + storage::hex(found->here.digest) + " here and " +
-         storage::hex(found->leaders) + " at the leader. If only this member reports it, run: zraft replace " +
-         entry_.group + " " + entry_.peer + " " + entry_.peer +
-         " (with etcd's flags: stop it, move its data away, and start it). If all members but one report it, replace "
-         "that one";
+         storage::hex(found->leaders) + " at the leader. If only this member reports it, " + repair +
+         ". If all members but one report it, repair that one";
 }
 
 void Group::on_members_may_differ() {

@@ -75,8 +75,9 @@ class Group final : private node::Observer, private session::Watches::Sink {
     std::unique_ptr<node::Transport> transport;
     std::unique_ptr<node::GroupLog> log;
     KeyFinder keys = {};  // of the state machine
-    StoreRoom room = {};  // of the host, like the next one
+    StoreRoom room = {};  // of the host, like the next two
     std::shared_ptr<HostMemory> memory = {};
+    bool serves_only_peers = false;
   };
 
   struct Callbacks {

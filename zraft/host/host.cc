@@ -511,7 +511,6 @@ Host::Answer Host::to_here(std::size_t from, Answer answer) {
   };
 }
 
-// The disk remembers the member first, so that the node cannot take it for lost after a crash.
 // Serves a request that may create or remove a group.
 void Host::serve_change(std::size_t number, const std::string& group, net::Request request, Answer answer) {
   change(number, group,

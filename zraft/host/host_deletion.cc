@@ -13,6 +13,7 @@
 
 namespace zraft::host {
 
+// The disk remembers the member first, so that the node cannot take it for lost after a crash.
 void Host::destroy(net::Request request, Answer answer) {
   const auto body = std::get<net::DestroyPeer>(request.body);
   // Clients before version 13 took an empty name for all groups, and sent it to each member.
@@ -71,9 +72,11 @@ void Host::check_deletion(const net::DestroyPeer& body, MoveOnlyFunction<void(co
     }
     for (std::string& caller : callers().hosts) addresses.insert(std::move(caller));
     if (checker_ == nullptr) {
-      checker_ = std::make_unique<client::AsyncClient>(loop(), seams_.front().network, client_settings(), random_.fork());
+      checker_ =
+          std::make_unique<client::AsyncClient>(loop(), seams_.front().network, client_settings(), random_.fork());
     }
-    const auto judge = [copy = *copy, end](const Survey& survey, const auto& /*silent*/) {
+    const auto judge = [copy = *copy, end](Survey survey, const auto& /*silent*/) {
+      survey.others.push_back(copy);
       end(client::check_deletion(copy, survey.others));
     };
     survey_nodes(loop(), *checker_, copy->group, addresses, judge, options_.cluster);

@@ -231,8 +231,8 @@ class MachineStart {
     if (doubt_) return *doubt_ + waits;
     if (storage::has_gap(peer_.recovered)) {
       return "a damaged or missing file of the log had its entries up to index " + std::to_string(base.value) + waits +
-             ", and the log keeps all its files meanwhile. If no other member has the data, restore that file, or " +
-             "destroy this member";
+             ", and the log keeps all its files meanwhile. If no other member has the data, restore that file. " +
+             "Otherwise see zraft health";
     }
     if (peer_.machine->can_sync()) {
       return begins + ", but its state machine has only the entries up to " + std::to_string(held_.value) +
@@ -240,7 +240,7 @@ class MachineStart {
     }
     return begins + ", but no intact snapshot reaches this index" + why +
            ". Nothing was changed. This member repairs itself if another one has a snapshot. Otherwise " +
-           "restore the files of " + directory_ + ", or replace this member with a new one";
+           "restore the files of " + directory_ + ", or see zraft health";
   }
 
   using Names = std::vector<std::string>;

@@ -29,8 +29,8 @@ Result<MemberData> look_at_member(const EmbedOptions& node, const std::string& g
   for (const raft::Member& member : copy.membership.members) data.members.push_back(member.peer);
   if (recovers == Recovers::no) return data;
   if (recovers == Recovers::yes) {
-    const Result<> may = client::ask_before_recovery(directories::status_of(copy), directories::voters_in(*survey, copy),
-                                                     {.tls = node.tls}, asking_timeout);
+    const Result<> may = client::ask_before_recovery(
+        directories::status_of(copy), directories::voters_in(*survey, copy), {.tls = node.tls}, asking_timeout);
     if (!may) return fail(may);
   }
   const auto made = directories::recover_now(*places, std::move(*survey), *chosen);

@@ -156,7 +156,8 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
                      .log = wal_->log_of(entry.log),
                      .keys = keys,
                      .room = around_.room,
-                     .memory = options_.memory};
+                     .memory = options_.memory,
+                     .serves_only_peers = options_.serves_only_peers};
   Group::Callbacks callbacks{.log_sink = around_.log_sink,
                              .watcher = around_.watcher,
                              .removed = [this, key] { retire(key); },

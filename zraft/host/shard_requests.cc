@@ -331,13 +331,14 @@ void Shard::on(net::TransferLeadership&& body, Instant deadline, Answer answer) 
 void Shard::on(net::SaveSnapshot&& body, Instant, Answer answer) {
   if (body.is_current) {
     // Posted, because the barrier is answered within the member's turn.
-    return read_barrier(body.group, options_.request_timeout * 2,
-                        [this, name = body.group, answer = std::move(answer)](net::Reply reply) mutable {
-                          if (reply.error.code != Code::ok) return answer(std::move(reply));
-                          seams_.loop.post([this, life = lifetime_.watch(), name, answer = std::move(answer)]() mutable {
-                            if (!life.is_over()) save_snapshot(name, false, std::move(answer));
-                          });
-                        });
+    return read_barrier(
+        body.group, options_.request_timeout * 2,
+        [this, name = body.group, answer = std::move(answer)](net::Reply reply) mutable {
+          if (reply.error.code != Code::ok) return answer(std::move(reply));
+          seams_.loop.post([this, life = lifetime_.watch(), name, answer = std::move(answer)]() mutable {
+            if (!life.is_over()) save_snapshot(name, false, std::move(answer));
+          });
+        });
   }
   const Group* group = find(body.group);
   if (group == nullptr || !lacks_state(*group)) return save_snapshot(body.group, body.tidies, std::move(answer));

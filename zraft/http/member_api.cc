@@ -59,10 +59,11 @@ void MemberApi::add_to(HttpServer& server) {
                    [call, handler, wanted](GroupRequests& found, net::RequestBody&) { handler(call, found, *wanted); });
     };
   };
-  server.add({"POST",
-              "/v1/groups/NAME/members",
-              {"group"},
-              with(&MemberApi::change, net::ChangeMembers(), {"add", "learners", "remove", "if_needed", "force", "dry_run"})});
+  server.add(
+      {"POST",
+       "/v1/groups/NAME/members",
+       {"group"},
+       with(&MemberApi::change, net::ChangeMembers(), {"add", "learners", "remove", "if_needed", "force", "dry_run"})});
   server.add(
       {"POST", "/v1/groups/NAME/leader", {"group"}, with(&MemberApi::transfer, net::TransferLeadership(), {"to"})});
 }
@@ -88,8 +89,8 @@ void MemberApi::change(const CallPtr& call, GroupRequests& group, const Json& wa
 void MemberApi::transfer(const CallPtr& call, GroupRequests& group, const Json& wanted) {
   std::string to;
   if (const auto found = wanted.find("to"); found != wanted.end()) {
-    if (!found->is_string()) return call->refuse({Code::bad_request, "\"to\" must be NAME@HOST:PORT"});
-    to = found->get<std::string>();
+    if (found->is_string()) to = found->get<std::string>();
+    if (to.empty()) return call->refuse({Code::bad_request, "\"to\" must be NAME@HOST:PORT, or be left out"});
   }
   client::transfer_leadership(group.loop(), group.client(), call->request().name, std::move(to), group.deadline(),
                               [call](const Result<std::string>& leader) {

@@ -36,7 +36,7 @@ std::uint64_t count_members(const net::Status& status) {
 std::string problems_of(const net::Status& status) {
   // A node cannot tell whether it is new or has lost its disk.
   if (count_members(status) == 0) {
-    return "this node has no member of any group: if it had one, mount its disk and restart it, or run zraft replace; "
+    return "this node has no member of any group: if it had one, mount its disk and restart it, or see zraft health; "
            "if it is new, run zraft create or zraft add\n";
   }
   std::string text;

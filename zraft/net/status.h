@@ -119,7 +119,7 @@ struct PeerStatus {
   bool has_revisions = false;  // the state machine can serve clients of etcd
   // These three since version 13.
   raft::Term last_term = {};        // of the last entry
-  bool serves_only_peers = false;   // its node refuses the administration through zraft's protocol, as with etcd's flags
+  bool serves_only_peers = false;   // its node refuses the commands of `zraft`, as with etcd's flags
   bool is_being_destroyed = false;  // its node is about to delete it
 
   // True if the member has one of these roles.

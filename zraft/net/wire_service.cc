@@ -92,7 +92,8 @@ struct ServiceFields {
   static void list(Is<TransferLeadership> auto& self, auto& fields) { fields(self.group, self.target); }
   static void list(Is<DestroyPeer, UndoPeer> auto& self, auto& fields) {
     fields(self.group, self.group_id, self.self);
-    if constexpr (requires { self.is_checked; }) fields.ending(self.is_checked, [](bool is_checked) { return is_checked; });
+    if constexpr (requires { self.is_checked; })
+      fields.ending(self.is_checked, [](bool is_checked) { return is_checked; });
   }
   static void list(Is<QueryChanges> auto& self, auto& fields) { fields(self.group, self.after, self.data); }
   static void list(Is<AwaitStatus> auto& self, auto& fields) { fields(self.group, self.seen); }
@@ -255,7 +256,8 @@ Bytes encode(const Request& request, std::uint16_t version) {
   if (const auto* body = std::get_if<DestroyPeer>(&request.body); version < versions::v13 && body && body->is_checked) {
     return encode({request.id, request.timeout_ms, DestroyPeer{body->group, body->group_id, body->self}}, version);
   }
-  if (const auto* body = std::get_if<SaveSnapshot>(&request.body); version < versions::v13 && body && body->is_current) {
+  if (const auto* body = std::get_if<SaveSnapshot>(&request.body);
+      version < versions::v13 && body && body->is_current) {
     return encode({request.id, request.timeout_ms, SaveSnapshot{body->group}}, version);
   }
   Bytes bytes =

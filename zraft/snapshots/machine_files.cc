@@ -4,6 +4,7 @@
 #include "zraft/snapshots/machine_files.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "zraft/base/checksum.h"
 #include "zraft/base/codec.h"
@@ -35,20 +36,43 @@ std::uint64_t bytes_below(storage::Files& files, const std::string& path, int de
   return bytes;
 }
 
-constexpr std::size_t journal_note_size = 13;
+constexpr std::size_t journal_note_size = 17;
+
+struct JournalNote {
+  std::uint8_t file = 0;
+  std::uint64_t size = 0;
+  std::uint32_t checksum = 0;
+};
 
 std::string note_path_of(raft::GroupId log) { return storage::join(snapshot_directory_of(log), "journal"); }
 
-// Empty: there is none.
-Result<Bytes> read_journal_note(storage::Files& snapshot_files, raft::GroupId log) {
-  const auto is_there = snapshot_files.exists(note_path_of(log));
-  if (!is_there) return fail(is_there);
-  return *is_there ? storage::read_file(snapshot_files, note_path_of(log), journal_note_size) : Bytes();
+// Nothing: there is none, or it is torn.
+Result<std::optional<JournalNote>> read_journal_note(storage::Files& snapshot_files, raft::GroupId log) {
+  const auto opened = snapshot_files.open(note_path_of(log), storage::OpenMode::read);
+  if (!opened && opened.error().code == Code::not_found) return std::nullopt;
+  const auto size = opened ? (*opened)->size() : fail(opened);
+  if (size && *size != journal_note_size) return std::nullopt;
+  const auto bytes = size ? (*opened)->read(0, journal_note_size) : fail(size);
+  if (!bytes) return fail(bytes);
+  Decoder from(*bytes);
+  const JournalNote note{.file = from.u8(), .size = from.u64(), .checksum = from.u32()};
+  const BytesView covered = BytesView(*bytes).substr(0, journal_note_size - sizeof(std::uint32_t));
+  return from.u32() == crc32c(covered) ? std::optional(note) : std::nullopt;
 }
 
-Result<> write_journal_note(storage::Files& snapshot_files, raft::GroupId log, BytesView note) {
+Bytes bytes_of(const JournalNote& note) {
+  Bytes bytes;
+  Encoder to(bytes);
+  to.u8(note.file);
+  to.u64(note.size);
+  to.u32(note.checksum);
+  to.u32(crc32c(bytes));
+  return bytes;
+}
+
+Result<> create_journal_note(storage::Files& snapshot_files, raft::GroupId log, const JournalNote& note) {
   const Result<> made = snapshot_files.make_directory(snapshot_directory_of(log));
-  return made ? storage::replace_file(snapshot_files, note_path_of(log), note) : made;
+  return made ? storage::replace_file(snapshot_files, note_path_of(log), bytes_of(note)) : made;
 }
 
 }  // namespace
@@ -84,15 +108,18 @@ Result<> write_journal_file(storage::Files& files, raft::GroupId log, std::uint8
 
 Result<> write_noted_journal(storage::Files& files, storage::Files& snapshot_files, raft::GroupId log,
                              std::uint8_t file, std::uint64_t offset, BytesView bytes) {
-  if (offset != 0) return write_journal_file(files, log, file, offset, bytes);
-  if (Result<> gone = forget_journal_note(snapshot_files, log); !gone) return gone;
+  const auto noted = read_journal_note(snapshot_files, log);
+  if (!noted) return fail(noted);
+  const bool goes_on = *noted && (*noted)->file == file && (*noted)->size == offset;
+  if (Result<> gone = goes_on ? Result<>() : forget_journal_note(snapshot_files, log); !gone) return gone;
+  const auto before = goes_on || offset == 0 ? Bytes() : read_journal_file(files, log, file, offset);
+  if (!before) return fail(before);
   if (Result<> written = write_journal_file(files, log, file, offset, bytes); !written) return written;
-  Bytes note;
-  Encoder to(note);
-  to.u8(file);
-  to.u64(bytes.size());
-  to.u32(crc32c(bytes));
-  return write_journal_note(snapshot_files, log, note);
+  const JournalNote note{file, offset + bytes.size(), crc32c(bytes, goes_on ? (*noted)->checksum : crc32c(*before))};
+  if (!goes_on) return create_journal_note(snapshot_files, log, note);
+  // Without a sync: the former note stays true.
+  const auto opened = snapshot_files.open(note_path_of(log), storage::OpenMode::read_write);
+  return opened ? (*opened)->write_now(0, bytes_of(note)) : fail(opened);
 }
 
 Result<> forget_journal_note(storage::Files& snapshot_files, raft::GroupId log) {
@@ -106,21 +133,18 @@ Result<> forget_journal_note(storage::Files& snapshot_files, raft::GroupId log) 
 Result<> copy_journal_note(storage::Files& snapshot_files, raft::GroupId from, raft::GroupId to) {
   const auto note = read_journal_note(snapshot_files, from);
   if (!note) return fail(note);
-  return note->empty() ? Result<>() : write_journal_note(snapshot_files, to, *note);
+  return *note ? create_journal_note(snapshot_files, to, **note) : Result<>();
 }
 
 Result<bool> is_journal_intact(storage::Files& files, storage::Files& snapshot_files, raft::GroupId log) {
-  const auto note = read_journal_note(snapshot_files, log);
-  if (!note) return fail(note);
-  if (note->empty()) return true;
-  Decoder from(*note);
-  const std::uint8_t file = from.u8();
-  const std::uint64_t size = from.u64();
-  const auto is_there = files.exists(journal_path_of(log, file));
-  if (!is_there || !*is_there) return is_there;
-  const auto piece = read_journal_file(files, log, file, size);
-  if (!piece) return fail(piece);
-  return piece->size() == size && crc32c(*piece) == from.u32();
+  const auto noted = read_journal_note(snapshot_files, log);
+  if (!noted) return fail(noted);
+  if (!*noted) return true;
+  const JournalNote& note = **noted;
+  const auto bytes = read_journal_file(files, log, note.file, note.size);
+  if (!bytes && bytes.error().code == Code::not_found) return false;
+  if (!bytes) return fail(bytes);
+  return bytes->size() == note.size && crc32c(*bytes) == note.checksum;
 }
 
 std::uint64_t machine_bytes(storage::Files& files, raft::GroupId log) {

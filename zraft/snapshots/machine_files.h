@@ -24,14 +24,15 @@ constexpr const char* journals_directory = "sessions";
 [[nodiscard]] Result<> write_journal_file(storage::Files& files, raft::GroupId log, std::uint8_t file,
                                           std::uint64_t offset, BytesView bytes);
 
-// Only the bookmark in the state machine says whether it needs the journal, and a recovery cannot read that. So each
-// time that the journal begins anew, the file `journal` beside the member's snapshots notes its first piece: u8 file,
-// u64 size, u32 checksum. This is write_journal_file() with that note.
+// Only the bookmark in the state machine says how much of the journal it needs, and a recovery cannot read that. So the
+// file `journal` beside the member's snapshots notes a beginning of the journal, which after a crash may lack the last
+// pieces: u8 file, u64 size, u32 checksum of that many bytes, u32 checksum of the note. This is write_journal_file()
+// with that note.
 [[nodiscard]] Result<> write_noted_journal(storage::Files& files, storage::Files& snapshot_files, raft::GroupId log,
                                            std::uint8_t file, std::uint64_t offset, BytesView bytes);
 [[nodiscard]] Result<> forget_journal_note(storage::Files& snapshot_files, raft::GroupId log);
 [[nodiscard]] Result<> copy_journal_note(storage::Files& snapshot_files, raft::GroupId from, raft::GroupId to);
-// False if the noted piece is missing or damaged. Errors: io.
+// False if the noted bytes are missing or damaged. Errors: io.
 [[nodiscard]] Result<bool> is_journal_intact(storage::Files& files, storage::Files& snapshot_files, raft::GroupId log);
 
 // The size of the files of the machine, as far as they can be seen. Symbolic links in its directory do not count.

@@ -114,6 +114,7 @@ class EtcdCustoms final : public host::Customs {
                   "etcd's log is longer here than at " + row.peer + ", so another node must join it first"};
     }
     if (own_.has_data && row.is(net::MemberRole::leader)) return removal_of(own_.places);
+    if (own_.takes_commands && !own_.has_data) return step;
     return Wait{For::addition, "the cluster of " + row.peer +
                                    " has no member for this node. Add it with: etcdctl member add " + own_.self.name +
                                    " --peer-urls=" + net::join_list(own_.self.peer_urls) +
@@ -123,6 +124,8 @@ class EtcdCustoms final : public host::Customs {
   // After the words "cluster ID mismatch", Bitnami's image deletes the data. So a cluster that began empty by accident
   // gets others.
   [[nodiscard]] Wait amend_for_member(Wait wait, const net::PeerStatus& member) const {
+    if (own_.takes_commands) return wait;
+    if (wait.what == For::removed) wait.advice.clear();  // see removal_of()
     if (wait.what == For::leader) {
       wait.advice = "If too few of them have their data, restart one that has it with --force-new-cluster";
     }

@@ -24,6 +24,7 @@ struct Candidacy {
   bool joins_only = false;                    // the node never founds the group, and does not know the cluster id
   bool has_lost_data = false;                 // its directory shows that it had a member. Requires: joins_only
   std::string places = "its data directory";  // what to move away so that the node has no data, for messages
+  bool takes_commands = false;                // of `zraft`, so that advice names these, and not those of etcdctl
 
   // The following fields describe the data of etcd that the node imports.
   bool has_data = false;

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a MemberChange means for the present members, and which membership comes next. An earlier attempt may have done
+// any number of its steps. All functions are pure; members.cc performs the steps.
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "zraft/client/members.h"
+#include "zraft/raft/membership.h"
+
+namespace zraft::client {
+
+using IdsOfPeers = std::map<std::string, raft::NodeId>;
+
+struct ChangePlan {
+  // After begin_plan(), a peer that is to stay is not in `gone`, and the options have filled the other lists.
+  MemberChange change = {};
+  std::map<std::string, std::string> moves = {};  // from the old peer of a node to its new one
+  IdsOfPeers renewed = {};                        // members that are made anew, and their old ids; 0: it has none
+
+  [[nodiscard]] bool is_to_stay(const std::string& peer) const;
+};
+
+// Checks the arguments. Errors: bad_request.
+[[nodiscard]] Result<ChangePlan> plan_of(MemberChange change);
+// Checks the change against the members that it finds at first. Errors: bad_request, peers_changed.
+[[nodiscard]] Result<> begin_plan(ChangePlan& plan, const raft::Membership& now);
+
+// Adds the peers that were started, and sets priorities and notes.
+[[nodiscard]] raft::Membership with_new_members(const MemberChange& change, const raft::Membership& now,
+                                                const IdsOfPeers& started);
+// The membership after the next step. Old members are removed only when all new voters vote. Requires: each peer that
+// is to stay is a member, or was started.
+[[nodiscard]] raft::Membership next_towards_goal(const MemberChange& change, const raft::Membership& now,
+                                                 const IdsOfPeers& started);
+// A dry run, in which new voters are taken to work. Errors: conflict (too few of the remaining voters work).
+[[nodiscard]] Result<> try_out(const ChangePlan& plan, const net::PeerStatus& leader,
+                               const std::vector<net::PeerStatus>& rows);
+
+// Null: there is none.
+[[nodiscard]] const raft::Member* member_at(const raft::Membership& membership, const std::string& peer);
+void erase_member(raft::Membership& membership, raft::NodeId id);
+// Makes a member a learner that is promoted when it has caught up.
+void let_catch_up(raft::Membership& membership, raft::NodeId id);
+
+template <class T>
+[[nodiscard]] bool is_among(const std::vector<T>& list, const T& one) {
+  return std::ranges::find(list, one) != list.end();
+}
+
+}  // namespace zraft::client
