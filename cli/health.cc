@@ -26,7 +26,7 @@ namespace {
 
 using client::MemberStatus;
 using net::MemberRole;
-using Action = Advice::Action;
+using Remedy = Advice::Action;
 using Line = client::CommandWords;
 
 bool is_present(const MemberStatus& row) { return row.error.code == Code::ok && !row.status.is(MemberRole::removed); }
@@ -110,10 +110,10 @@ class GroupHealth {
       if (other.leader.empty() && client::check_deletion(other, reports_)) {
         tell_left_over(*row);
       } else if (is_continued(other.group_id)) {
-        tell(row->peer + ": its group was rebuilt without it, and it stops when it hears of that", {Action::wait});
+        tell(row->peer + ": its group was rebuilt without it, and it stops when it hears of that", {Remedy::wait});
       } else if (other.is(MemberRole::loading)) {
         told.insert(other.group_id);
-        tell(row->peer + ": " + client::problem_of(other), {Action::wait});
+        tell(row->peer + ": " + client::problem_of(other), {Remedy::wait});
       } else if (told.insert(other.group_id).second) {
         tell_rival(*row);
       }
@@ -125,7 +125,7 @@ class GroupHealth {
     const std::string text = row.peer + ": the group continues without it, and does not need its data: ";
     if (row.status.serves_only_peers) return tell(text + "stop its node, and move its data directory away");
     const Line line = client::command_of(row.address, "destroy", {name_, row.peer});
-    tell(text + "run: " + client::shell_line(line), {Action::run, row.peer, line});
+    tell(text + "run: " + client::shell_line(line), {Remedy::run, row.peer, line});
   }
 
   void tell_rival(const MemberStatus& row) {
@@ -138,7 +138,7 @@ class GroupHealth {
     if (has_etcd_flags_) return tell(text + "Stop the nodes of the one that you give up, and move their data away");
     if (is_unused(row.status.group_id)) {
       return tell(text + "The second has never had a key. Delete it: " + client::shell_line(destruction_of(row)),
-                  {Action::run, row.peer, destruction_of(row)});
+                  {Remedy::run, row.peer, destruction_of(row)});
     }
     tell(text + "Each may have writes that the other lacks. Save both with zraft backup, and choose. To give up the " +
          "first: " + client::shell_line(destruction_of(own)) +
@@ -156,7 +156,7 @@ class GroupHealth {
     if (std::ranges::any_of(members_, is_loading) || (!membership_.voters.empty() && can_elect(will_vote))) {
       return tell(text + "the members elect one. If this lasts, their nodes cannot reach each other, or have a " +
                       "problem below",
-                  {Action::wait});
+                  {Remedy::wait});
     }
     const MemberStatus* newest = nullptr;
     for (const MemberStatus* row : members_) {
@@ -169,16 +169,16 @@ class GroupHealth {
     if (newest == nullptr) {
       return tell(
           text + (is_any_silent ? start : "no member has a usable copy. Mount their disks, or restore a backup"),
-          {is_any_silent ? Action::wait : Action::decide});
+          {is_any_silent ? Remedy::wait : Remedy::decide});
     }
     const Advice rebuild = has_etcd_flags_
-                               ? Advice{Action::restart_with, newest->peer, {"--force-new-cluster"}}
-                               : Advice{Action::run_stopped, newest->peer,
+                               ? Advice{Remedy::restart_with, newest->peer, {"--force-new-cluster"}}
+                               : Advice{Remedy::run_stopped, newest->peer,
                                         client::command_of({}, "recover", {name_}, {"--data", "DIR", "--apply"})};
     const std::string how = (has_etcd_flags_ ? "restart the node of " + newest->peer + " once with "
                                              : "stop the node of " + newest->peer + ", and run there: ") +
                             client::shell_line(rebuild.command);
-    if (is_any_silent) return tell(text + start + ". If a majority is lost for good, " + how, {Action::wait});
+    if (is_any_silent) return tell(text + start + ". If a majority is lost for good, " + how, {Remedy::wait});
     tell(text + "too few voters have their data. If their disks are only not mounted, mount them. Otherwise " + how,
          rebuild);
   }
@@ -208,30 +208,30 @@ class GroupHealth {
     if (member.is(MemberRole::damaged) && led_ != nullptr && client::check_deletion(member, reports_)) {
       return tell_damaged(row);
     }
-    tell(row.peer + ": " + problem, {member.problem.empty() ? Action::wait : Action::decide, row.peer});
+    tell(row.peer + ": " + problem, {member.problem.empty() ? Remedy::wait : Remedy::decide, row.peer});
   }
 
   // A new member would fail too if the cause is the disk or the program, so a person must read the cause.
   void tell_damaged(const MemberStatus& row) {
     const std::string text = row.peer + ": " + row.status.problem;
-    if (row.status.fetching.bytes_total > 0) return tell(text + ". It fetches a snapshot", {Action::wait, row.peer});
+    if (row.status.fetching.bytes_total > 0) return tell(text + ". It fetches a snapshot", {Remedy::wait, row.peer});
     const std::string others = ". The others have all its writes. To fetch them anew, ";
     if (has_etcd_flags_) {
-      return tell(text + others + "stop its node, move its data away, and start it", {Action::decide, row.peer});
+      return tell(text + others + "stop its node, move its data away, and start it", {Remedy::decide, row.peer});
     }
     const Line line = client::renewal_of(led_->address, name_, row.peer);
-    tell(text + others + "run: " + client::shell_line(line), {Action::decide, row.peer, line});
+    tell(text + others + "run: " + client::shell_line(line), {Remedy::decide, row.peer, line});
   }
 
   // The node says what it waits for. With etcd's flags, only it knows the arguments of the command that adds it.
   void check_forming(const MemberStatus& row) {
     const std::string& problem = row.status.problem;
-    Advice advice{Action::wait, row.peer};
+    Advice advice{Remedy::wait, row.peer};
     const std::size_t of_etcd = problem.find("etcdctl member add ");
     if (led_ != nullptr && !has_etcd_flags_ && (problem.contains("To add one") || of_etcd != std::string::npos)) {
-      advice = {Action::run, row.peer, client::command_of(led_->address, "add", {name_, row.peer})};
+      advice = {Remedy::run, row.peer, client::command_of(led_->address, "add", {name_, row.peer})};
     } else if (led_ != nullptr && of_etcd != std::string::npos) {
-      advice = {Action::run, row.peer, {"etcdctl", "--endpoints", led_->status.etcd_address}};
+      advice = {Remedy::run, row.peer, {"etcdctl", "--endpoints", led_->status.etcd_address}};
       std::istringstream words(problem.substr(of_etcd, problem.find(", ", of_etcd) - of_etcd));
       std::string word;
       for (words >> word; words >> word;) advice.command.push_back(word);
@@ -244,9 +244,9 @@ class GroupHealth {
     if (const MemberStatus* silence = silence_of(member)) {
       // Without a leader, a learner may have the newest copy.
       if (!is_voter && led_ != nullptr) return;
-      if (silence->error.code == Code::loading) return tell(member.peer + ": " + silence->error.text, {Action::wait});
+      if (silence->error.code == Code::loading) return tell(member.peer + ": " + silence->error.text, {Remedy::wait});
       return tell(member.peer + " does not answer (" + silence->error.text + "): start this node" + if_lost(member),
-                  {Action::start, member.peer});
+                  {Remedy::start, member.peer});
     }
     const auto is_its_node = [&member](const MemberStatus* row) {
       return row->address == net::address_in(member.peer);
@@ -261,7 +261,7 @@ class GroupHealth {
     const Line line = client::renewal_of(can_replace ? led_->address : "", name_, member.peer);
     tell(member.peer + ": " +
              (can_replace ? client::problem_of_lost(name_, member.peer, true) : "its node has no data for it"),
-         can_replace ? Advice{Action::run, member.peer, line} : Advice{Action::wait});
+         can_replace ? Advice{Remedy::run, member.peer, line} : Advice{Remedy::wait});
   }
 
   // Members can be changed only with a leader.
@@ -301,7 +301,7 @@ void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const raft::
     to.push_back({roles::roles_group,
                   row.peer + ": its node does not know what clients may do; run: " +
                       client::shell_line(client::command_of({}, "add", arguments)),
-                  {Action::run, row.peer, client::command_of(host, "add", arguments)}});
+                  {Remedy::run, row.peer, client::command_of(host, "add", arguments)}});
   }
 }
 
@@ -331,7 +331,7 @@ std::vector<HealthProblem> health_problems(const std::vector<MemberStatus>& rows
     problems.push_back(
         {"",
          peer + ": " + row->error.text + (answers ? "; " : "; start this node, or ") + "check --hosts and --group",
-         {answers ? Action::decide : Action::start, peer}});
+         {answers ? Remedy::decide : Remedy::start, peer}});
   }
   // A node without groups has no row.
   if (groups.empty() && problems.empty()) {

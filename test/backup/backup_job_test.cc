@@ -169,6 +169,34 @@ TEST_F(BackupJobTest, StartsAgainWithTheNextMemberIfOneDiesDuringTheTransfer) {
   EXPECT_EQ(names(), std::vector<std::string>{"kv.bak"});
 }
 
+TEST_F(BackupJobTest, RefusesTheSnapshotOfARestartedSurvivor) {
+  for (const std::size_t n : {1, 2, 3}) world_.host(n).end();
+  world_.host(2).must_start();
+  const auto taken = take();
+  ASSERT_FALSE(taken);
+  EXPECT_EQ(taken.error().code, Code::not_leader) << taken.error().text;
+  EXPECT_TRUE(names().empty());
+}
+
+// The member still names its leader, and the others go on without it.
+TEST_F(BackupJobTest, AMemberThatHasJustLostItsLeaderWritesNoCurrentSnapshot) {
+  const std::uint64_t left = followers()[0];
+  for (const std::size_t n : {1, 2, 3}) {
+    if (n != left) world_.host(n).end();
+  }
+  ASSERT_NE(world_.status(left).leader, "");
+  EXPECT_NE(world_.host(left).told(net::SaveSnapshot{.group = "kv", .is_current = true}).error.code, Code::ok);
+}
+
+TEST_F(BackupJobTest, WaitsForAnElection) {
+  options_.hosts = {"n1:1", "n2:1", "n3:1"};
+  for (const std::size_t n : {1, 2, 3}) world_.host(n).end();
+  for (const std::size_t n : {1, 2, 3}) world_.host(n).must_start();
+  const auto taken = take();
+  ASSERT_TRUE(taken) << taken.error().text;
+  EXPECT_GT(taken->state_bytes, state_bytes);
+}
+
 TEST_F(BackupJobTest, RespectsTheRateLimit) {
   options_.bytes_per_second = state_bytes / 10;
   const Instant begun = loop_.now();

@@ -43,6 +43,37 @@ class CommandLineTest : public testing::Test {
   }
 };
 
+TEST_F(CommandLineTest, RefusesAnEmptyNamePeerOrPath) {
+  const std::vector<std::vector<std::string>> lines{
+      {"destroy", "kv", "a@a:1", "--id", "7"},
+      {"--group", "kv", "--hosts", "a:1", "--tls-ca", "ca", "--tls-cert", "c", "--tls-key", "k", "groups"},
+      {"transfer", "kv", "a@a:1"},
+      {"replace", "kv", "a@a:1", "b@b:1"},
+      {"set-members", "kv", "--old", "a@a:1", "--new", "b@b:1"},
+      {"health", "kv"},
+      {"store", "kv", "--quota", "1G"},
+      {"recover", "kv", "--data", "d", "--log-dir", "l", "--snapshot-dir", "s", "--peer", "a@a:1"},
+      {"backup", "dir", "--keep", "2"},
+      {"backup", "kv", "file", "--data", "d"},
+      {"restore", "file", "a@a:1"}};
+  for (const std::vector<std::string>& line : lines) {
+    ASSERT_TRUE(std::holds_alternative<Command>(parsed(line))) << line.front();
+    for (std::size_t at = 1; at < line.size(); ++at) {
+      if (line[at].starts_with("--") || line[at] == "groups") continue;
+      for (const char* empty : {"", " "}) {
+        SCOPED_TRACE(line.front() + ", instead of " + line[at]);
+        std::vector<std::string> slip = line;
+        slip[at] = empty;
+        is_refused(slip, "");
+      }
+    }
+  }
+  is_refused({"snapshot", "take", "kv", ""}, "PEER is empty");
+  is_refused({"lock", "", "--", "true"}, "");
+  ::setenv("ZRAFT_GROUP", "", 1);
+  is_refused({"del", "key"}, "ZRAFT_GROUP is empty");
+}
+
 TEST_F(CommandLineTest, ParsesTheCommandsForKeys) {
   EXPECT_EQ(action<Put>({"put", "k", "v"}).key, "k");
   EXPECT_EQ(action<Put>({"put", "k", "v"}).value, "v");

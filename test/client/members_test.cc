@@ -33,8 +33,9 @@ class MembersTest : public SessionBench {
     serve();
   }
   void destroy(const std::string& at = {}) {
-    destroy_group(loop_, *session_, "kv", at, loop_.now() + Duration::seconds(2),
-                  [this](Result<> result) { results_.push_back(std::move(result)); });
+    client::destroy(loop_, *session_, {.group = "kv", .peer = at.empty() ? std::nullopt : std::optional(at)},
+                    loop_.now() + Duration::seconds(3),
+                    [this](const auto& gone) { results_.push_back(gone ? Result<>() : fail(gone)); });
     serve();
   }
 

@@ -395,9 +395,10 @@ TEST_F(Handles, DestroyOnlyTheMemberOfTheirOwnNode) {
   });
   peers_.pop_back();
   create();
-  EXPECT_EQ(outcome_of(handle(1)->wait_for(&LocalMember::destroy_member, timeout)), "ok");
+  EXPECT_EQ(outcome_of(handle(1)->wait_for(&LocalMember::destroy_member_by_force, timeout)), "ok");
   EXPECT_EQ(handle(1)->view().state, GroupView::State::absent);
   EXPECT_EQ(outcome_of(*handle(0), "still there"), "ok");
+  EXPECT_EQ(outcome_of(handle(0)->wait_for(&LocalMember::destroy_member, timeout)), "conflict");
 }
 
 TEST_F(Handles, ADrainLetsProposalsEndAndHandsOver) {

@@ -6,71 +6,15 @@
 
 #include <gtest/gtest.h>
 
-#include <deque>
-
-#include "test/host/host_world.h"
-#include "zraft/client/async_admin.h"
+#include "test/host/five_hosts.h"
 #include "zraft/client/first_ids.h"
 #include "zraft/host/spares.h"
-#include "zraft/machines/memory_kv.h"
 
 namespace zraft::host::test {
 namespace {
 
-class Formation : public ::testing::Test {
+class Formation : public FiveHosts {
  protected:
-  Formation() {
-    for (std::size_t n = 0; n < 5; ++n) {
-      HostWorld& host = n == 0 ? hosts_.emplace_back() : hosts_.emplace_back(hosts_[0], "n" + std::to_string(n + 1));
-      host.backends["memory"] = [] { return std::make_unique<machines::MemoryKv>(); };
-      host.must_start();
-    }
-  }
-  ~Formation() override {
-    for (HostWorld& host : hosts_) host.end();
-    while (!hosts_.empty()) hosts_.pop_back();
-  }
-
-  static std::string peer(std::size_t n) { return "n" + std::to_string(n + 1) + "@n" + std::to_string(n + 1) + ":1"; }
-  void run_seconds(std::int64_t seconds) { hosts_[0].run(Duration::seconds(seconds)); }
-  void wipe(std::size_t n) {
-    hosts_[n].end();
-    hosts_[n].disk.wipe();
-    hosts_[n].must_start();
-  }
-
-  // Runs a function of async_admin.h in the process of a host.
-  Result<> at(std::size_t n, const auto& call) {
-    HostWorld& host = hosts_[n];
-    client::AsyncClient client(host.loop(), host.network(), {.hosts = {host.options.listen}}, Random(n),
-                               client::AsyncClient::Place::inside_first_host);
-    std::optional<Result<>> result;
-    call(host.loop(), client, host.loop().now() + Duration::seconds(10), [&result](Result<> told) { result = told; });
-    while (!result) host.run(Duration::milliseconds(5));
-    return *result;
-  }
-  // As the program at this host, or as a client.
-  Error ensure(std::size_t n, bool is_program = true) {
-    const Result<> result = at(n, [&](auto& loop, auto& client, Instant deadline, auto done) {
-      client::ensure_group(loop, client, wanted_, deadline, Random(n), done, is_program ? hosts_[n].options.name : "");
-    });
-    return result ? Error{} : result.error();
-  }
-  Result<> change(client::MemberChange wanted) {
-    wanted.group = "kv";
-    return at(0, [&](auto& loop, auto& client, Instant deadline, auto done) {
-      client::change_members(loop, client, wanted, deadline, Random(++changes_), nullptr, done);
-    });
-  }
-  Result<> destroy(const std::string& which = "") {
-    return at(0, [&](auto& loop, auto& client, Instant deadline, auto done) {
-      client::destroy_group(loop, client, "kv", which, deadline, done);
-    });
-  }
-  net::PeerStatus status(std::size_t n) {
-    const net::Reply reply = hosts_[n].told(net::GetStatus{"kv"});
-    return reply.error.code == Code::ok ? std::get<net::Status>(reply.body).peers.at(0) : net::PeerStatus();
-  }
   void name_spares() {
     for (HostWorld& host : hosts_) {
       host.options.spares = {peer(3), peer(4)};
@@ -80,11 +24,6 @@ class Formation : public ::testing::Test {
       host.restart();
     }
   }
-  bool votes(std::size_t n) { return status(n).is(net::MemberRole::leader, net::MemberRole::follower); }
-
-  std::deque<HostWorld> hosts_;
-  client::NewGroup wanted_{.name = "kv", .peers = {peer(0), peer(1), peer(2)}};
-  std::uint64_t changes_ = 100;
 };
 
 TEST_F(Formation, OneCallGivesAllPeersTheirMembersWithPrioritiesAndNotes) {
@@ -225,7 +164,7 @@ TEST_F(Formation, ANodeWhoseMemberWasUndoneGoesOnWaiting) {
 
 TEST_F(Formation, ADestroyedMemberStaysAwayUntilItIsReplaced) {
   ASSERT_EQ(ensure(0).text, "");
-  ASSERT_TRUE(destroy(peer(2)));
+  ASSERT_TRUE(destroy({.peer = peer(2)}));
   hosts_[2].restart();
   EXPECT_EQ(ensure(0).text, "");
   EXPECT_TRUE(has(ensure(2).text, "zraft replace kv"));
@@ -248,7 +187,7 @@ TEST_F(Formation, ADestroyedGroupBeginsAgainOnlyWhenSomebodyAsksForThat) {
 
 TEST_F(Formation, ADamagedListOfDestroyedMembersIsReported) {
   ASSERT_EQ(ensure(0).text, "");
-  ASSERT_TRUE(destroy(peer(2)));
+  ASSERT_TRUE(destroy({.peer = peer(2)}));
   hosts_[2].end();
   hosts_[2].overwrite(hosts_[2].paths("destroyed/").at(0), "damaged");
   hosts_[2].must_start();
@@ -326,7 +265,7 @@ TEST_F(Formation, ASpareThatVotesReturnsAfterALostDiskButNotAfterItWasDestroyed)
   wipe(3);
   run_seconds(15);
   ASSERT_TRUE(votes(3));
-  ASSERT_TRUE(destroy(peer(3)));
+  ASSERT_TRUE(destroy({.peer = peer(3)}));
   run_seconds(15);
   EXPECT_EQ(status(3).role, "");
 }

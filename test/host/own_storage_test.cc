@@ -11,6 +11,7 @@
 #include "test/host/snapshot_world.h"
 #include "zraft/base/checksum.h"
 #include "zraft/base/codec.h"
+#include "zraft/directories/recover.h"
 
 namespace zraft::host::test {
 namespace {
@@ -347,6 +348,35 @@ TEST_F(MachineOnDisk, WhoseSessionsAreDamagedIsRepairedByTheOthers) {
   world_.host(3).must_start();
   EXPECT_TRUE(has_commands(3, 60));
   EXPECT_EQ(drawer(3).calls["restore"], 1U);
+}
+
+TEST_F(MachineOnDisk, IsRecoveredOnlyWithAllPiecesOfItsJournal) {
+  drawer(1).padding = Bytes(2'000, ' ');
+  HostWorld& host = world_.host(1);
+  const auto problem_of_copy = [&host] {
+    const sim::Process process = host.world.start(host.id, 0);
+    sim::SimFiles files(host.disk, process);
+    const auto found = directories::survey({{"data", files, files, files}}, "kv");
+    return found ? found->copies.at(0).problem : found.error().text;
+  };
+  begin({1});
+  at_leader(net::UpgradeGroup{"kv"});
+  write_in_session(1, 1);
+  for (std::uint64_t n = 2; n <= 200; ++n) {
+    at_leader(net::SessionWrite{"kv", session_, n, 0, false, piece_of("x")});
+    if (n % 60 != 0) continue;
+    lose_power(1);
+    ASSERT_EQ(problem_of_copy(), "");
+    host.must_start();
+  }
+  host.end();
+  ASSERT_EQ(problem_of_copy(), "");
+  const std::string journal = host.paths("sessions/").back();
+  const Bytes intact = host.content(journal);
+  for (const Bytes& damaged : {intact.substr(0, intact.size() - 1) + "x", intact.substr(0, intact.size() / 2)}) {
+    host.overwrite(journal, damaged);
+    EXPECT_TRUE(has(problem_of_copy(), "journal of its sessions"));
+  }
 }
 
 TEST_F(MachineOnDisk, ThatHasAppliedWhatItsLogHasLostIsRepairedByTheOthers) {

@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What `zraft health` finds and advises. test/suites/careless follows the advice on real processes.
+#include "cli/health.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "test/cli/three_voters.h"
+#include "zraft/client/advice.h"
+#include "zraft/raft/lineage.h"
+
+namespace zraft::cli {
+namespace {
+
+using three_voters::member;
+using three_voters::peer_of;
+using three_voters::silent;
+
+// The commands of all advice, one on each line.
+std::string commands_for(const std::vector<client::MemberStatus>& rows) {
+  std::string lines;
+  for (const HealthProblem& problem : health_problems(rows)) {
+    if (!problem.advice.command.empty()) lines += client::shell_line(problem.advice.command) + "\n";
+  }
+  return lines;
+}
+
+client::MemberStatus without_leader(client::MemberStatus row) {
+  row.status.leader.clear();
+  row.status.role = "follower";
+  return row;
+}
+
+TEST(Health, NeedsALeaderAndTheAnswersOfAllVoters) {
+  EXPECT_TRUE(health_problems({member(1), member(2), member(3)}).empty());
+  EXPECT_EQ(health_text({}), "healthy\n");
+  EXPECT_EQ(health_json({}), "{\"healthy\":true,\"problems\":[]}\n");
+}
+
+TEST(Health, NeedsAGroup) { EXPECT_TRUE(health_text(health_problems({})).starts_with("the nodes have no groups: ")); }
+
+TEST(Health, NamesASilentVoterAndWhatToDo) {
+  const auto problems = health_problems({member(1), member(2), silent(3)});
+  ASSERT_EQ(problems.size(), 1U) << health_text(problems);
+  EXPECT_EQ(health_text(problems),
+            "group kv: n3@h:3 does not answer (no answer): start this node. If it is lost for good: zraft replace kv "
+            "n3@h:3 NEW\n");
+}
+
+// Asked for all groups, a node that has lost its data answers without any.
+TEST(Health, NamesANodeThatRunsWithoutItsMember) {
+  const std::string problem =
+      "group kv: n3@h:3: its node has no data for it: mount its disk and restart it; if the "
+      "disk is lost, run: zraft replace kv n3@h:3 n3@h:3 --if-needed\n";
+  EXPECT_EQ(health_text(health_problems({member(1), member(2)})), problem);
+  client::MemberStatus other = member(3);
+  other.status.group = "locks";
+  other.status.membership = {};
+  EXPECT_EQ(health_text(health_problems({member(1), member(2), other})), problem) << "only one of its groups is lost";
+
+  client::MemberStatus empty = silent(3);
+  empty.error = {Code::not_found, "node n3 has no group kv; create it first"};
+  EXPECT_EQ(health_text(health_problems({empty})),
+            "n3@h:3: node n3 has no group kv; create it first; check --hosts and --group\n");
+}
+
+TEST(Health, SpeaksOfALostMajorityOnlyIfMembersAreSilent) {
+  client::MemberStatus one = member(1);
+  client::MemberStatus two = member(2);
+  client::MemberStatus three = member(3);
+  for (client::MemberStatus* row : {&one, &two, &three}) row->status.leader.clear();
+  const std::string elects = health_text(health_problems({one, two, three}));
+  EXPECT_TRUE(elects.starts_with("group kv: no leader, so it accepts no writes: the members elect one.")) << elects;
+  const std::string lost = health_text(health_problems({one, silent(2), silent(3)}));
+  EXPECT_NE(lost.find("If a majority is lost for good, stop the node of n1@h:1"), std::string::npos) << lost;
+}
+
+TEST(Health, TellsAMemberThatWasRemovedWhileItsNodeDidNotRun) {
+  client::MemberStatus old = member(4);
+  old.address = "h:4";
+  old.status.leader.clear();
+  old.status.term = {6};
+  old.status.membership.members.push_back({.id = {4}, .peer = peer_of(4)});
+  const std::string problem =
+      "group kv: n4@h:4: the group continues without it, and does not need its data: run: zraft --hosts h:4 destroy kv "
+      "n4@h:4\n";
+  EXPECT_EQ(health_text(health_problems({member(1), member(2), member(3), old})), problem);
+
+  client::MemberStatus third = member(3);
+  third.status.leader.clear();
+  EXPECT_NE(health_text(health_problems({member(1), member(2), third})).find("it knows no leader"), std::string::npos);
+  third.status.group_id = {99};
+  client::MemberStatus rebuilt = member(1);
+  rebuilt.status.membership.removed = {raft::mark_of({99})};
+  EXPECT_NE(health_text(health_problems({rebuilt, member(2), third})).find("destroy kv n3@h:3"), std::string::npos)
+      << "the group was rebuilt under another id";
+}
+
+TEST(Health, NeedsMembersThatCanVote) {
+  client::MemberStatus loading = member(3);
+  loading.status.role = "loading";
+  loading.status.leader.clear();
+  loading.status.membership = {};
+  const std::string text = health_text(health_problems({member(1), member(2), loading}));
+  EXPECT_NE(text.find("group kv: n3@h:3: it is still loading its data"), std::string::npos) << text;
+}
+
+TEST(Health, NeedsALeaderAndMembersWithoutProblems) {
+  client::MemberStatus left = member(2);
+  left.status.leader.clear();
+  left.status.problem = "its disk failed";
+  const std::string text = health_text(health_problems({silent(1), left, silent(3)}));
+  for (const char* part : {"group kv: no leader", "n2@h:2: its disk failed", "n1@h:1 does not", "n3@h:3 does not"}) {
+    EXPECT_NE(text.find(part), std::string::npos) << text;
+  }
+  EXPECT_EQ(std::ranges::count(text, '\n'), 4);
+}
+
+TEST(Health, NamesASilentNodeWithoutGroups) {
+  EXPECT_EQ(health_problems({member(1), member(2), member(3), silent(4)}).size(), 1U);
+  EXPECT_EQ(health_problems({silent(4)}).size(), 1U);
+}
+
+TEST(Health, NeedsAMemberOfTheRolesOnEachNode) {
+  std::vector<client::MemberStatus> rows{member(1), member(2), member(3)};
+  for (const std::uint64_t id : {1, 2, 3}) {
+    rows.push_back(member(id));
+    rows.back().status.group = "_roles";
+  }
+  EXPECT_TRUE(health_problems(rows).empty());
+  for (std::size_t at : {3, 4, 5}) {
+    rows[at].status.membership.members.pop_back();
+    rows[at].status.membership.voters.pop_back();
+  }
+  rows[5].status.role = "removed";
+  EXPECT_EQ(health_text(health_problems(rows)),
+            "group _roles: n3@h:3: its node does not know what clients may do; run: zraft add _roles n3@h:3\n");
+}
+
+TEST(Health, DoesNotAdviseDeletingTheCopyOfAnotherGroupThatMayBeItsLast) {
+  client::MemberStatus last = without_leader(member(3));
+  last.status.group_id = {99};
+  const std::vector rows{member(1), member(2), last};
+  EXPECT_EQ(commands_for(rows), "");
+  EXPECT_TRUE(health_text(health_problems(rows)).contains("two different groups have this name"));
+}
+
+TEST(Health, AdvisesDeletingAnEmptySuccessorAndNotTheGroupWithData) {
+  std::vector rows{member(1), member(2), without_leader(member(3))};
+  rows[2].status.group_id = {99};
+  for (client::MemberStatus& row : rows) row.status.has_revisions = true;
+  rows[0].status.applied = rows[0].status.last;
+  rows[0].status.group_id = rows[1].status.group_id = {7};
+  EXPECT_EQ(commands_for(rows), "zraft --hosts h:1 destroy kv --id 7\n");
+  rows[0].status.data_bytes = 1;
+  EXPECT_EQ(commands_for(rows), "");
+}
+
+TEST(Health, FindsTwoGroupsThatBothLead) {
+  std::vector rows{member(1), member(2)};
+  for (client::MemberStatus& row : rows) {
+    row.status.group_id = {row.status.self.value};
+    row.status.membership = raft::membership_of({{row.status.self, row.peer}});
+    row.status.role = "leader";
+    row.status.leader = row.peer;
+  }
+  EXPECT_TRUE(health_text(health_problems(rows)).contains("both take writes"));
+}
+
+TEST(Health, AdvisesARecoveryOnlyAtTheNewestCopyAndWhenAllNodesAnswer) {
+  std::vector rows{without_leader(member(1)), without_leader(member(2))};
+  EXPECT_EQ(commands_for(rows), "") << "two voters elect a leader";
+  rows[0].status.role = "incomplete";
+  rows[0].status.last_term = {6};
+  rows[1].status.last_term = {7};
+  rows[1].status.last = {99};
+  EXPECT_EQ(commands_for(rows), "zraft recover kv --data DIR --apply\n");
+  EXPECT_EQ(health_problems(rows).front().advice.node, peer_of(2));
+  rows[0].status.serves_only_peers = true;
+  EXPECT_EQ(commands_for(rows), "--force-new-cluster\n");
+  rows.push_back(silent(3));
+  EXPECT_EQ(commands_for(rows), "");
+}
+
+TEST(Health, AdvisesOnlyCommandsThatTheNodesTake) {
+  std::vector rows{member(1), member(2), silent(3)};
+  rows[0].status.serves_only_peers = true;
+  const std::string text = health_text(health_problems(rows));
+  EXPECT_TRUE(text.contains("etcdctl member remove 3") && !text.contains("zraft")) << text;
+}
+
+TEST(Health, GivesItsAdviceAsWordsWithTheOptionsOfTheCaller) {
+  std::vector rows{member(1), member(2)};
+  for (client::MemberStatus& row : rows) row.status.group = "-a b";
+  const std::string json = health_json(health_problems(rows), {"--tls-ca", "ca"});
+  EXPECT_TRUE(json.contains(R"("action":"run")")) << json;
+  EXPECT_TRUE(json.contains(
+      R"(["zraft","--tls-ca","ca","--hosts","h:2","replace","--if-needed","--","-a b","n3@h:3","n3@h:3"])"))
+      << json;
+  EXPECT_EQ(client::shell_line({"it's", "", "$HOME"}), R"('it'\''s' '' '$HOME')");
+}
+
+}  // namespace
+}  // namespace zraft::cli
