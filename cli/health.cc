@@ -29,6 +29,9 @@ using net::MemberRole;
 using Remedy = Advice::Action;
 using Line = client::CommandWords;
 
+constexpr const char* rejoining_of_etcd =
+    "stop the node, move its data directory away, and start it with --initial-cluster-state existing";
+
 bool is_present(const MemberStatus& row) { return row.error.code == Code::ok && !row.status.is(MemberRole::removed); }
 bool is_forming(const MemberStatus& row) { return row.status.role == "forming" || row.status.role == "founding"; }
 
@@ -123,7 +126,7 @@ class GroupHealth {
 
   void tell_left_over(const MemberStatus& row) {
     const std::string text = row.peer + ": the group continues without it, and does not need its data: ";
-    if (row.status.serves_only_peers) return tell(text + "stop its node, and move its data directory away");
+    if (row.status.serves_only_peers) return tell(text + rejoining_of_etcd);
     const Line line = client::command_of(row.address, "destroy", {name_, row.peer});
     tell(text + "run: " + client::shell_line(line), {Remedy::run, row.peer, line});
   }
@@ -135,7 +138,11 @@ class GroupHealth {
     const MemberStatus& own = **std::ranges::find(members_, id_, [](const auto* one) { return one->status.group_id; });
     const std::string text = "two different groups have this name, one at " + own.peer + " and one at " + row.peer +
                              (led_ != nullptr && !row.status.leader.empty() ? ", and both take writes. " : ". ");
-    if (has_etcd_flags_) return tell(text + "Stop the nodes of the one that you give up, and move their data away");
+    if (has_etcd_flags_) {
+      return tell(text +
+                  "Save both with etcdctl snapshot save, and choose. At each node of the one that you give up, " +
+                  rejoining_of_etcd);
+    }
     if (is_unused(row.status.group_id)) {
       return tell(text + "The second has never had a key. Delete it: " + client::shell_line(destruction_of(row)),
                   {Remedy::run, row.peer, destruction_of(row)});
@@ -217,7 +224,7 @@ class GroupHealth {
     if (row.status.fetching.bytes_total > 0) return tell(text + ". It fetches a snapshot", {Remedy::wait, row.peer});
     const std::string others = ". The others have all its writes. To fetch them anew, ";
     if (has_etcd_flags_) {
-      return tell(text + others + "stop its node, move its data away, and start it", {Remedy::decide, row.peer});
+      return tell(text + others + rejoining_of_etcd, {Remedy::decide, row.peer});
     }
     const Line line = client::renewal_of(led_->address, name_, row.peer);
     tell(text + others + "run: " + client::shell_line(line), {Remedy::decide, row.peer, line});

@@ -55,7 +55,7 @@ TEST_F(CommandLineTest, RefusesAnEmptyNamePeerOrPath) {
       {"recover", "kv", "--data", "d", "--log-dir", "l", "--snapshot-dir", "s", "--peer", "a@a:1"},
       {"backup", "dir", "--keep", "2"},
       {"backup", "kv", "file", "--data", "d"},
-      {"restore", "file", "a@a:1"}};
+      {"restore", "file", "a@a:1", "--group", "kv"}};
   for (const std::vector<std::string>& line : lines) {
     ASSERT_TRUE(std::holds_alternative<Command>(parsed(line))) << line.front();
     for (std::size_t at = 1; at < line.size(); ++at) {
@@ -178,7 +178,7 @@ TEST_F(CommandLineTest, AcceptsBlanksAroundTheNamesInAList) {
   ::setenv("ZRAFT_GROUP", "other\r", 1);
   EXPECT_EQ(command({"status"}).group, "other");
   is_refused({"--hosts", "c:3 d:4", "status"}, "c:3 d:4");
-  is_refused({"--hosts", " ", "status"}, "no nodes given");
+  is_refused({"--hosts", " ", "status"}, "--hosts is empty");
 }
 
 TEST_F(CommandLineTest, CreateUsesTheAddressesOfThePeersByDefault) {
@@ -222,7 +222,7 @@ TEST_F(CommandLineTest, ParsesTheCommandsWithAGroupArgument) {
   EXPECT_EQ(action<Transfer>({"transfer", "g"}).peer, "");
   EXPECT_EQ(action<Transfer>({"transfer", "g", "w@d:1"}).peer, "w@d:1");
   EXPECT_EQ(command({"transfer", "g"}).group, "g");
-  EXPECT_EQ(action<Destroy>({"destroy", "g"}).at, "");
+  EXPECT_EQ(action<Destroy>({"destroy", "g"}).at, std::nullopt);
   EXPECT_EQ(action<Destroy>({"destroy", "g", "w@d:1"}).at, "w@d:1");
   EXPECT_EQ(command({"destroy", "g"}).group, "g");
   EXPECT_TRUE(std::holds_alternative<Groups>(command({"groups"}).action));

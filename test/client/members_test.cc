@@ -79,8 +79,9 @@ class MembersTest : public SessionBench {
     } else if (const auto* handover = std::get_if<net::TransferLeadership>(&body)) {
       const raft::Member* target = membership_.find(handover->target);
       leader_ = target != nullptr ? target->peer : "y@b:1";
-    } else if (std::holds_alternative<net::DestroyPeer>(body)) {
+    } else if (const auto* destruction = std::get_if<net::DestroyPeer>(&body)) {
       destroyed_.insert(host);
+      lost_.insert(destruction->self);
     }
     return reply;
   }
@@ -101,7 +102,7 @@ class MembersTest : public SessionBench {
     for (const raft::Member& member : membership_.members) {
       const auto moved = moved_.find(member.id);
       const std::string address = moved == moved_.end() ? net::parse_peer(member.peer)->address : moved->second;
-      if (address != host || destroyed_.contains(host)) continue;
+      if (address != host || destroyed_.contains(host) || lost_.contains(member.id)) continue;
       net::PeerStatus peer;
       peer.group = "kv";
       peer.group_id = {77};
@@ -115,7 +116,9 @@ class MembersTest : public SessionBench {
       peer.membership_index = index_;
       status.peers.push_back(peer);
       if (member.peer != leader_ || !do_learners_catch_up_) continue;
-      for (const raft::NodeId id : std::exchange(membership_.promoting, {})) {
+      for (const raft::NodeId id : std::vector(membership_.promoting)) {
+        if (lost_.contains(id)) continue;
+        std::erase(membership_.promoting, id);
         membership_.voters.insert(std::ranges::lower_bound(membership_.voters, id), id);
         index_ = next(index_);
       }
@@ -165,6 +168,7 @@ class MembersTest : public SessionBench {
   std::string misnamed_;  // this host does not have the name that its peers have
   std::map<std::string, raft::NodeId> running_;
   std::set<std::string> destroyed_;
+  std::set<raft::NodeId> lost_;
   std::map<raft::NodeId, std::string> moved_;  // addresses that the membership does not contain yet
   std::vector<net::StartPeer> starts_;
   std::vector<raft::Membership> changes_;
@@ -281,7 +285,7 @@ TEST_F(MembersTest, AMemberThatLostItsDataIsReplacedByItself) {
   change(to({"z@c:1"}, {}, {"z@c:1"}));
   expect_done();
   ASSERT_EQ(changes_.size(), 2U);
-  EXPECT_EQ(changes_[0].members.size(), 2U);
+  EXPECT_EQ(changes_[0].promoting, std::vector<raft::NodeId>{{3}}) << "the group remembers that it is to vote";
   EXPECT_EQ(voters(), (std::vector<std::string>{"x@a:1", "y@b:1", "z@c:1"}));
   EXPECT_EQ(membership_.find({3}), nullptr) << "the peer needs a new id, because it has forgotten its promises";
 }

@@ -52,6 +52,7 @@ class Operated : public FiveHosts {
     EXPECT_TRUE(change({.learners = {peer(3)}}));
     run_seconds(2);
     EXPECT_EQ(hosts_[0].propose("kv", kv::encode(kv::Command(kv::Put{"key", "value"}))).error.text, "");
+    run_seconds(1);
   }
 
   // Kills the command after so many events, and runs it again. False: it had ended by then.

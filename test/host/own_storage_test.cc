@@ -357,6 +357,7 @@ TEST_F(MachineOnDisk, IsRecoveredOnlyWithAllPiecesOfItsJournal) {
     const sim::Process process = host.world.start(host.id, 0);
     sim::SimFiles files(host.disk, process);
     const auto found = directories::survey({{"data", files, files, files}}, "kv");
+    host.world.kill(process);
     return found ? found->copies.at(0).problem : found.error().text;
   };
   begin({1});

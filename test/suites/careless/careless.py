@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # A careless operator, on real processes. A seed gives the way in which the nodes run (careless_site.py), and some
-# episodes. In each, nodes fail and the operator runs commands without looking (careless_deeds.py). Then the operator
-# does what `zraft health` advises (careless_cure.py). careless_ledger.py knows which writes must still be there.
+# episodes. In each, nodes fail (careless_mishaps.py) and the operator runs commands without looking
+# (careless_deeds.py). Then the operator does what `zraft health` advises (careless_cure.py). careless_ledger.py knows
+# which writes must still be there.
 #
 #   test/suites/careless/careless.py [--seed N] [--rounds N] [--jobs N] [--episodes N]
 #
@@ -40,6 +41,7 @@ def play(seed: int, episodes: int, place: pathlib.Path) -> None:
         ledger = Ledger(site)
         operator = Operator(site, ledger, dice)
         cure(site, ledger)
+        operator.settle_in()
         for episode in range(episodes):
             site.tell(f"--- episode {episode + 1}")
             for _ in range(dice.randint(2, 5)):
@@ -63,7 +65,7 @@ def check(seed: int, episodes: int, counts: collections.Counter[str]) -> bool:
         shutil.rmtree(place)
         return True
     story = (place / "story").read_text().splitlines()[-STORY_LINES:] if (place / "story").exists() else []
-    print("\n".join([f"seed {seed} fails; its files are in {place}", *(f"  {line:.500}" for line in story), ran.stderr]))
+    print(f"seed {seed} fails; its files are in {place}", *(f"  {line:.500}" for line in story), ran.stderr, sep="\n")
     return False
 
 

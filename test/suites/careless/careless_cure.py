@@ -33,7 +33,7 @@ def complaint_about(site: Site, ledger: Ledger, group: str) -> str:
         return ""
     if len({row["group_id"] for row in leaders}) > 1:
         return f"{group} has two leaders"
-    for member in site.look("members", group).get("members", []):
+    for member in site.members(group).values():
         if member["member"] == "voter" and member["role"] not in ("leader", "follower", "learner", "candidate"):
             return f"the voter {member['peer']} of {group} is {member['role']}"
     nodes = [node for row in leaders if (node := site.node_at(row["peer"]))]
@@ -58,10 +58,7 @@ def choose_group(site: Site, ledger: Ledger, problem: Json) -> bool:
             site.run(*shlex.split(command[0]))
     for row in rows if site.way == "etcd" else []:
         if row["group_id"] != kept and (node := site.node_at(row["peer"])):
-            site.tell(f"{node.name} is given up")
-            site.kill(node)
-            site.down.remove(node.name)
-            site.nodes.remove(node)
+            site.rejoin(node)
     return True
 
 
@@ -110,8 +107,6 @@ def cure(site: Site, ledger: Ledger) -> None:
     deadline = time.monotonic() + PATIENCE
     while True:
         site.check_processes()
-        if not site.nodes:
-            raise Failure("all nodes have ended")
         problems = site.look("health")["problems"]
         if time.monotonic() > deadline:
             raise Failure(f"the advice does not end in health: {problems}")
@@ -130,7 +125,7 @@ def cure(site: Site, ledger: Ledger) -> None:
         expected = ledger.expected(group)
         leader, found = wait.until(f"{group} can be read", lambda: read_at_leader(site, ledger, group))  # noqa: B023
         ledger.check(group, expected, found, "the healthy group")
-        voters = sum(one["member"] == "voter" for one in site.look("members", group).get("members", []))
+        voters = sum(one["member"] == "voter" for one in site.members(group).values())
         ledger.begin_again(group, leader["group_id"], voters)
     site.tell("healthy")
 

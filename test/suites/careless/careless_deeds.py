@@ -1,20 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# What the operator does, and what happens to the nodes meanwhile. The operator does not look at the state, so many
-# arguments are stale. Commands also get empty or swapped arguments, are repeated or interrupted, and run two at a time.
+# What the operator does. The operator does not look at the state, so many arguments are stale. Commands also get empty
+# or swapped arguments, are repeated or interrupted, and run two at a time.
 from __future__ import annotations
 
 import itertools
 import pathlib
 import random
 import re
-import shutil
 import time
 from collections.abc import Callable
 
 from careless_cure import check_health
 from careless_ledger import Ledger
-from careless_site import Failure, Ran, Site
+from careless_mishaps import Mishaps
+from careless_site import Failure, Json, Ran, Site
 from harness.nodes import Server
 from harness.programs import BIN, need
 
@@ -27,6 +27,7 @@ ADMINISTRATIVE = {
     "members": 1, "prioritize": 2, "promote": 2, "recover": 6, "remove": 5, "replace": 10, "restore": 3, "role": 1,
     "set-members": 4, "snapshot": 2, "status": 1, "store": 1, "top": 1, "transfer": 2, "upgrade": 1, "why": 1,
 }  # fmt: skip
+SLIPS = {"none": 4, "empty": 2, "swapped": 1, "repeated": 3, "interrupted": 2, "beside": 3}
 REPEATABLE = {"add", "demote", "destroy", "prioritize", "promote", "remove", "replace", "set-members", "upgrade"}
 
 
@@ -40,41 +41,28 @@ class Operator:
     def __init__(self, site: Site, ledger: Ledger, dice: random.Random):
         self.site, self.ledger, self.dice = site, ledger, dice
         self.numbers = itertools.count()
-        self.old_copies: dict[str, pathlib.Path] = {}
+        self.mishaps = Mishaps(site, ledger, dice)
         self.last_backups: dict[str, str] = {}  # the newest file of `backup DIR`, by the id of its group
 
+    def settle_in(self) -> None:
+        """Half of the sites have a learner and priorities, and a backup service that has run."""
+        if self.site.way == "etcd" or self.dice.random() < 0.5:
+            return
+        for group in self.site.groups:
+            self.site.must("add", group, self.site.nodes[3].peer, "--learner")
+            self.site.must("prioritize", group, self.node().peer, "0")
+        self.perform([], [("backup", ["backups", "--keep", "1"])])
+
     def step(self) -> None:
-        self.mishap() if self.dice.random() < 0.4 else self.deed()
+        if self.dice.random() < 0.4:
+            self.mishaps.strike()
+            # The reflexes of a tired operator, and the backup service.
+            if self.dice.random() < 0.6:
+                self.deed(self.dice.choice(["backup", "backup", "destroy", "recover", "replace"]))
+        else:
+            self.deed()
         if self.dice.random() < 0.3 and self.site.look("health").get("healthy"):
             check_health(self.site, self.ledger)
-
-    # --- mishaps ---
-
-    def mishap(self) -> None:
-        site, node = self.site, self.node()
-        what = self.dice.choices(["dies", "hangs", "is cut off", "loses its disk", "restarts", "gets its old disk"],
-                                 [5, 1, 2, 5, 3, 2 if node.name in self.old_copies else 0])[0]
-        site.tell(f"{node.name} {what}")
-        site.counted.append("mishaps")
-        self.ledger.note_fault(what == "gets its old disk")
-        if what == "hangs":
-            site.freeze(node)
-        elif what == "is cut off":
-            site.set_cut(node, True)
-        else:
-            site.kill(node)
-        if what == "restarts" and node.name not in self.old_copies and node.data.exists():
-            self.old_copies[node.name] = shutil.copytree(node.data, site.place / f"{node.name}.old")
-        if what.endswith("disk"):
-            self.ledger.note_lost_disk(node)
-            site.replace_disk(node, self.old_copies[node.name] if "old" in what else None)
-        if what == "gets its old disk":
-            for group in site.groups:
-                self.ledger.note_rival(group)
-        if what == "restarts" or (what.endswith("disk") and self.dice.random() < 0.8):
-            site.start(node)
-
-    # --- commands ---
 
     def node(self) -> Server:
         return self.dice.choice(self.site.nodes)
@@ -82,8 +70,8 @@ class Operator:
     def maybe(self, *words: str, chance: float = 0.5) -> Words:
         return list(words) if self.dice.random() < chance else []
 
-    def draw(self) -> tuple[str, Words]:
-        name = self.dice.choices(list(ADMINISTRATIVE), list(ADMINISTRATIVE.values()))[0]
+    def draw(self, name: str = "") -> tuple[str, Words]:
+        name = name or self.dice.choices(list(ADMINISTRATIVE), list(ADMINISTRATIVE.values()))[0]
         group, peer, other = self.dice.choice(self.site.groups), self.node().peer, self.node().peer
         some = [node.peer for node in self.dice.sample(self.site.nodes, self.dice.randint(1, len(self.site.nodes)))]
         forms: dict[str, Callable[[], Words]] = {
@@ -120,18 +108,18 @@ class Operator:
         return self.site.directory_of(node)
 
     def backup(self, group: str) -> Words:
-        if self.dice.random() < 0.4:
+        if self.dice.random() < 0.5:
             return ["backups", "--keep", "1"]
         offline = ["--data", self.stopped_directory()] if self.dice.random() < 0.25 else []
         return [group, f"{group}-{next(self.numbers)}.bak", *offline]
 
     def any_backup(self) -> str:
-        return str(self.dice.choice(sorted(self.site.place.glob("**/*.bak")) or [pathlib.Path("none.bak")]))
+        return str(self.dice.choice(sorted(self.site.backups()) or [pathlib.Path("none.bak")]))
 
-    def deed(self) -> None:
-        name, words = self.draw()
+    def deed(self, name: str = "") -> None:
+        name, words = self.draw(name)
         hosts = self.maybe("--hosts", self.node().address, chance=0.3)
-        slip = self.dice.choices(["none", "empty", "swapped", "repeated", "interrupted", "beside"], [4, 2, 1, 3, 2, 3])[0]
+        slip = self.dice.choices(list(SLIPS), list(SLIPS.values()))[0]
         values = [at for at, word in enumerate(words) if not word.startswith("--")]
         if slip == "empty" and values:
             words[self.dice.choice(values)] = ""
@@ -140,27 +128,48 @@ class Operator:
             words[one], words[other] = words[other], words[one]
         commands = [(name, words)]
         if slip == "beside":
-            commands.append(self.draw() if self.dice.random() < 0.5 else (name, self.at_another_peer(words)))
-        ran = self.perform(hosts, commands, self.dice.uniform(0.005, 0.08) if slip == "interrupted" else 0)
+            is_playbook = self.dice.random() < 0.6
+            commands.append((name, self.at_another_node(words)) if is_playbook else self.draw())
+        is_calm = self.site.is_whole() and not self.ledger.has_fault and not hosts
+        before = self.site.members(words[0]) if name in ("add", "replace") and words[0] in self.site.groups else {}
+        ran = self.perform(hosts, commands, self.dice.uniform(0.005, 0.15) if slip == "interrupted" else 0)
         if "" in words and ran.code != 2:
             raise Failure("an empty argument was not refused as invalid")
         if slip in ("repeated", "interrupted"):
-            again = self.perform(hosts, commands)
-            is_calm = self.site.is_whole() and not self.ledger.has_fault and not hosts
-            if ran.code == 0 and again.code == 5 and is_calm and name in REPEATABLE and "--force" not in words:
+            was_done, ran = ran.code == 0, self.perform(hosts, commands)
+            if was_done and ran.code == 5 and is_calm and name in REPEATABLE and "--force" not in words:
                 raise Failure("a command that has succeeded is refused the second time")
+        if before and ran.code == 0 and slip != "beside" and "--dry-run" not in words:
+            self.check_kinds(name, words, before, is_calm)
         self.ledger.note_members()
 
-    def at_another_peer(self, words: Words) -> Words:
+    def at_another_node(self, words: Words) -> Words:
         other = self.node().peer
+        if "--data" in words:
+            at = words.index("--data") + 1
+            return [*words[:at], self.stopped_directory(), *words[at + 1 :]]
         return [other if "@" in word and "," not in word else word for word in words]
+
+    def check_kinds(self, name: str, words: Words, before: dict[str, Json], is_calm: bool) -> None:
+        """After `add` or `replace` has succeeded."""
+        peers, now = [word for word in words if "@" in word], self.site.members(words[0])
+        old, new = before.get(peers[0]), now.get(peers[-1])
+        if old is None or new is None or (peers[-1] != peers[0] and peers[-1] in before):
+            return
+        self.site.counted.append("checked:kinds")
+        votes = [member["member"] != "learner" for member in (old, new)]
+        if (votes[0] != votes[1] and (name == "replace" or votes[0])) or old["priority"] != new["priority"]:
+            raise Failure(f"{name} has made {new} of {old}")
+        if "--if-needed" in words and is_calm and old["peer"] == new["peer"] and old["id"] != new["id"]:
+            if old["role"] in ("leader", "follower", "learner"):
+                raise Failure("--if-needed has rebuilt a working member")
 
     def perform(self, hosts: Words, commands: list[tuple[str, Words]], life: float = 0) -> Ran:
         """Returns how the first command has ended. `life`: it is killed after this time."""
         for name, words in commands:
             self.expect_losses(name, words)
         expected = {group: self.ledger.expected(group) for group in self.site.groups}
-        before = set(self.site.place.glob("**/*.bak"))
+        before = self.site.backups()
         lines = [[*hosts, name, *words] for name, words in commands]
         children = [self.site.launch(line) for line in lines]
         if life:
@@ -171,7 +180,7 @@ class Operator:
             self.site.counted.append(f"{name}:{'done' if ran.code == 0 else 'not'}")
             if name == "recover" and "--apply" in words and (ran.code == 0 or life):
                 self.check_recovery(words, ran)
-        for file in sorted(set(self.site.place.glob("**/*.bak")) - before):
+        for file in sorted(self.site.backups() - before):
             self.check_backup(file, expected)
         for file in self.last_backups.values():
             if not pathlib.Path(file).exists():

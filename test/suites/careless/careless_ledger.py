@@ -65,8 +65,8 @@ class Ledger:
         return True
 
     def keep_writing(self, group: str) -> None:
-        for nodes in iter(lambda: list(self.site.nodes), []):
-            self.write(group, random.choice(nodes))
+        while True:
+            self.write(group, random.choice(self.site.nodes))
             time.sleep(WRITE_PAUSE)
 
     def keys_at(self, group: str, node: Server, is_stale: bool = False) -> set[str] | None:
@@ -108,7 +108,7 @@ class Ledger:
 
     def note_members(self) -> None:
         for group, account in self.accounts.items():
-            if members := self.site.look("members", group).get("members"):
+            if members := self.site.members(group).values():
                 account.voters_min = min(account.voters_min, sum(one["member"] == "voter" for one in members))
 
     def note_fault(self, is_old_copy: bool = False) -> None:

@@ -128,6 +128,13 @@ class Site:
         """Of the members that answer."""
         return [row for row in self.look("status", group).get("members", []) if row.get("backend")]
 
+    def members(self, group: str) -> dict[str, Json]:
+        """By peer. Empty: there is no leader."""
+        return {member["peer"]: member for member in self.look("members", group).get("members", [])}
+
+    def backups(self) -> set[pathlib.Path]:
+        return {*self.place.glob("*.bak"), *self.place.glob("backups/*.bak")}
+
     # --- the nodes ---
 
     def is_whole(self) -> bool:
@@ -176,13 +183,17 @@ class Site:
         if by is not None:
             shutil.copytree(by, node.data)
 
+    def rejoin(self, node: Server) -> None:
+        """What a node with etcd's flags asks for when its data is of no use."""
+        self.tell(f"{node.name} starts again without its data")
+        self.replace_disk(node, None)
+        self.start(node, "--initial-cluster-state", "existing")
+
     def check_processes(self) -> None:
-        """As etcd does, a node with its flags ends when it was removed. The operator then gives it up."""
-        for node in list(self.nodes):
+        """As etcd does, a node with its flags ends when it was removed."""
+        for node in self.nodes:
             if node.name in self.down or node.is_running():
                 continue
             if self.way != "etcd" or "permanently removed" not in node.log()[-2000:] or node.started().returncode < 0:
                 raise Failure(f"{node.name} has ended with {node.started().returncode}: {node.log()[-600:]}")
-            self.tell(f"{node.name} was removed, and is given up")
-            self.set_cut(node, False)
-            self.nodes.remove(node)
+            self.rejoin(node)
