@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Mistakes of an operator that need real processes and files. test/suites/careless makes such mistakes at random.
+import json
+import shutil
+import unittest
+
+import wait
+from processes import GROUP, SystemTest
+
+LARGE = "v" * 5000  # a value that the store keeps on disk
+
+
+class Operator(SystemTest):
+    def test_a_survivor_saves_all_that_its_disk_has_and_says_so(self):
+        survivor, *_ = nodes = self.start_group(3)
+        peers = [node.peer for node in nodes]
+        self.expect(None, 0, "create", "disk", *peers, "--backend", "rocksdb")
+        self.expect(None, 0, "create", "counted", *peers, "--revisions", "counted")
+        groups = (GROUP, "disk", "counted")
+        for group in groups:
+            self.expect(None, 0, "--group", group, "put", "before", LARGE)
+            self.expect(None, 0, "snapshot", "take", group)
+            self.expect(None, 0, "--group", group, "put", "after", LARGE)
+            asked = ("--group", group, "get", "--stale", "after")
+            wait.until("the survivor has it", lambda a=asked: self.zraft(*a, hosts=[survivor.address]).returncode == 0)
+        for node in nodes:
+            node.kill()
+        survivor.start()
+        file = self.place / "any.bak"
+        self.assertIn("--data DIR", self.expect(None, 3, "--timeout", "2", "backup", GROUP, str(file)).stderr)
+        running = self.expect(None, 5, "backup", GROUP, str(file), "--data", survivor.data)
+        self.assertIn("stop the zraftd", running.stderr)
+        self.assertFalse(file.exists())
+        survivor.kill()
+        (fresh,) = self.nodes = self.add_nodes(1)
+        fresh.start()
+        for group in groups:
+            file = str(self.place / f"{group}.bak")
+            self.expect(None, 0, "backup", group, file, "--data", survivor.data)
+            about = json.loads(self.expect(None, 0, "--output", "json", "backup", "inspect", file).stdout)
+            self.assertTrue(about["unconfirmed"])
+            restore = ("--group", group, "restore", file, fresh.peer)
+            self.assertIn("may lack acknowledged writes", self.expect(None, 0, *restore).stderr)
+            self.assertIn("not restored again", self.expect(None, 0, *restore, "--if-needed").stdout)
+            self.expect(f"after\t{LARGE}\nbefore\t{LARGE}\n", 0, "--group", group, "scan", "")
+
+    def test_an_empty_successor_neither_displaces_backups_nor_passes_for_a_restore(self):
+        (node,) = self.start_group(1)
+        folder = self.place / "backups"
+        folder.mkdir()
+        for number in range(5):
+            self.expect(None, 0, "put", "key", str(number))
+        self.expect(None, 0, "backup", str(folder), "--keep", "1")
+        (made,) = folder.iterdir()
+        real, older = (folder / f"kv-2020010{day}T000000Z.bak" for day in (2, 1))
+        made.rename(real)
+        shutil.copy(real, older)
+        self.expect(f"would delete {older}\n", 0, "backup", str(folder), "--keep", "2", "--dry-run")
+        self.expect(None, 0, "destroy", GROUP)
+        self.expect(None, 0, "create", GROUP, node.peer)
+        self.assertIn("another group", self.expect(None, 0, "backup", str(folder), "--keep", "1").stderr)
+        self.assertTrue(real.exists() and older.exists())
+        self.assertIn("not restored from", self.expect(None, 5, "restore", str(real), node.peer, "--if-needed").stderr)
+
+    def test_a_stale_node_is_recovered_only_by_force(self):
+        stale, *_ = self.start_group(3)
+        stale.kill()
+        self.expect(None, 0, "--timeout", str(wait.PATIENCE), "put", "later", "write")
+        recover = ("recover", GROUP, "--data", stale.data)
+        self.assertIn("--apply would be refused", self.expect(None, 0, *recover).stderr)
+        self.assertIn("Start this node as it is", self.expect(None, 5, *recover, "--apply").stderr)
+        self.expect(None, 0, *recover, "--apply", "--force")
+        self.assertIn("only voter already", self.expect(None, 0, *recover, "--apply", "--if-needed").stdout)
+
+
+if __name__ == "__main__":
+    unittest.main()
