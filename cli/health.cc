@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "zraft/client/advice.h"
+#include "zraft/client/change_plan.h"
 #include "zraft/client/copy_gate.h"
 #include "zraft/client/json.h"
 #include "zraft/client/member_problem.h"
@@ -50,7 +51,9 @@ class GroupHealth {
     id_ = (*std::ranges::max_element(members_, {}, [this](const MemberStatus* row) {
             return rank(row->status);
           }))->status.group_id;
-    if (const net::PeerStatus* best = client::best_informed(reports_, id_)) membership_ = best->membership;
+    if (const net::PeerStatus* best = client::best_informed(reports_, id_)) {
+      membership_ = client::with_promised_votes(best->membership, reports_);
+    }
     for (const MemberStatus* row : members_) {
       if (row->status.group_id == id_ && !row->status.leader.empty()) led_ = row;
     }
@@ -262,7 +265,7 @@ class GroupHealth {
     if (!is_to_vote || std::ranges::any_of(forming_, is_its_node)) return;
     const bool can_replace = led_ != nullptr && !has_etcd_flags_;
     const bool has_other_group = std::ranges::any_of(members_, [&](const MemberStatus* row) {
-      return is_its_node(row) && !client::check_deletion(row->status, reports_);
+      return is_its_node(row) && row->status.group_id != id_ && !client::check_deletion(row->status, reports_);
     });
     if (has_other_group) return;  // which was told
     const Line line = client::renewal_of(can_replace ? led_->address : "", name_, member.peer);

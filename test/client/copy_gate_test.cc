@@ -104,6 +104,7 @@ TEST(CopyGate, ARecoveryIsRefusedWhileTheOthersShowABetterWay) {
   other.last = {99};
   other.last_term = {6};
   EXPECT_TRUE(why({other}).contains("has a newer copy"));
+  EXPECT_TRUE(why({other, voter(3, "follower", 5)}).contains("Start this node as it is"));
   other.group_id = {78};
   other.membership.removed = {raft::mark_of({77})};
   EXPECT_TRUE(why({other}).contains("has been recovered already"));

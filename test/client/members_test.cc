@@ -285,7 +285,7 @@ TEST_F(MembersTest, AMemberThatLostItsDataIsReplacedByItself) {
   change(to({"z@c:1"}, {}, {"z@c:1"}));
   expect_done();
   ASSERT_EQ(changes_.size(), 2U);
-  EXPECT_EQ(changes_[0].promoting, std::vector<raft::NodeId>{{3}}) << "the group remembers that it is to vote";
+  EXPECT_EQ(changes_[0].voters.size(), 2U);
   EXPECT_EQ(voters(), (std::vector<std::string>{"x@a:1", "y@b:1", "z@c:1"}));
   EXPECT_EQ(membership_.find({3}), nullptr) << "the peer needs a new id, because it has forgotten its promises";
 }

@@ -167,7 +167,7 @@ TEST_F(Formation, ADestroyedMemberStaysAwayUntilItIsReplaced) {
   ASSERT_TRUE(destroy({.peer = peer(2)}));
   hosts_[2].restart();
   EXPECT_EQ(ensure(0).text, "");
-  EXPECT_TRUE(has(ensure(2).text, "zraft replace kv"));
+  EXPECT_TRUE(has(ensure(2).text, " replace kv n3@n3:1 n3@n3:1 --if-needed"));
   EXPECT_EQ(status(2).role, "");
   ASSERT_TRUE(change({.voters = {peer(2)}, .gone = {peer(2)}}));
   EXPECT_EQ(ensure(2).text, "");

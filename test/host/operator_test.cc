@@ -96,6 +96,8 @@ struct Repetition {
   const char* kinds;
 };
 
+void PrintTo(const Repetition& repetition, std::ostream* to) { *to << repetition.name; }  // NOLINT: GoogleTest's name
+
 client::MemberChange replacement(std::size_t old, std::size_t fresh, bool is_only_if_needed = false) {
   return {.voters = {Operated::peer(fresh)},
           .gone = {Operated::peer(old)},

@@ -358,6 +358,7 @@ TEST_F(MachineOnDisk, IsRecoveredOnlyWithAllPiecesOfItsJournal) {
     sim::SimFiles files(host.disk, process);
     const auto found = directories::survey({{"data", files, files, files}}, "kv");
     host.world.kill(process);
+    host.disk.on_end(sim::Ending::killed);
     return found ? found->copies.at(0).problem : found.error().text;
   };
   begin({1});

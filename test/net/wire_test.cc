@@ -36,6 +36,7 @@ bool ends_before_version_12(const Format& format, const Sample& one, std::size_t
   const std::set<std::pair<std::string, std::size_t>> ends = {
       {"appended_with_applied", 49},  {"heartbeat_reply_with_promise", 51}, {"heartbeat_reply_with_promise", 60},
       {"pre_vote_of_incomplete", 42}, {"timeout_now_with_applied", 33},     {"vote_of_incomplete", 34}};
+  if (one.name == "destroy_checked" || one.name == "save_current") return size + 1 == one.bytes.size();
   return format.name == "peer_frame" && ends.contains({one.name, size});
 }
 
@@ -340,6 +341,18 @@ TEST(Wire, RequestsAboutSessionsCanNameTheirClient) {
   ASSERT_TRUE(decoded.has_value());
   EXPECT_EQ(std::get<CloseSession>(decoded->body).client, "alice");
   EXPECT_FALSE(decode_request(bytes_of("") + Bytes(4, '\0')).has_value()) << "an empty name is not encoded";
+}
+
+TEST(Wire, OnlyHostsOfVersion13AreAskedToCheck) {
+  for (const std::uint16_t version : {versions::v12, versions::v13}) {
+    const auto sent = [version](RequestBody body) {
+      return decode_request(encode(Request{.body = std::move(body)}, version)).value().body;
+    };
+    const bool checks = version == versions::v13;
+    EXPECT_EQ(std::get<DestroyPeer>(sent(DestroyPeer{.group = "kv", .is_checked = true})).is_checked, checks);
+    EXPECT_EQ(std::get<SaveSnapshot>(sent(SaveSnapshot{.group = "kv", .is_current = true})).is_current, checks);
+    EXPECT_TRUE(std::get<SaveSnapshot>(sent(SaveSnapshot{.group = "kv", .tidies = true})).tidies);
+  }
 }
 
 // Older hosts do not know this field.

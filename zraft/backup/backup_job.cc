@@ -59,14 +59,18 @@ void BackupJob::choose(std::vector<client::MemberStatus> members) {
     if (member.error.code != Code::ok) last_failure_ = member.error;
   }
   if (const Result<> one = client::check_one_group(members); !one) return done_(fail(one));
+  const bool is_any_loading = std::ranges::any_of(members, [](const client::MemberStatus& member) {
+    return member.error.code == Code::loading || member.status.is(net::MemberRole::loading);
+  });
   std::erase_if(members, [](const client::MemberStatus& member) { return !can_deliver(member); });
   const client::MemberStatus* const leader = client::leader_of(members);
   const raft::Index committed = leader == nullptr ? raft::Index{UINT64_MAX} : leader->status.commit;
   // An earlier node cannot ask the leader, so its status has to do.
-  lacks_leader_ = 0 < std::erase_if(members, [committed](const client::MemberStatus& member) {
+  const std::size_t unled = std::erase_if(members, [committed](const client::MemberStatus& member) {
     const net::PeerStatus& status = member.status;
     return status.leader.empty() || (status.version_newest < versions::v13 && status.applied < committed);
   });
+  lacks_leader_ = unled > 0 || is_any_loading;
   if (lacks_leader_) last_failure_ = no_leader(options_.group);
   // Of members that have applied the same, the leader comes last: it has other work to do.
   std::ranges::sort(members, {}, [](const client::MemberStatus& member) {

@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "zraft/base/digest.h"
 #include "zraft/client/async_admin.h"
 #include "zraft/client/copy_gate.h"
 #include "zraft/net/address.h"
@@ -15,6 +16,11 @@ namespace {
 
 bool is_to_vote(const raft::Membership& membership, const raft::Member* member) {
   return member != nullptr && (is_among(membership.voters, member->id) || is_among(membership.promoting, member->id));
+}
+
+void let_catch_up(raft::Membership& membership, raft::NodeId id) {
+  std::vector<raft::NodeId>& promoting = membership.promoting;
+  if (!is_among(promoting, id)) promoting.insert(std::ranges::lower_bound(promoting, id), id);
 }
 
 bool are_members(const raft::Membership& now, const std::vector<std::string>& peers) {
@@ -211,10 +217,16 @@ void erase_member(raft::Membership& membership, raft::NodeId id) {
   std::erase_if(membership.members, [id](const raft::Member& one) { return one.id == id; });
 }
 
-void let_catch_up(raft::Membership& membership, raft::NodeId id) {
-  std::erase(membership.voters, id);
-  std::vector<raft::NodeId>& promoting = membership.promoting;
-  if (!is_among(promoting, id)) promoting.insert(std::ranges::lower_bound(promoting, id), id);
+raft::NodeId successor_of(raft::NodeId old, bool is_to_vote) {
+  return {mix(old.value, is_to_vote ? "voter" : "learner") | 1};
+}
+
+raft::Membership with_promised_votes(raft::Membership now, const std::vector<net::PeerStatus>& rows) {
+  for (const raft::Member& member : now.members) {
+    const bool is_promised = std::ranges::count(rows, successor_of(member.id, true), &net::PeerStatus::self) != 0;
+    if (is_promised && !is_among(now.voters, member.id)) let_catch_up(now, member.id);
+  }
+  return now;
 }
 
 }  // namespace zraft::client

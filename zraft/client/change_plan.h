@@ -44,8 +44,12 @@ struct ChangePlan {
 // Null: there is none.
 [[nodiscard]] const raft::Member* member_at(const raft::Membership& membership, const std::string& peer);
 void erase_member(raft::Membership& membership, raft::NodeId id);
-// Makes a member a learner that is promoted when it has caught up.
-void let_catch_up(raft::Membership& membership, raft::NodeId id);
+
+// The id of the member that takes the place of `old` at its node. No membership can list both, and `old` must lose its
+// vote first. So the successor is started before that, and its id tells a later attempt whether it is to vote.
+[[nodiscard]] raft::NodeId successor_of(raft::NodeId old, bool is_to_vote);
+// `now`, in which each learner whose successor is to vote is among `promoting`.
+[[nodiscard]] raft::Membership with_promised_votes(raft::Membership now, const std::vector<net::PeerStatus>& rows);
 
 template <class T>
 [[nodiscard]] bool is_among(const std::vector<T>& list, const T& one) {

@@ -98,27 +98,32 @@ Result<> check_recovery(const net::PeerStatus& copy, const std::vector<raft::Nod
   const auto refuse = [&copy](const std::string& why) {
     return fail(Code::conflict, "a recovery from " + copy.peer + " could lose acknowledged writes: " + why);
   };
-  bool is_any_voting = false;
+  // The least destructive way comes first.
+  Reports own;
   for (const net::PeerStatus& row : rows) {
     if (row.is(MemberRole::removed) || raft::continues(copy.membership, row.group_id)) continue;
     const bool is_same = row.group_id == copy.group_id;
-    if (raft::continues(row.membership, copy.group_id)) {
-      return refuse(row.peer + " has been recovered already. Start this node as it is, and see zraft health");
-    }
+    const std::string start = ". Start this node as it is, and see zraft health";
+    if (raft::continues(row.membership, copy.group_id)) return refuse(row.peer + " has been recovered already" + start);
     if (row.is(MemberRole::leader)) {
-      return refuse(row.peer + (is_same ? " leads the group" : " leads another group with this name") +
-                    ". Start this node as it is, and see zraft health");
+      return refuse(row.peer + (is_same ? " leads the group" : " leads another group with this name") + start);
     }
-    if (!is_same) continue;
+    if (is_same) own.push_back(row);
+  }
+  const bool is_any_voting = std::ranges::any_of(own, can_vote);
+  own.push_back(copy);
+  const auto is_there = [&](raft::NodeId id) {
+    return std::ranges::count(stopped, id) != 0 || is_voting(own, copy.group_id, id);
+  };
+  const net::PeerStatus* const best = best_informed(own, copy.group_id);
+  if (is_any_voting && best != nullptr && raft::is_quorum(best->membership, is_there)) {
+    return refuse("it is a majority together with the members that run. Start this node as it is");
+  }
+  for (const net::PeerStatus& row : own) {
     if (row.is(MemberRole::loading)) return refuse(row.peer + " is still loading its copy. Try again");
     if (has_newer_log(row, copy)) return refuse(row.peer + " has a newer copy. Stop its node, and recover there");
-    is_any_voting = is_any_voting || can_vote(row);
   }
-  const auto is_there = [&](raft::NodeId id) {
-    return std::ranges::count(stopped, id) != 0 || is_voting(rows, copy.group_id, id);
-  };
-  if (!is_any_voting || !raft::is_quorum(copy.membership, is_there)) return {};
-  return refuse("it is a majority together with the members that run. Start this node as it is");
+  return {};
 }
 
 }  // namespace zraft::client

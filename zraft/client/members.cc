@@ -112,7 +112,8 @@ class Changing final : public Looking {
   void on_leader(const Rows& rows, const MemberStatus& leader) override {
     const raft::Membership& now = leader.status.membership;
     if (!std::exchange(is_begun_, true)) {
-      if (Result<> good = begin_plan(plan_, now); !good) return end(good.error());
+      if (Result<> good = begin_plan(plan_, with_promised_votes(now, statuses_in(rows))); !good)
+        return end(good.error());
     }
     if (change_.is_dry_run) return finish(try_out(plan_, leader.status, statuses_in(rows)));
     if (now.is_joint()) return wait("the previous change is being completed");
@@ -194,9 +195,8 @@ class Changing final : public Looking {
     return copies;
   }
 
-  // Makes a member anew. Its data is deleted, it stops voting, and then a member with a new id takes its place. After
-  // each of these steps, the membership still says whether it is to vote, and with which priority. `id` 0: an earlier
-  // attempt has removed it.
+  // Makes a member anew: its data is deleted, its successor is started, it stops voting, and the successor takes its
+  // place. `id` 0: an earlier attempt has removed it.
   void renew(const Rows& rows, const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     const raft::Membership& now = leader.status.membership;
     const raft::Member* const listed = member_at(now, peer);
@@ -214,16 +214,12 @@ class Changing final : public Looking {
     }
     if (listed == nullptr) return end_renewal(peer);
     if (!is_among(emptied_, peer)) return keep_empty(leader, peer, id);
-    raft::Membership wanted = now;
-    if (is_among(now.voters, id)) {
-      std::erase(wanted.voters, id);
-      if (is_among(change_.voters, peer)) let_catch_up(wanted, id);
-      return change_to(leader, std::move(wanted));
-    }
     MemberStatus without = leader;
     erase_member(without.status.membership, id);
     if (!started_.contains(peer)) return check_and_start(without, peer);
-    change_to(leader, with_new_members(change_, without.status.membership, started_));
+    raft::Membership demoted = now;
+    const bool votes = std::erase(demoted.voters, id) != 0;
+    change_to(leader, votes ? demoted : with_new_members(change_, without.status.membership, started_));
   }
 
   void end_renewal(const std::string& peer) {
@@ -305,6 +301,9 @@ class Changing final : public Looking {
   }
 
   void start_checked(const MemberStatus& leader, const std::string& peer) {
+    const auto old = plan_.renewed.find(peer);
+    const bool succeeds = old != plan_.renewed.end() && old->second != raft::NodeId{};
+    if (succeeds) ids_.try_emplace(peer, successor_of(old->second, is_among(change_.voters, peer)));
     net::StartPeer body{.group = group_,
                         .group_id = leader.status.group_id,
                         .backend = leader.status.backend,

@@ -48,8 +48,9 @@ std::string note_path_of(raft::GroupId log) { return storage::join(snapshot_dire
 
 // Nothing: there is none, or it is torn.
 Result<std::optional<JournalNote>> read_journal_note(storage::Files& snapshot_files, raft::GroupId log) {
-  const auto opened = snapshot_files.open(note_path_of(log), storage::OpenMode::read);
-  if (!opened && opened.error().code == Code::not_found) return std::nullopt;
+  const auto is_there = snapshot_files.exists(note_path_of(log));
+  if (is_there && !*is_there) return std::nullopt;
+  const auto opened = is_there ? snapshot_files.open(note_path_of(log), storage::OpenMode::read) : fail(is_there);
   const auto size = opened ? (*opened)->size() : fail(opened);
   if (size && *size != journal_note_size) return std::nullopt;
   const auto bytes = size ? (*opened)->read(0, journal_note_size) : fail(size);
@@ -141,8 +142,9 @@ Result<bool> is_journal_intact(storage::Files& files, storage::Files& snapshot_f
   if (!noted) return fail(noted);
   if (!*noted) return true;
   const JournalNote& note = **noted;
+  const auto is_there = files.exists(journal_path_of(log, note.file));
+  if (!is_there || !*is_there) return is_there;
   const auto bytes = read_journal_file(files, log, note.file, note.size);
-  if (!bytes && bytes.error().code == Code::not_found) return false;
   if (!bytes) return fail(bytes);
   return bytes->size() == note.size && crc32c(*bytes) == note.checksum;
 }
