@@ -4,6 +4,7 @@
 # Reintroduces known bugs of other systems, one at a time, and shows which test finds each. A mutant is a small patch in
 # this directory, named after its pitfall (test/pitfalls.md). The runner copies the tree to build/mutants, applies the
 # patch, and builds it. Then it runs the unit tests of the changed layer and the layers above it, and the simulator.
+# The mutants named careless_* go to test/suites/careless instead.
 #
 #   test/mutants/run.py                     all mutants; only unit tests where these find the bug
 #   test/mutants/run.py P25 P28             mutants whose names begin with these words
@@ -124,6 +125,16 @@ def simulator(mode, seconds):
     return f"simulator: {law.group(1)}" if law else "simulator"
 
 
+def careless_operator():
+    """The first seed of the careless operator that fails; "" if none does."""
+    if (built := build(["zraftd", "zraft-cli"])).returncode != 0:
+        return "does not compile: " + built.stdout[-600:]
+    command = [ROOT / "test/suites/careless/careless.py", "--seed", "1", "--rounds", "300", "--until-failure"]
+    run = subprocess.run(command, capture_output=True, text=True, env={**os.environ, "ZRAFT_BIN": SCRATCH / "out/bin"})
+    failed = re.search(r"these fail: \[(\d+)", run.stdout)
+    return f"careless operator, seed {failed[1]}" if failed else ""
+
+
 def model_checker(patch, source):
     """The profile that finds the mutant, and the law that it breaks; "" if none does."""
     if apply(patch, source).returncode != 0:
@@ -149,6 +160,8 @@ def try_one(patch, source, options):
     programs = list(dict.fromkeys(program for layer in layers for program in TESTS.get(layer, ["host_tests"])))
     try:
         finders, began = [], time.monotonic()
+        if patch.name.startswith("careless_"):
+            return careless_operator(), time.monotonic() - began
         for program in programs:
             built = build([program])
             if built.returncode != 0:

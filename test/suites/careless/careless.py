@@ -6,7 +6,7 @@
 # (careless_deeds.py). Then the operator does what `zraft health` advises (careless_cure.py). careless_ledger.py knows
 # which writes must still be there.
 #
-#   test/suites/careless/careless.py [--seed N] [--rounds N] [--jobs N] [--episodes N]
+#   test/suites/careless/careless.py [--seed N] [--rounds N] [--jobs N] [--episodes N] [--until-failure]
 #
 # A seed fixes the choices, but not the timing of the processes. So a failure keeps its files, with the story.
 from __future__ import annotations
@@ -55,8 +55,7 @@ def play(seed: int, episodes: int, place: pathlib.Path) -> None:
 
 
 def check(seed: int, episodes: int, counts: collections.Counter[str]) -> bool:
-    place = ROOT / "build/careless" / str(seed)
-    shutil.rmtree(place, ignore_errors=True)
+    place = ROOT / "build/careless" / f"{seed}-{os.getpid()}"
     place.mkdir(parents=True)
     command = [*ALONE, sys.executable, __file__, "--seed", str(seed), "--episodes", str(episodes), "--in", str(place)]
     ran = subprocess.run(command, capture_output=True, text=True, check=False)
@@ -75,6 +74,7 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, default=1, help="the number of seeds")
     parser.add_argument("--jobs", type=int, default=3 * (os.cpu_count() or 1), help="seeds at a time")
     parser.add_argument("--episodes", type=int, default=3, help="of each seed")
+    parser.add_argument("--until-failure", action="store_true", help="begin no seed after one has failed")
     parser.add_argument("--in", dest="place", type=pathlib.Path, help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if min(arguments.rounds, arguments.jobs, arguments.episodes) < 1:
@@ -87,11 +87,17 @@ def main() -> int:
     check_help()
     seeds = range(arguments.seed, arguments.seed + arguments.rounds)
     counts: collections.Counter[str] = collections.Counter()
+    passed: list[int] = []
+    failed: list[int] = []
+
+    def run(seed: int) -> None:
+        if not (failed and arguments.until_failure):
+            (passed if check(seed, arguments.episodes, counts) else failed).append(seed)
+
     with ThreadPoolExecutor(arguments.jobs) as pool:
-        passed = list(pool.map(lambda seed: check(seed, arguments.episodes, counts), seeds))
+        list(pool.map(run, seeds))
     print(", ".join(f"{what} {often}" for what, often in sorted(counts.items())))
-    failed = [seed for seed, own in zip(seeds, passed) if not own]
-    print(f"careless: {passed.count(True)} of {len(seeds)} seeds pass" + (f"; these fail: {failed}" if failed else ""))
+    print(f"careless: {len(passed)} seeds pass" + (f"; these fail: {sorted(failed)}" if failed else ""))
     return 1 if failed else 0
 
 
