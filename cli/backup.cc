@@ -26,6 +26,7 @@
 #include "zraft/etcd/files/snapshot_file.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/machines/rocksdb_kv.h"
+#include "zraft/raft/record.h"
 
 namespace zraft::cli {
 namespace {
@@ -150,12 +151,13 @@ Outcome complete_restore(const Command& command, const Restore& restore, const E
   const auto member = std::ranges::max_element(
       rows, {}, [&](const client::MemberStatus& row) { return std::pair(is_member(row), row.status.last); });
   if (member == rows.end() || !is_member(*member)) return failed(command, exists);
-  // The log of a restored group begins where the backup ends.
-  if (const auto backup = backup::verify_backup(restore.file); backup && member->status.last < backup->index) {
+  // A restore gives a new id, and skips many indexes. A snapshot of etcd has neither.
+  const backup::Backup backup = backup::describe_backup(restore.file).value_or(backup::Backup());
+  if (member->status.group_id == backup.group_id || member->status.last < backup.index + raft::indexes_skipped_min) {
     return failed(command, {exists.code, exists.text + "; that group was not restored from this backup"});
   }
-  const Result<> whole =
-      (*client)->ensure_group({command.group, restore.peers, member->status.backend}, command.timeout);
+  const client::NewGroup group{command.group, restore.peers, member->status.backend};
+  const Result<> whole = restore.is_dry_run ? Result<>() : (*client)->ensure_group(group, command.timeout);
   if (!whole) return failed(command, whole.error());
   const std::string text = "the group " + command.group + " exists already, and was not restored again\n";
   return {Exit::done,
@@ -243,6 +245,9 @@ Outcome run_restore(const Command& command, const Restore& restore) {
       Exit::done, command.format == Format::json ? restoration_json(*restored) : restoration_text(*restored), {}};
   for (const backup::Restoration::Peer& peer : restored->peers) {
     if (peer.problem.code == Code::ok) continue;
+    if (peer.problem.code == Code::already_present && command.is_only_if_needed) {
+      return complete_restore(command, restore, peer.problem);
+    }
     if (outcome.status == Exit::done) outcome.status = status_of(peer.problem.code);
     outcome.problem += "zraft: " + peer.name + ": " + peer.problem.text + "\n";
   }

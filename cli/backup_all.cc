@@ -43,10 +43,10 @@ bool is_of_same_group(const std::string& name, const std::string& newest, std::s
 }
 
 // Removes the oldest backups of the group, and the incomplete files of earlier commands that were interrupted. Never
-// removes a backup that is newer than `newest`, or one of another group with this name. Links and folders are the
-// user's, and do not count as backups.
-void remove_old(const BackupAll& all, const std::string& group, raft::GroupId id, const std::string& newest,
-                bool is_dry_run) {
+// removes a backup that is newer than `newest`, has a later state, or is of another group with this name. Links and
+// folders are the user's, and do not count as backups.
+void remove_old(const BackupAll& all, const backup::Backup& made, const std::string& newest, bool is_dry_run) {
+  const std::string& group = made.group;
   std::size_t of_others = 0;
   std::error_code error;
   std::set<std::filesystem::path> older;
@@ -57,17 +57,18 @@ void remove_old(const BackupAll& all, const std::string& group, raft::GroupId id
     if (!std::filesystem::is_regular_file(entry.symlink_status(error))) continue;
     const std::size_t stem = name.find_last_not_of("0123456789") + 1;
     if (name.size() == newest.size()) {
-      const auto its_id = backup::group_id_in(entry.path());
-      if (its_id ? *its_id == id : its_id.error().code == Code::corrupt) older.insert(entry.path());
-      if (its_id && *its_id != id) ++of_others;
+      const auto it = backup::describe_backup(entry.path());
+      const bool is_displaced =
+          it ? it->group_id == made.group_id && it->index <= made.index : it.error().code == Code::corrupt;
+      if (is_displaced) older.insert(entry.path());
+      if (it && !is_displaced) ++of_others;
     } else if (stem == newest.size() + 5 && stem < name.size() && name.compare(newest.size(), 5, ".tmp-") == 0) {
       excess.insert(entry.path());
     }
   }
   if (of_others > 0 && older.empty() && all.keep > 0) {
-    print_problem("zraft: " + group +
-                  " is another group than that of the earlier backups with its name; they are kept " +
-                  "until you delete them\n");
+    print_problem("zraft: earlier backups of " + group +
+                  " are of another group with this name, or have a later state; they are kept\n");
   }
   while (all.keep > 0 && older.size() >= all.keep) excess.insert(older.extract(older.begin()));
   for (const std::filesystem::path& path : excess) {
@@ -90,7 +91,7 @@ Outcome back_up(const Command& command, const BackupAll& all, bool& has_begun) {
   const auto client =
       client::Client::connect({.hosts = command.hosts, .group = "", .name = "zraft", .tls = command.tls});
   if (!client) return failed(command, client.error());
-  std::map<std::string, raft::GroupId> groups;
+  std::map<std::string, backup::Backup> groups;  // what a backup would be
   std::set<std::string> silent;  // why nodes did not name their groups
   Error last_error{Code::not_found, "the nodes have no groups"};
   for (const client::MemberStatus& row : (*client)->status(command.timeout)) {
@@ -98,8 +99,9 @@ Outcome back_up(const Command& command, const BackupAll& all, bool& has_begun) {
       last_error = row.error;
       silent.insert(row.error.text);
     } else if (!row.status.is(net::MemberRole::removed)) {
-      groups.try_emplace(row.status.group);
-      if (!row.status.leader.empty()) groups[row.status.group] = row.status.group_id;
+      backup::Backup& next = groups[row.status.group];
+      if (row.status.is(net::MemberRole::leader)) next = {.group_id = row.status.group_id, .index = row.status.last};
+      next.group = row.status.group;
     }
   }
   has_begun = !groups.empty();
@@ -109,19 +111,18 @@ Outcome back_up(const Command& command, const BackupAll& all, bool& has_begun) {
   }
 
   Outcome all_done;
-  for (const auto& [group, id] : groups) {
+  for (const auto& [group, expected] : groups) {
     Command one = command;
     one.group = group;
     const std::string name = file_name(group);
     if (command.is_dry_run) {
-      remove_old(all, group, id, name, true);
+      remove_old(all, expected, name, true);
       continue;
     }
     const Outcome outcome = run_backup(one, {all.directory + "/" + name, all.bytes_per_second, true});
     if (!print(outcome)) return unprinted();
     if (outcome.status == Exit::done) {
-      if (const auto its_id = backup::group_id_in(all.directory + "/" + name))
-        remove_old(all, group, *its_id, name, false);
+      if (const auto made = backup::describe_backup(all.directory + "/" + name)) remove_old(all, *made, name, false);
     } else {
       std::fprintf(stderr, "zraft: the group %s has no new backup that can be used\n", group.c_str());
       if (all_done.status == Exit::done) all_done.status = outcome.status;

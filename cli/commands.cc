@@ -50,6 +50,11 @@ class Conversation {
   Outcome operator()(const Create& create) {
     const auto created = client_.create_group(create.group, command_.timeout);
     if (!created && created.error().code == Code::already_present && command_.is_only_if_needed) {
+      for (const client::MemberStatus& row : meet_members()) {
+        if (row.status.backend.empty() || row.status.backend == create.group.backend) continue;
+        return failed({Code::already_present,
+                       "the group " + create.group.name + " exists with the backend " + row.status.backend});
+      }
       if (const auto whole = client_.ensure_group(create.group, command_.timeout); !whole) return failed(whole.error());
       return done("the group " + create.group.name + " exists already\n", created_json(create.group));
     }
@@ -162,7 +167,9 @@ class Conversation {
     for (const std::string& peer : command_.is_dry_run ? *peers : std::vector<std::string>()) {
       text += "would destroy group " + command_.group + " on " + peer + "\n";
     }
-    if (peers->empty()) text = "nothing of the group " + command_.group + " is left to destroy\n";
+    if (peers->empty())
+      text = "these nodes have no such member of " + command_.group + (destroy.id ? " with this id" : "") +
+             "; nothing was changed\n";
     return done(text, destroyed_json(command_.group, at, *peers, command_.is_dry_run));
   }
   Outcome operator()(const Upgrade&) {
@@ -208,7 +215,8 @@ class Conversation {
                                  error.code == Code::all_failed || error.code == Code::timeout_unknown_outcome;
     const std::string why =
         may_lack_leader ? no_leader(client_.status(std::min(command_.timeout, explanation_timeout))) : std::string();
-    const bool is_unknown = error.code == Code::timeout_unknown_outcome;
+    const bool is_unknown =
+        error.code == Code::timeout_unknown_outcome || std::holds_alternative<Change>(command_.action);
     if (!why.empty()) error.text = is_unknown ? error.text + "; " + why : why;
     return cli::failed(command_, error);
   }

@@ -30,6 +30,7 @@ using net::MemberRole;
 using Remedy = Advice::Action;
 using Line = client::CommandWords;
 
+constexpr std::uint64_t small_write_bytes = 256;
 constexpr const char* rejoining_of_etcd =
     "stop the node, move its data directory away, and start it with --initial-cluster-state existing";
 
@@ -67,6 +68,7 @@ class GroupHealth {
     for (const MemberStatus* row : members_) {
       if (row->status.group_id == id_) check_member(*row);
     }
+    if (const net::PeerStatus* best = client::best_informed(reports_, id_)) check_quota(*best);
     for (const MemberStatus* row : forming_) check_forming(*row);
     for (const raft::Member& member : membership_.members) {
       if (find(member.id) == nullptr) check_absent(member);
@@ -91,9 +93,9 @@ class GroupHealth {
   }
   // The group of the highest member is the one that the name stands for.
   [[nodiscard]] std::tuple<bool, bool, bool, raft::Index, raft::GroupId> rank(const net::PeerStatus& row) const {
-    const bool is_needed = !row.leader.empty() || !client::check_deletion(row, reports_);
-    return {!is_continued(row.group_id), is_needed && !is_unused(row.group_id), !row.leader.empty(), row.last,
-            row.group_id};
+    const bool is_needed = !row.leader.empty() || !client::is_needless(row, reports_);
+    const bool works = !row.leader.empty() || client::has_majority(reports_, row.group_id, row.membership);
+    return {!is_continued(row.group_id), is_needed && !is_unused(row.group_id), works, row.last, row.group_id};
   }
   [[nodiscard]] const MemberStatus* find(raft::NodeId self) const {
     const auto found = std::ranges::find_if(
@@ -113,7 +115,7 @@ class GroupHealth {
     for (const MemberStatus* row : members_) {
       const net::PeerStatus& other = row->status;
       if (other.group_id == id_) continue;
-      if (other.leader.empty() && client::check_deletion(other, reports_)) {
+      if (other.leader.empty() && client::is_needless(other, reports_)) {
         tell_left_over(*row);
       } else if (is_continued(other.group_id)) {
         tell(row->peer + ": its group was rebuilt without it, and it stops when it hears of that", {Remedy::wait});
@@ -134,10 +136,11 @@ class GroupHealth {
     tell(text + "run: " + client::shell_line(line), {Remedy::run, row.peer, line});
   }
 
+  [[nodiscard]] Line destruction_of(const MemberStatus& at) const {
+    return client::command_of(at.address, "destroy", {name_}, {"--id", std::to_string(at.status.group_id.value)});
+  }
+
   void tell_rival(const MemberStatus& row) {
-    const auto destruction_of = [this](const MemberStatus& at) {
-      return client::command_of(at.address, "destroy", {name_}, {"--id", std::to_string(at.status.group_id.value)});
-    };
     const MemberStatus& own = **std::ranges::find(members_, id_, [](const auto* one) { return one->status.group_id; });
     const std::string text = "two different groups have this name, one at " + own.peer + " and one at " + row.peer +
                              (led_ != nullptr && !row.status.leader.empty() ? ", and both take writes. " : ". ");
@@ -189,7 +192,11 @@ class GroupHealth {
                                              : "stop the node of " + newest->peer + ", and run there: ") +
                             client::shell_line(rebuild.command);
     if (is_any_silent) return tell(text + start + ". If a majority is lost for good, " + how, {Remedy::wait});
-    tell(text + "too few voters have their data. If their disks are only not mounted, mount them. Otherwise " + how,
+    const std::string finish = has_etcd_flags_ ? ""
+                                               : ". If you have destroyed the group on purpose: " +
+                                                     client::shell_line(destruction_of(*newest));
+    tell(text + "too few voters have their data. If their disks are only not mounted, mount them. Otherwise " + how +
+             finish,
          rebuild);
   }
 
@@ -219,6 +226,17 @@ class GroupHealth {
       return tell_damaged(row);
     }
     tell(row.peer + ": " + problem, {member.problem.empty() ? Remedy::wait : Remedy::decide, row.peer});
+  }
+
+  void check_quota(const net::PeerStatus& store) {
+    if (store.quota_bytes == 0 || store.data_bytes + small_write_bytes <= store.quota_bytes) return;
+    const std::string text = "its store is full, and refuses writes that add data: delete keys";
+    if (has_etcd_flags_) {
+      return tell(text + " and compact, or raise --quota-backend-bytes. Then run: etcdctl alarm disarm");
+    }
+    const std::string twice = std::to_string(((store.data_bytes * 2) >> 20U) + 1) + "M";
+    const Line line = client::command_of(net::address_in(store.peer), "store", {name_}, {"--quota", twice});
+    tell(text + ", or if the nodes have room for more, run: " + client::shell_line(line), {Remedy::decide, {}, line});
   }
 
   // A new member would fail too if the cause is the disk or the program, so a person must read the cause.
@@ -265,7 +283,7 @@ class GroupHealth {
     if (!is_to_vote || std::ranges::any_of(forming_, is_its_node)) return;
     const bool can_replace = led_ != nullptr && !has_etcd_flags_;
     const bool has_other_group = std::ranges::any_of(members_, [&](const MemberStatus* row) {
-      return is_its_node(row) && row->status.group_id != id_ && !client::check_deletion(row->status, reports_);
+      return is_its_node(row) && row->status.group_id != id_ && !client::is_needless(row->status, reports_);
     });
     if (has_other_group) return;  // which was told
     const Line line = client::renewal_of(can_replace ? led_->address : "", name_, member.peer);
@@ -342,6 +360,14 @@ std::vector<HealthProblem> health_problems(const std::vector<MemberStatus>& rows
         {"",
          peer + ": " + row->error.text + (answers ? "; " : "; start this node, or ") + "check --hosts and --group",
          {answers ? Remedy::decide : Remedy::start, peer}});
+  }
+  for (const MemberStatus& row : groups.empty() ? rows : std::vector<MemberStatus>()) {
+    if (!row.status.is(MemberRole::removed)) continue;
+    const Line line = client::command_of({}, "recover", {row.status.group}, {"--data", "DIR", "--peer", row.peer});
+    problems.push_back({row.status.group,
+                        "only the copy of the removed " + row.peer + " was found. Name a member in --hosts. If all " +
+                            "are lost, stop that node, and look at the copy: " + client::shell_line(line),
+                        {Remedy::decide, row.peer, line}});
   }
   // A node without groups has no row.
   if (groups.empty() && problems.empty()) {

@@ -39,20 +39,6 @@ Outcome no_answer(const Command& command, const std::vector<client::MemberStatus
 
 bool is_reachable(const client::MemberStatus& row) { return row.error.code == Code::ok; }
 
-// The client gives a silent node up after about a second. It may only be slow, so it is asked again.
-std::vector<client::MemberStatus> patient_status(client::Client& client, Duration timeout) {
-  const auto count_silent = [](const std::vector<client::MemberStatus>& rows) {
-    return std::ranges::count_if(rows, client::is_silent, &client::MemberStatus::error);
-  };
-  const SteadyClock::time_point end = SteadyClock::now() + std::chrono::nanoseconds(timeout.ns);
-  std::vector<client::MemberStatus> rows = client.status(timeout);
-  while (count_silent(rows) > 0 && SteadyClock::now() < end) {
-    std::vector<client::MemberStatus> again = client.status(end - SteadyClock::now());
-    if (SteadyClock::now() < end || count_silent(again) < count_silent(rows)) rows = std::move(again);
-  }
-  return rows;
-}
-
 std::vector<std::string> tls_options(const net::TlsFiles& tls) {
   if (tls.cert.empty()) return {};
   return {"--tls-cert", tls.cert, "--tls-key", tls.key, "--tls-ca", tls.ca};
@@ -61,7 +47,7 @@ std::vector<std::string> tls_options(const net::TlsFiles& tls) {
 }  // namespace
 
 Outcome run_health(const Command& command, client::Client& client) {
-  const auto problems = health_problems(patient_status(client, command.timeout));
+  const auto problems = health_problems(client::patient_status(client, command.timeout));
   return {problems.empty() ? Exit::done : Exit::none,
           command.format == Format::json ? health_json(problems, tls_options(command.tls)) : health_text(problems),
           {}};

@@ -34,7 +34,7 @@ bool was_left_behind(Settings settings, const directories::GroupCopy& copy, net:
                              {.hosts = {*addresses.begin()}, .group = copy.entry.group, .origin = net::Origin::node},
                              Random(net::seed_of_the_system()));
   bool is_continued = false;
-  host::survey_nodes(loop, client, copy.entry.group, addresses, [&](const host::Survey& survey, const auto&) {
+  host::survey_nodes(loop, client, {copy.entry.group}, addresses, [&](const host::Survey& survey, const auto&) {
     is_continued = std::ranges::any_of(survey.others, [&copy](const net::PeerStatus& row) {
       return raft::continues(row.membership, copy.entry.group_id);
     });

@@ -158,6 +158,29 @@ TEST(Health, AdvisesDeletingAnEmptySuccessorAndNotTheGroupWithData) {
   EXPECT_EQ(commands_for(rows), "");
 }
 
+TEST(Health, LeavesAGroupAloneThatElectsBesideTheCopyOfAnEarlierOne) {
+  std::vector rows{member(1), member(2), member(3), member(4)};
+  for (client::MemberStatus& row : rows) row = without_leader(row);
+  rows[3].status.group_id = {99};
+  rows[3].status.last = {500};
+  EXPECT_EQ(commands_for(rows), "");
+}
+
+TEST(Health, FindsAFullStore) {
+  std::vector rows{member(1), member(2), member(3)};
+  rows[0].status.quota_bytes = 1 << 20;
+  EXPECT_TRUE(health_problems(rows).empty());
+  rows[0].status.data_bytes = 1 << 20;
+  EXPECT_EQ(commands_for(rows), "zraft --hosts h:1 store kv --quota 3M\n");
+}
+
+TEST(Health, NamesTheCopyOfARemovedMemberIfItFindsNothingElse) {
+  client::MemberStatus removed = without_leader(member(4));
+  removed.status.role = "removed";
+  EXPECT_TRUE(health_problems({member(1), member(2), member(3), removed}).empty());
+  EXPECT_EQ(commands_for({removed}), "zraft recover kv --data DIR --peer n4@h:4\n");
+}
+
 TEST(Health, FindsTwoGroupsThatBothLead) {
   std::vector rows{member(1), member(2)};
   for (client::MemberStatus& row : rows) {

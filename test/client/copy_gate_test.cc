@@ -62,6 +62,16 @@ TEST(CopyGate, MembersOfAnotherGroupWithTheNameAreNoEvidence) {
   EXPECT_FALSE(may_go(led, others)) << "it may have taken writes since";
 }
 
+TEST(CopyGate, AVoterThatTheLeaderDoesNotReachIsNoEvidence) {
+  std::vector others{voter(2, "leader"), voter(3)};
+  others[0].leader = others[0].peer;
+  EXPECT_FALSE(may_go(voter(1), others));
+  others[1].leader = others[0].peer;
+  EXPECT_TRUE(may_go(voter(1), others));
+  others[1].term = {4};
+  EXPECT_FALSE(may_go(voter(1), others));
+}
+
 TEST(CopyGate, OnlyACommittedRemovalCounts) {
   net::PeerStatus other = voter(2, "follower", 3);
   other.membership.removed = {{4}};

@@ -84,6 +84,18 @@ class Operated : public FiveHosts {
     return text;
   }
 
+  // Starts the second command after so many events of the first. False: the first had ended by then.
+  bool overlap(const client::MemberChange& first, const client::MemberChange& second, std::size_t events) {
+    CommandProcess one(hosts_[0], 1);
+    one.change(first);
+    for (std::size_t event = 0; event < events && !one.result; ++event) hosts_[0].world.run_one();
+    const bool overlaps = !one.result;
+    static_cast<void>(change(second));
+    run_seconds(25);
+    EXPECT_EQ(hosts_[0].propose("kv", kv::encode(kv::Command(kv::Put{"key", "later"}))).error.text, "");
+    return overlaps;
+  }
+
   using FiveHosts::peer;
   using FiveHosts::wipe;
   void TestBody() override {}
@@ -117,24 +129,53 @@ TEST_P(InterruptedChange, CompletesWhenItIsRepeated) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(Operator, InterruptedChange,
-                         ::testing::Values(Repetition{"Remove", {.gone = {Operated::peer(1)}}, {}, "0v2 2v0 3l1 "},
-                                           Repetition{"AddAVoterAsLearner",
-                                                      {.learners = {Operated::peer(1)}, .keeps_kinds = true},
-                                                      {},
-                                                      "0v2 1v1 2v0 3l1 "},
-                                           Repetition{"ReplaceAVoter", replacement(2, 4), {}, "0v2 1v1 3l1 4v0 "},
-                                           Repetition{"ReplaceALearner", replacement(3, 4), {}, "0v2 1v1 2v0 4l1 "},
-                                           Repetition{"RepairAVoter", replacement(2, 2, true), 2, "0v2 1v1 2v0 3l1 "},
-                                           Repetition{"RepairALearner", replacement(3, 3, true), 3, "0v2 1v1 2v0 3l1 "},
-                                           Repetition{"RebuildTheLeader", replacement(0, 0), {}, "0v2 1v1 2v0 3l1 "},
-                                           Repetition{"SetMembers",
-                                                      {.voters = {Operated::peer(0), Operated::peer(4)},
-                                                       .only_if = {{Operated::peer(0), Operated::peer(1),
-                                                                    Operated::peer(2), Operated::peer(3)}}},
-                                                      {},
-                                                      "0v2 4v1 "}),
-                         [](const auto& one) { return one.param.name; });
+INSTANTIATE_TEST_SUITE_P(
+    Operator, InterruptedChange,
+    ::testing::Values(
+        Repetition{"Remove", {.gone = {Operated::peer(1)}}, {}, "0v2 2v0 3l1 "},
+        Repetition{
+            "AddAVoterAsLearner", {.learners = {Operated::peer(1)}, .keeps_kinds = true}, {}, "0v2 1v1 2v0 3l1 "},
+        Repetition{"ReplaceAVoter", replacement(2, 4), {}, "0v2 1v1 3l1 4v0 "},
+        Repetition{"ReplaceALearner", replacement(3, 4), {}, "0v2 1v1 2v0 4l1 "},
+        Repetition{"ReplaceAVoterByTheLearner", replacement(2, 3), {}, "0v2 1v1 3v0 "},
+        Repetition{"RepairAVoter", replacement(2, 2, true), 2, "0v2 1v1 2v0 3l1 "},
+        Repetition{"RepairALearner", replacement(3, 3, true), 3, "0v2 1v1 2v0 3l1 "},
+        Repetition{"RebuildTheLeader", replacement(0, 0), {}, "0v2 1v1 2v0 3l1 "},
+        Repetition{"SetMembers",
+                   {.voters = {Operated::peer(0), Operated::peer(4)},
+                    .only_if = {{Operated::peer(0), Operated::peer(1), Operated::peer(2), Operated::peer(3)}}},
+                   {},
+                   "0v2 4v1 "}),
+    [](const auto& one) { return one.param.name; });
+
+TEST(TwoChanges, LeaveAWorkingGroupHoweverTheyOverlap) {
+  for (const client::MemberChange& second : {replacement(2, 2), client::MemberChange{.gone = {Operated::peer(2)}}}) {
+    bool goes_on = true;
+    for (std::size_t events = 0; goes_on && !HasFailure(); events += 7 + events / 4) {
+      SCOPED_TRACE(events);
+      goes_on = Operated().overlap(replacement(1, 1), second, events);
+    }
+  }
+}
+
+// As from a client that has read the status before the deletion.
+TEST_F(Operated, TheLeaderDoesNotCountOnAVoterThatWasJustDestroyed) {
+  ASSERT_TRUE(destroy({.peer = peer(1)}));
+  raft::Membership wanted = status(0).membership;
+  std::erase(wanted.voters, status(2).self);
+  EXPECT_EQ(hosts_[0].told(net::ChangeMembers{"kv", status(0).membership_index, wanted}).error.code, Code::not_stable);
+}
+
+TEST_F(Operated, NoVoterIsRemovedRightAfterAnotherHasDied) {
+  hosts_[1].end();
+  EXPECT_TRUE(has(change({.gone = {peer(2)}}).error().text, "too few of the remaining voters"));
+  EXPECT_TRUE(change({.gone = {peer(1)}}));
+}
+
+TEST_F(Operated, ANodeWithoutItsMemberDoesNotSayThatTheGroupIsGone) {
+  ASSERT_TRUE(destroy({.peer = peer(0)}));
+  EXPECT_EQ(destroy().error().code, Code::not_found);
+}
 
 TEST_F(Operated, ARepairLeavesAWorkingMemberAlone) {
   const raft::NodeId id = status(1).self;

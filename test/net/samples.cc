@@ -140,6 +140,7 @@ std::vector<Sample> requests() {
                                            .is_lasting = true})},
       {"destroy_checked",
        request(DestroyPeer{.group = "kv", .group_id = group, .self = NodeId{2}, .is_checked = true})},
+      {"destroy_last", request(DestroyPeer{.group = "kv", .group_id = group, .self = NodeId{2}, .ends_group = true})},
       {"save_current", request(SaveSnapshot{.group = "kv", .is_current = true})},
       {"undo_peer", request(UndoPeer{.group = "kv", .group_id = group, .self = NodeId{2}})},
       {"open_session", request(OpenSession{.group = "kv", .nonce = {5, 6}, .session_timeout_ms = 3000})},

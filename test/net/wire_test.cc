@@ -36,7 +36,8 @@ bool ends_before_version_12(const Format& format, const Sample& one, std::size_t
   const std::set<std::pair<std::string, std::size_t>> ends = {
       {"appended_with_applied", 49},  {"heartbeat_reply_with_promise", 51}, {"heartbeat_reply_with_promise", 60},
       {"pre_vote_of_incomplete", 42}, {"timeout_now_with_applied", 33},     {"vote_of_incomplete", 34}};
-  if (one.name == "destroy_checked" || one.name == "save_current") return size + 1 == one.bytes.size();
+  if (one.name == "destroy_checked" || one.name == "destroy_last" || one.name == "save_current")
+    return size + 1 == one.bytes.size();
   return format.name == "peer_frame" && ends.contains({one.name, size});
 }
 
@@ -351,6 +352,8 @@ TEST(Wire, OnlyHostsOfVersion13AreAskedToCheck) {
     const bool checks = version == versions::v13;
     EXPECT_EQ(std::get<DestroyPeer>(sent(DestroyPeer{.group = "kv", .is_checked = true})).is_checked, checks);
     EXPECT_EQ(std::get<SaveSnapshot>(sent(SaveSnapshot{.group = "kv", .is_current = true})).is_current, checks);
+    EXPECT_EQ(std::get<DestroyPeer>(sent(DestroyPeer{.group = "kv", .ends_group = true})).ends_group, checks);
+    EXPECT_EQ(std::get<GetStatus>(sent(GetStatus{"kv", {7}})).doomed.value, checks ? 7U : 0U);
     EXPECT_TRUE(std::get<SaveSnapshot>(sent(SaveSnapshot{.group = "kv", .tidies = true})).tidies);
   }
 }

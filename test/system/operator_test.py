@@ -3,6 +3,7 @@
 # Mistakes of an operator that need real processes and files. test/suites/careless makes such mistakes at random.
 import json
 import shutil
+import signal
 import unittest
 
 import wait
@@ -57,19 +58,41 @@ class Operator(SystemTest):
         made.rename(real)
         shutil.copy(real, older)
         self.expect(f"would delete {older}\n", 0, "backup", str(folder), "--keep", "2", "--dry-run")
+        self.assertIn("not restored from", self.expect(None, 5, "restore", str(real), node.peer, "--if-needed").stderr)
         self.expect(None, 0, "destroy", GROUP)
         self.expect(None, 0, "create", GROUP, node.peer)
         self.assertIn("another group", self.expect(None, 0, "backup", str(folder), "--keep", "1").stderr)
         self.assertTrue(real.exists() and older.exists())
         self.assertIn("not restored from", self.expect(None, 5, "restore", str(real), node.peer, "--if-needed").stderr)
 
+    def test_a_backup_of_an_old_disk_does_not_displace_a_later_state(self):
+        (node,) = self.start_group(1)
+        folder = self.place / "backups"
+        folder.mkdir()
+        node.kill()
+        old = shutil.copytree(node.data, self.place / "old")
+        node.start()
+        for number in range(10):
+            self.expect(None, 0, "put", "key", str(number))
+        self.expect(None, 0, "backup", GROUP, str(later := folder / "kv-20200101T000000Z.bak"))
+        node.kill()
+        shutil.rmtree(node.data)
+        old.rename(node.data)
+        node.start()
+        self.wait_for_leader()
+        self.assertIn("later state", self.expect(None, 0, "backup", str(folder), "--keep", "1").stderr)
+        self.assertTrue(later.exists())
+
     def test_a_stale_node_is_recovered_only_by_force(self):
-        stale, *_ = self.start_group(3)
+        stale, *others = self.start_group(3)
         stale.kill()
         self.expect(None, 0, "--timeout", str(wait.PATIENCE), "put", "later", "write")
         recover = ("recover", GROUP, "--data", stale.data)
         self.assertIn("--apply would be refused", self.expect(None, 0, *recover).stderr)
         self.assertIn("Start this node as it is", self.expect(None, 5, *recover, "--apply").stderr)
+        for node in others:
+            node.signal(signal.SIGSTOP)
+        self.assertIn("runs, but does not tell", self.expect(None, 5, "--timeout", "2", *recover, "--apply").stderr)
         self.expect(None, 0, *recover, "--apply", "--force")
         self.assertIn("only voter already", self.expect(None, 0, *recover, "--apply", "--if-needed").stdout)
 

@@ -179,14 +179,14 @@ Result<Backup> take_backup_of_disk(const DiskBackupOptions& options) {
   return summary_of(writer.header(), options.file, writer.bytes(), copy.entry.peer);
 }
 
-Result<raft::GroupId> group_id_in(const std::string& file) {
+Result<Backup> describe_backup(const std::string& file) {
   const auto place = place_of(file);
   const auto opened = place ? place->files->open(place->name, storage::OpenMode::read) : fail(place);
   const auto head = opened ? (*opened)->read(0, backup_head_size) : fail(opened);
   const auto length = head ? backup_header_length(*head) : fail(head);
   const auto bytes = length ? (*opened)->read(0, *length) : fail(length);
   const auto header = bytes ? decode_backup_header(*bytes) : fail(bytes);
-  return header ? Result<raft::GroupId>(header->manifest.group) : fail(header);
+  return header ? Result<Backup>(summary_of(*header, file, 0, {})) : fail(header);
 }
 
 Result<Backup> verify_backup(const std::string& file) {

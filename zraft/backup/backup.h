@@ -77,8 +77,8 @@ struct DiskBackupOptions {
 // DiskStateMachine), already_present, no_space, io, and those of the state machine.
 [[nodiscard]] Result<Backup> take_backup_of_disk(const DiskBackupOptions& options);
 
-// Returns the id of the group in a backup, from its header alone. Errors: those of verify_backup().
-[[nodiscard]] Result<raft::GroupId> group_id_in(const std::string& file);
+// Describes a backup from its header alone, without its size. Errors: those of verify_backup().
+[[nodiscard]] Result<Backup> describe_backup(const std::string& file);
 
 // Reads a backup completely and verifies its checksums. Errors: not_found, corrupt, unsupported, io.
 [[nodiscard]] Result<Backup> verify_backup(const std::string& file);

@@ -248,7 +248,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
       }
     } else {
       failures_[address] = reply.error;
-      if (std::holds_alternative<net::Data>(reply.body)) destroyed_.insert(address);
+      if (const auto* told = std::get_if<net::Data>(&reply.body)) destroyed_[address] = !told->data.empty();
     }
     if (--under_way_ == 0) finish();
   }
@@ -263,6 +263,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
       for (const std::string& peer : peers) {
         rows_.push_back({.peer = peer, .host = {}, .version = {}, .error = error, .status = {}, .address = address});
         rows_.back().was_destroyed = destroyed_.contains(address);
+        rows_.back().is_group_gone = rows_.back().was_destroyed && destroyed_.at(address);
         if (error.code == Code::not_found && is_member(peer)) {
           rows_.back().error.text = problem_of_lost(group_, peer, leader_of(rows_) != nullptr);
         }
@@ -291,7 +292,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
   std::size_t under_way_ = 0;
   std::map<std::string, bool> asked_;
   std::map<std::string, Error> failures_;
-  std::set<std::string> destroyed_;
+  std::map<std::string, bool> destroyed_;  // true: the whole group
   std::map<std::string, std::vector<std::string>> named_;  // peers at each address, according to the memberships
   std::vector<MemberStatus> rows_;
 };

@@ -47,6 +47,7 @@ struct MemberStatus {
   net::PeerStatus status = {};  // the member's own report
   std::string address = {};     // "host:port" that was asked
   bool was_destroyed = false;   // with the error not_found: an operator has destroyed the member of this node
+  bool is_group_gone = false;   // and all other members before it
 
   // That of the member; "missing": the host answers, but does not have it; "unreachable": the host does not answer.
   [[nodiscard]] std::string role() const {

@@ -111,6 +111,7 @@ void destroy(node::Loop& loop, AsyncClient& session, Destruction wanted, Instant
 struct Caution {
   bool is_checked = true;  // by copy_gate.h
   bool is_dry_run = false;
+  bool ends_group = false;  // see net::DestroyPeer
 };
 // Deletes the member of one row, which has answered. May call `done` at once. Errors: conflict, and those of its node.
 void destroy_copy(AsyncClient& client, const std::vector<MemberStatus>& rows, const MemberStatus& copy, Caution caution,

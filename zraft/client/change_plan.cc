@@ -6,10 +6,13 @@
 #include <utility>
 
 #include "zraft/base/digest.h"
+#include "zraft/base/versions.h"
 #include "zraft/client/async_admin.h"
 #include "zraft/client/copy_gate.h"
+#include "zraft/client/status_rows.h"
 #include "zraft/net/address.h"
 #include "zraft/net/peer_name.h"
+#include "zraft/raft/quorum.h"
 
 namespace zraft::client {
 namespace {
@@ -88,7 +91,8 @@ void keep_kinds(MemberChange& change, const raft::Membership& now) {
     const raft::Member* const own = member_at(now, peer);
     const bool gets_vote = model != nullptr ? is_to_vote(now, model) : own == nullptr && is_among(voters, peer);
     (gets_vote || is_to_vote(now, own) ? change.voters : change.learners).push_back(peer);
-    if (model != nullptr && own == nullptr) change.priorities.try_emplace(peer, model->priority);
+    const bool takes_place = own == nullptr || (gets_vote && !is_to_vote(now, own));
+    if (model != nullptr && takes_place) change.priorities.try_emplace(peer, model->priority);
   }
 }
 
@@ -193,16 +197,30 @@ raft::Membership next_towards_goal(const MemberChange& change, const raft::Membe
   return wanted;
 }
 
-Result<> try_out(const ChangePlan& plan, const net::PeerStatus& leader, const std::vector<net::PeerStatus>& rows) {
+bool would_work(const raft::Membership& wanted, const net::PeerStatus& leader, const std::vector<MemberStatus>& rows) {
+  const std::vector<net::PeerStatus> statuses = statuses_in(rows);
+  const auto works = [&](raft::NodeId id) {
+    const auto is_unasked = [&](const MemberStatus& row) {
+      return row.peer == wanted.find(id)->peer && row.error.code != Code::ok && row.error.code != Code::not_found;
+    };
+    const bool is_reached =
+        leader.version_newest < versions::v10 || std::ranges::count(leader.contacts, id, &net::Contact::id) != 0;
+    return is_working(statuses, leader.group_id, id) || (is_reached && std::ranges::any_of(rows, is_unasked));
+  };
+  return !wanted.voters.empty() && raft::is_quorum(wanted, works);
+}
+
+Result<> try_out(const ChangePlan& plan, const net::PeerStatus& leader, const std::vector<MemberStatus>& rows) {
   const MemberChange& change = plan.change;
   raft::Membership rest = leader.membership;
+  rest.outgoing.clear();
   for (const raft::Member& member : leader.membership.members) {
     const bool leaves = is_among(change.gone, member.peer) || is_among(change.learners, member.peer);
-    const bool is_spared = change.is_only_if_needed && is_running(rows, leader.group_id, member.id);
+    const bool is_spared = change.is_only_if_needed && is_running(statuses_in(rows), leader.group_id, member.id);
     if (leaves || (plan.renewed.contains(member.peer) && !is_spared)) erase_member(rest, member.id);
   }
   const bool has_new_voter = !are_members(leader.membership, change.voters);
-  if (change.is_forced || has_new_voter || has_majority(rows, leader.group_id, rest)) return {};
+  if (change.is_forced || has_new_voter || would_work(rest, leader, rows)) return {};
   return fail(Code::conflict, "too few of the remaining voters of " + change.group + " work; see zraft health");
 }
 

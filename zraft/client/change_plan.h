@@ -37,9 +37,13 @@ struct ChangePlan {
 // is to stay is a member, or was started.
 [[nodiscard]] raft::Membership next_towards_goal(const MemberChange& change, const raft::Membership& now,
                                                  const IdsOfPeers& started);
+// True if a majority of the voters in `wanted` works. A voter that this client cannot ask counts if the leader is
+// connected to it.
+[[nodiscard]] bool would_work(const raft::Membership& wanted, const net::PeerStatus& leader,
+                              const std::vector<MemberStatus>& rows);
 // A dry run, in which new voters are taken to work. Errors: conflict (too few of the remaining voters work).
 [[nodiscard]] Result<> try_out(const ChangePlan& plan, const net::PeerStatus& leader,
-                               const std::vector<net::PeerStatus>& rows);
+                               const std::vector<MemberStatus>& rows);
 
 // Null: there is none.
 [[nodiscard]] const raft::Member* member_at(const raft::Membership& membership, const std::string& peer);

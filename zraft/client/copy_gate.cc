@@ -4,6 +4,7 @@
 #include "zraft/client/copy_gate.h"
 
 #include <algorithm>
+#include <optional>
 #include <string>
 
 #include "zraft/raft/lineage.h"
@@ -49,8 +50,20 @@ bool is_running(const Reports& rows, raft::GroupId group, raft::NodeId id) {
   });
 }
 
+// A voter that runs, but that the leader does not reach, is of no use.
+bool is_working(const Reports& rows, raft::GroupId group, raft::NodeId id) {
+  std::optional<raft::Term> led;
+  for (const net::PeerStatus& row : rows) {
+    if (row.group_id == group && !row.leader.empty()) led = std::max(led.value_or(row.term), row.term);
+  }
+  return std::ranges::any_of(rows, [&](const net::PeerStatus& row) {
+    const bool follows = !led || (!row.leader.empty() && row.term == *led);
+    return row.group_id == group && row.self == id && can_vote(row) && follows;
+  });
+}
+
 bool has_majority(const Reports& rows, raft::GroupId group, const raft::Membership& of) {
-  return !of.voters.empty() && raft::is_quorum(of, [&](raft::NodeId id) { return is_voting(rows, group, id); });
+  return !of.voters.empty() && raft::is_quorum(of, [&](raft::NodeId id) { return is_working(rows, group, id); });
 }
 
 bool has_newer_log(const net::PeerStatus& member, const net::PeerStatus& other) {
@@ -79,7 +92,7 @@ bool is_needless(const net::PeerStatus& copy, const Reports& rows, raft::Positio
 Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows, raft::Position first) {
   if (is_needless(copy, rows, first)) return {};
   const net::PeerStatus* const best = best_informed(rows, copy.group_id);
-  const auto remains = [&](raft::NodeId id) { return id != copy.self && is_voting(rows, copy.group_id, id); };
+  const auto remains = [&](raft::NodeId id) { return id != copy.self && is_working(rows, copy.group_id, id); };
   if (best != nullptr && raft::is_quorum(best->membership, remains)) return {};
   std::string absent;
   for (const raft::Member& member : best == nullptr ? std::vector<raft::Member>() : best->membership.members) {

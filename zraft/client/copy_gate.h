@@ -18,7 +18,9 @@ namespace zraft::client {
 [[nodiscard]] bool can_vote(const net::PeerStatus& member);
 // True if a row shows that this member can vote, or fetches what it has lost.
 [[nodiscard]] bool is_running(const std::vector<net::PeerStatus>& rows, raft::GroupId group, raft::NodeId id);
-// True if the rows show a majority of these voters that can vote.
+// True if a row shows that this member can vote, and follows the leader if there is one.
+[[nodiscard]] bool is_working(const std::vector<net::PeerStatus>& rows, raft::GroupId group, raft::NodeId id);
+// True if a majority of these voters is working.
 [[nodiscard]] bool has_majority(const std::vector<net::PeerStatus>& rows, raft::GroupId group,
                                 const raft::Membership& of);
 // True if `member` would win an election against `other`. Nodes before version 13 tell only the length of the log.

@@ -31,7 +31,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
     std::vector<const MemberStatus*> first;
     for (const MemberStatus& row : rows_) {
       if (wanted_.peer && row.peer != *wanted_.peer && !is_at_new_address(row)) continue;
-      was_destroyed_ = was_destroyed_ || row.was_destroyed;
+      was_destroyed_ = was_destroyed_ || (wanted_.peer ? row.was_destroyed : row.is_group_gone);
       if (row.error.code == Code::not_found || (row.error.code != Code::ok && does_answer(row.peer))) continue;
       if (row.error.code != Code::ok) {
         note(row, row.error);
@@ -45,13 +45,14 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
  private:
   void destroy(const std::vector<const MemberStatus*>& members) {
     under_way_ = members.size() + 1;
+    const Caution caution{.is_checked = wanted_.peer && !wanted_.is_forced,
+                          .is_dry_run = wanted_.is_dry_run,
+                          .ends_group = !wanted_.peer && !first_error_ && last_.empty()};
     for (const MemberStatus* row : members) {
-      destroy_copy(client_, rows_, *row,
-                   {.is_checked = wanted_.peer && !wanted_.is_forced, .is_dry_run = wanted_.is_dry_run}, deadline_,
-                   [self = shared_from_this(), row](const Result<>& gone) {
-                     gone ? self->peers_.push_back(row->peer) : self->note(*row, gone.error());
-                     self->end_one();
-                   });
+      destroy_copy(client_, rows_, *row, caution, deadline_, [self = shared_from_this(), row](const Result<>& gone) {
+        gone ? self->peers_.push_back(row->peer) : self->note(*row, gone.error());
+        self->end_one();
+      });
     }
     end_one();
   }
@@ -124,8 +125,11 @@ void destroy_copy(AsyncClient& client, const Rows& rows, const MemberStatus& cop
     if (Result<> may = check_deletion(member, statuses_in(rows)); !may) return done(std::move(may));
   }
   if (caution.is_dry_run) return done({});
-  const net::DestroyPeer body{
-      .group = member.group, .group_id = member.group_id, .self = member.self, .is_checked = caution.is_checked};
+  const net::DestroyPeer body{.group = member.group,
+                              .group_id = member.group_id,
+                              .self = member.self,
+                              .is_checked = caution.is_checked,
+                              .ends_group = caution.ends_group};
   client.ask(copy.address, body, deadline, [done = std::move(done)](const net::Reply& reply) mutable {
     done(reply.error.code == Code::ok ? Result<>() : std::unexpected(reply.error));
   });

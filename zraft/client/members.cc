@@ -20,6 +20,7 @@ namespace zraft::client {
 namespace {
 
 constexpr Duration pause_between_looks = Duration::milliseconds(50);
+constexpr int refusals_max = 3;  // of a deletion
 
 using Rows = std::vector<MemberStatus>;
 
@@ -115,7 +116,7 @@ class Changing final : public Looking {
       if (Result<> good = begin_plan(plan_, with_promised_votes(now, statuses_in(rows))); !good)
         return end(good.error());
     }
-    if (change_.is_dry_run) return finish(try_out(plan_, leader.status, statuses_in(rows)));
+    if (change_.is_dry_run) return finish(try_out(plan_, leader.status, rows));
     if (now.is_joint()) return wait("the previous change is being completed");
     if (!plan_.renewed.empty()) {
       const auto [peer, id] = *plan_.renewed.begin();
@@ -136,7 +137,7 @@ class Changing final : public Looking {
       }
     }
     const raft::Membership wanted = next_towards_goal(change_, now, started_);
-    if (wanted != now) return change_to(leader, wanted);
+    if (wanted != now) return change_voters(rows, leader, wanted);
     // A learner of another change may never catch up.
     const auto catches_up = [&now](const std::string& peer) {
       return is_among(now.promoting, member_at(now, peer)->id);
@@ -219,7 +220,7 @@ class Changing final : public Looking {
     if (!started_.contains(peer)) return check_and_start(without, peer);
     raft::Membership demoted = now;
     const bool votes = std::erase(demoted.voters, id) != 0;
-    change_to(leader, votes ? demoted : with_new_members(change_, without.status.membership, started_));
+    change_voters(rows, leader, votes ? demoted : with_new_members(change_, without.status.membership, started_));
   }
 
   void end_renewal(const std::string& peer) {
@@ -235,19 +236,25 @@ class Changing final : public Looking {
     });
   }
 
-  // A voter that the majority needs, as in a group of two, is removed first. The leader refuses that unless it is safe.
+  // A refusal may pass, because an election or another deletion is just ending.
   void delete_copy(const Rows& rows, const MemberStatus& leader, const MemberStatus& copy) {
+    const raft::Membership& now = leader.status.membership;
+    // Of two voters, the majority needs both.
+    if (copy.status.group_id == leader.status.group_id && now.is_voter(copy.status.self) && now.voters.size() == 2) {
+      raft::Membership without = now;
+      erase_member(without, copy.status.self);
+      return change_voters(rows, leader, std::move(without));
+    }
     tell({"deleting the old data of " + copy.peer, {}});
-    raft::Membership without = leader.status.membership;
-    const bool votes = copy.status.group_id == leader.status.group_id && without.is_voter(copy.status.self);
-    erase_member(without, copy.status.self);
-    const bool can_leave = votes && has_majority(statuses_in(rows), leader.status.group_id, without);
     destroy_copy(session_, rows, copy, {.is_checked = !change_.is_forced}, deadline_,
-                 [self = shared_from_this(), this, leader, without, can_leave, peer = copy.peer](const Result<>& gone) {
+                 [self = shared_from_this(), this, peer = copy.peer](const Result<>& gone) {
                    has_taken_step_ = has_taken_step_ || gone.has_value();
                    if (gone) return look();
                    const Code code = gone.error().code;
-                   if (code == Code::conflict && can_leave) return change_to(leader, without);
+                   if (code == Code::conflict && ++refusals_ < refusals_max) {
+                     const Duration pause = Duration::nanoseconds(random_.between(0, pause_between_looks.ns * 4));
+                     if (loop_.now() + pause < deadline_) return look_again(gone.error().text, pause);
+                   }
                    if (code == Code::conflict || code == Code::denied) return end(gone.error());
                    look_again(peer + ": " + gone.error().text);
                  });
@@ -325,6 +332,12 @@ class Changing final : public Looking {
                  });
   }
 
+  // The leader checks this too, but counts on a voter for an election timeout after its last answer.
+  void change_voters(const Rows& rows, const MemberStatus& leader, raft::Membership wanted) {
+    const bool is_safe = wanted.voters == leader.status.membership.voters || would_work(wanted, leader.status, rows);
+    is_safe ? change_to(leader, std::move(wanted)) : wait("too few of the remaining voters work; see zraft health");
+  }
+
   void change_to(const MemberStatus& leader, raft::Membership wanted) {
     tell({"changing the members", {}});
     has_changed_ = true;
@@ -360,7 +373,7 @@ class Changing final : public Looking {
     if (progress_) progress_(waiting);
   }
   void end(Error why) override {
-    if (has_taken_step_ && why.code != Code::timeout) why.text += "; earlier steps of this change have taken effect";
+    if (has_taken_step_) why.text += "; earlier steps of this change have taken effect";
     finish(std::unexpected(std::move(why)));
   }
   void finish(Result<> result) { std::exchange(done_, nullptr)(std::move(result)); }
@@ -371,6 +384,7 @@ class Changing final : public Looking {
   const Progress progress_;
   MoveOnlyFunction<void(Result<>)> done_;
   bool is_begun_ = false;
+  int refusals_ = 0;
   bool has_changed_ = false;                     // this operation has asked for a change of the membership
   bool has_taken_step_ = false;                  // and one may have taken effect, or it has deleted data
   std::vector<std::string> emptied_;             // peers whose nodes will not start the old member again

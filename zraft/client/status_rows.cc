@@ -3,13 +3,30 @@
 // See status_rows.h.
 #include "zraft/client/status_rows.h"
 
+#include <algorithm>
+#include <chrono>
 #include <string>
+#include <utility>
+
+#include "zraft/client/client.h"
 
 namespace zraft::client {
 
-bool is_silent(const Error& error) { return error.code == Code::timeout || error.text.ends_with(" does not answer"); }
-
-bool is_absent(const Error& error) { return is_silent(error) || error.text.starts_with("cannot connect to "); }
+std::vector<MemberStatus> patient_status(Client& client, Duration timeout) {
+  using Clock = std::chrono::steady_clock;
+  const auto count_silent = [](const std::vector<MemberStatus>& rows) {
+    return std::ranges::count_if(rows, [](const MemberStatus& row) {
+      return row.error.code == Code::timeout || row.error.text.ends_with(" does not answer");
+    });
+  };
+  const Clock::time_point end = Clock::now() + std::chrono::nanoseconds(timeout.ns);
+  std::vector<MemberStatus> rows = client.status(timeout);
+  while (count_silent(rows) > 0 && Clock::now() < end) {
+    std::vector<MemberStatus> again = client.status(end - Clock::now());
+    if (Clock::now() < end || count_silent(again) < count_silent(rows)) rows = std::move(again);
+  }
+  return rows;
+}
 
 std::vector<net::PeerStatus> statuses_in(const std::vector<MemberStatus>& rows) {
   std::vector<net::PeerStatus> statuses;

@@ -5,13 +5,15 @@
 
 #include <vector>
 
+#include "zraft/base/time.h"
 #include "zraft/client/admin.h"
 
 namespace zraft::client {
 
-// For the error of a row. Silent: the node has let the time pass. Absent: that, or nothing listens there.
-[[nodiscard]] bool is_silent(const Error& error);
-[[nodiscard]] bool is_absent(const Error& error);
+class Client;
+
+// Client::status() gives a silent node up after about a second. It may only be slow, so this asks until the timeout.
+[[nodiscard]] std::vector<MemberStatus> patient_status(Client& client, Duration timeout);
 // Of the members that have answered.
 [[nodiscard]] std::vector<net::PeerStatus> statuses_in(const std::vector<MemberStatus>& rows);
 // For the rows of one name. Errors: conflict (groups with different ids have leaders).

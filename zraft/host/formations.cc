@@ -53,7 +53,7 @@ Wish wish_of(const net::EnsureGroup& body, const Host& host) {
 
 }  // namespace
 
-void survey_nodes(node::Loop& loop, client::AsyncClient& client, const std::string& group,
+void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetStatus& question,
                   const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster) {
   if (addresses.empty()) return then({}, {});
   struct Round {
@@ -82,7 +82,7 @@ void survey_nodes(node::Loop& loop, client::AsyncClient& client, const std::stri
       std::ranges::sort(round->survey.others, {}, &net::PeerStatus::peer);  // keeps the text of a Wait stable
       then(std::move(round->survey), std::move(round->silent));
     };
-    client.ask(address, net::GetStatus{group}, loop.now() + client.attempt_timeout(), take);
+    client.ask(address, question, loop.now() + client.attempt_timeout(), take);
   }
 }
 
@@ -145,6 +145,7 @@ void Host::Formations::on(const net::DestroyPeer& body, MoveOnlyFunction<void(Re
   std::optional<directories::PeerKey> member;
   if (body.is_remembered)
     member = is_of_candidate ? directories::PeerKey{} : directories::PeerKey{body.group_id, body.self};
+  if (member && body.ends_group) member->second = {};
   saves_.compute<Result<>>([&files = host_.seams_.front().files,
                             change = destroyed_.set(body.group, member)] { return std::optional(change.write(files)); },
                            lifetime_.watch(), std::move(go_on));
@@ -239,7 +240,7 @@ void Host::Formations::ask_others(const Shared& formation, std::optional<net::Pe
     survey.new_id = client::draw_group_id(host_.random_);
     decide(it, survey);
   };
-  survey_nodes(loop_, current_client(), wish.group, addresses, while_formed(formation, then), host_.options_.cluster);
+  survey_nodes(loop_, current_client(), {wish.group}, addresses, while_formed(formation, then), host_.options_.cluster);
 }
 
 void Host::Formations::decide(const Shared& formation, const Survey& survey) {

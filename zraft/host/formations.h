@@ -22,7 +22,7 @@ namespace zraft::host {
 // answered, because a copy still names that of its original. `silent`: the nodes that did not answer in time, or belong
 // to another cluster than `cluster`.
 using TakeSurvey = std::function<void(Survey survey, std::set<std::string> silent)>;
-void survey_nodes(node::Loop& loop, client::AsyncClient& client, const std::string& group,
+void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetStatus& question,
                   const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster = {});
 
 class Host::Formations {
@@ -51,9 +51,11 @@ class Host::Formations {
   void release(const std::string& group);
 
   [[nodiscard]] bool has_destroyed(const net::StartPeer& member) const {
-    return destroyed_.find(member.group) == directories::PeerKey{member.group_id, member.self};
+    return is_among_destroyed(destroyed_.find(member.group), {member.group_id, member.self});
   }
-  [[nodiscard]] bool was_destroyed(const std::string& group) const { return destroyed_.find(group).has_value(); }
+  [[nodiscard]] std::optional<directories::PeerKey> destroyed(const std::string& group) const {
+    return destroyed_.find(group);
+  }
   // What this node reports of each group while it has no member of it.
   [[nodiscard]] const std::map<std::string, net::PeerStatus>& announced() const { return announced_; }
 

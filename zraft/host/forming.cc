@@ -60,7 +60,7 @@ Step step_into(const Wish& wish, const Survey& survey, const net::PeerStatus& ro
   }
   const raft::NodeId id = self->id;
   // Without a group id, the node was destroyed while it had no member yet.
-  if (survey.destroyed == directories::PeerKey{row.group_id, id} || survey.destroyed == directories::PeerKey{}) {
+  if (is_among_destroyed(survey.destroyed, {row.group_id, id}) || survey.destroyed == directories::PeerKey{}) {
     return Wait{For::destroyed, "its member of " + wish.group + " was destroyed on purpose",
                 "To get a new one, run: " +
                     client::shell_line(client::renewal_of(address_in(row.peer), wish.group, self->peer)),

@@ -123,6 +123,12 @@ struct Wish {
 
 [[nodiscard]] Step next_step(const Wish& wish, const Survey& survey);
 
+// `destroyed`: what the node remembers. Without the id of a member, it stands for the whole group.
+[[nodiscard]] inline bool is_among_destroyed(std::optional<directories::PeerKey> destroyed,
+                                             directories::PeerKey member) {
+  return destroyed == member || destroyed == directories::PeerKey{member.first, {}};
+}
+
 // Starts a member that the group of `through` lists, and that may have run before and lost its data.
 [[nodiscard]] net::StartPeer start_of_joiner(const net::PeerStatus& through, raft::NodeId id, std::string peer);
 // The status that a node without a member reports. `is_founding`: it has decided to found the group.

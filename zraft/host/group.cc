@@ -14,6 +14,7 @@
 #include "zraft/net/frame.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/describe.h"
+#include "zraft/raft/quorum.h"
 #include "zraft/storage/directory.h"
 
 namespace zraft::host {
@@ -278,6 +279,18 @@ net::PeerStatus Group::status(Instant now) const {
           .program_version = parts_.machine->program_version(),
           .has_revisions = usage_.has_revisions,
           .last_term = core.log().last().term};
+}
+
+// Afterwards, the core has noticed by itself that the member no longer answers.
+void Group::note_doomed(raft::NodeId member) {
+  const raft::Core& core = node_.core();
+  std::erase_if(doomed_, [&core](const auto& one) { return core.membership().find(one.first) == nullptr; });
+  if (core.membership().find(member) != nullptr) doomed_[member] = loop_.now() + core.config().election_timeout * 10;
+}
+
+bool Group::counts_on_doomed(const raft::Membership& wanted) const {
+  const auto stays = [this](raft::NodeId id) { return !doomed_.contains(id) || doomed_.at(id) < loop_.now(); };
+  return wanted.voters != node_.core().membership().voters && !raft::is_quorum(wanted, stays);
 }
 
 void Group::add_lists(net::PeerStatus& status, Instant now) const {

@@ -6,6 +6,7 @@
 
 #include <array>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -146,6 +147,9 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void add_lists(net::PeerStatus& status, Instant now) const;
   // Adds the changes of the leader in the last minutes.
   void add_recent_changes(net::PeerStatus& status, Instant now) const;
+  // See net::GetStatus::doomed.
+  void note_doomed(raft::NodeId member);
+  [[nodiscard]] bool counts_on_doomed(const raft::Membership& wanted) const;
   // Why this member cannot do its part; empty: it can.
   [[nodiscard]] std::string problem() const;
   // How the data of this member and of the leader differ, and what to do. Empty: no difference is known.
@@ -233,6 +237,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   std::unique_ptr<roles::RoleReader> role_reader_;  // null: this is not the group `_roles`
   std::unique_ptr<Bystander> bystander_;            // null: the node has not stopped
   raft::Index asked_to_free_;
+  std::map<raft::NodeId, Instant> doomed_;  // until then
   bool leads_ = false;
   Instant leads_since_;
   std::optional<raft::Term> told_term_;  // the program knows that this member leads in it

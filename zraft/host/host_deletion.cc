@@ -3,6 +3,7 @@
 // The steps of a DestroyPeer at the host: the client's rights, the gate (client/copy_gate.h), the memory of the disk,
 // and then the shard. Meanwhile, other requests that create or remove a member of the group wait.
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "zraft/client/async_admin.h"
@@ -50,7 +51,8 @@ void Host::destroy(net::Request request, Answer answer) {
 }
 
 // The member shows first that it is being destroyed, and only then are the others asked. So of two members that are
-// destroyed at the same time, at least one sees the other.
+// destroyed at the same time, at least one sees the other. If it may go, the others are asked again, and told of it. So
+// either their answers show a change of the members, or that change knows of this deletion.
 void Host::check_deletion(const net::DestroyPeer& body, MoveOnlyFunction<void(const Result<>&)> then) {
   const directories::PeerKey key{body.group_id, body.self};
   being_destroyed_.insert(key);
@@ -75,11 +77,20 @@ void Host::check_deletion(const net::DestroyPeer& body, MoveOnlyFunction<void(co
       checker_ =
           std::make_unique<client::AsyncClient>(loop(), seams_.front().network, client_settings(), random_.fork());
     }
-    const auto judge = [copy = *copy, end](Survey survey, const auto& /*silent*/) {
+    const auto judge = [copy = *copy](Survey survey) {
       survey.others.push_back(copy);
-      end(client::check_deletion(copy, survey.others));
+      return client::check_deletion(copy, survey.others);
     };
-    survey_nodes(loop(), *checker_, copy->group, addresses, judge, options_.cluster);
+    const auto announce = [this, copy = *copy, addresses, judge, end](Survey survey, const auto& silent) {
+      if (const Result<> may = judge(std::move(survey)); !may) return end(may);
+      std::set<std::string> answering;
+      std::ranges::set_difference(addresses, silent, std::inserter(answering, answering.end()));
+      serve({.body = net::GetStatus{copy.group, copy.self}}, [](const net::Reply& /*reply*/) {});
+      survey_nodes(
+          loop(), *checker_, {copy.group, copy.self}, answering,
+          [judge, end](Survey again, const auto& /*silent*/) { end(judge(std::move(again))); }, options_.cluster);
+    };
+    survey_nodes(loop(), *checker_, {copy->group}, addresses, announce, options_.cluster);
   });
 }
 

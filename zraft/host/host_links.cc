@@ -178,7 +178,10 @@ void Host::add_forming(const std::string& group, net::Reply& reply) const {
   if (first != last && reply.error.code == Code::not_found) {
     reply = {.id = 0, .error = {}, .leader = {}, .body = net::Status{options_.name, ZRAFT_VERSION, {}}};
   }
-  if (reply.error.code == Code::not_found && formations_->was_destroyed(group)) reply.body = net::Data{};
+  if (const auto destroyed = formations_->destroyed(group); destroyed && reply.error.code == Code::not_found) {
+    const bool is_whole = destroyed->first != raft::GroupId{} && destroyed->second == raft::NodeId{};
+    reply.body = net::Data{is_whole ? "group" : ""};
+  }
   auto* status = std::get_if<net::Status>(&reply.body);
   if (status == nullptr || first == last) return;
   std::set<std::string> with_member;

@@ -120,6 +120,10 @@ void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
   }
   request.is_for_leader = false;  // it may come here again, without its sender
   const std::shared_ptr<const node::Principal> outsider = std::exchange(request.outsider, nullptr);
+  if (auto* asked = std::get_if<net::GetStatus>(&request.body);
+      asked && outsider != nullptr && !outsider->may_be_host) {
+    asked->doomed = {};
+  }
   Group* const group = outsider == nullptr ? nullptr : member_for(request.body);
   if (group != nullptr && !group->trusts(*outsider, options_.name)) {
     const auto needs = sign_for_store(group->store(), *outsider, request.body);
@@ -316,6 +320,9 @@ void Shard::on(net::ChangeMembers&& body, Instant deadline, Answer answer) {
                                                    ", which " + member.peer +
                                                    " does not support; first upgrade zraft on its node"}));
   }
+  if (group->counts_on_doomed(body.wanted)) {
+    return answer(reply_of({Code::not_stable, "a voter that the group would need is being destroyed"}));
+  }
   group->node().reconfigure(body.expected, std::move(body.wanted), deadline, reply_later(*group, std::move(answer)));
 }
 
@@ -455,6 +462,7 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
     if (!body.group.empty() && entry.group != body.group) continue;
     const directories::PeerKey key{entry.group_id, entry.self};
     const auto running = peers_.find(key);
+    if (running != peers_.end() && body.doomed != raft::NodeId{}) running->second->note_doomed(body.doomed);
     status.peers.push_back(running != peers_.end() ? running->second->status(seams_.loop.now()) : status_of(entry));
     status.peers.back().log_syncs = syncs.count();
     status.peers.back().log_sync_us = static_cast<std::uint64_t>(syncs.sum.to_microseconds());

@@ -118,6 +118,7 @@ GroupRequests& Groups::group(const std::string& name) {
 }
 
 void Groups::open(const CallPtr& call, const std::string& name, net::RequestBody wanted, Then then) {
+  if (call->request().has_param("group") && name.empty()) return call->refuse(client::check_group_name(name).error());
   authorise_(call, std::move(wanted), [this, call, name, then = std::move(then)](Result<net::RequestBody> may) mutable {
     if (!may) return call->refuse(may.error());
     GroupRequests& found = group(name);

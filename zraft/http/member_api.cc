@@ -80,6 +80,7 @@ void MemberApi::change(const CallPtr& call, GroupRequests& group, const Json& wa
       !read(wanted, "dry_run", change.is_dry_run)) {
     return call->refuse({Code::bad_request, R"("if_needed", "force" and "dry_run" are true or false)"});
   }
+  change.keeps_kinds = change.is_only_if_needed && (change.voters.empty() || change.gone.size() == 1);
   client::change_members(group.loop(), group.client(), std::move(change), group.loop().now() + change_timeout,
                          group.fork_random(), nullptr, [call](const Result<>& changed) {
                            changed ? call->answer(Json{{"done", true}}) : call->refuse(changed.error());

@@ -101,9 +101,13 @@ struct QueryChanges {
   raft::Index after;
   Bytes data;
 };
-// The error not_found comes with Data if an operator has destroyed the member there.
+// The error not_found comes with Data if an operator has destroyed the member there. The data is not empty if that was
+// the last step of destroying the whole group.
 struct GetStatus {
   std::string group;  // empty: all groups of the host
+  // Since version 13, and only from a host: it is about to delete this member. So for a while, no change of the voters
+  // may count on that member.
+  raft::NodeId doomed = {};
 };
 // Answers with a stamp, as the index of Data, as soon as the stamp of the contacted member is not `seen`, and at the
 // latest when half of the timeout or a minute has passed. The stamp changes with the member's role, leader, membership,
@@ -180,6 +184,7 @@ struct DestroyPeer {
   // On the wire since version 13: the host asks the other members, and answers conflict unless the copy may go
   // (client/copy_gate.h).
   bool is_checked = false;
+  bool ends_group = false;  // likewise, instead: no member remains on other nodes than those that get such a request
 };
 
 // Raises the version of the group, and then that of its program, to the latest one that all its members support.

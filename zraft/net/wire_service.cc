@@ -66,15 +66,23 @@ struct ServiceFields {
     fields.check(self.staleness_max_ms == 0 || self.consistency == Consistency::bounded);
     if (self.consistency == Consistency::after) fields(self.after);
   }
-  static void list(Is<GetStatus, UpgradeGroup> auto& self, auto& fields) { fields(self.group); }
+  static void list(Is<UpgradeGroup> auto& self, auto& fields) { fields(self.group); }
+  static void list(Is<GetStatus> auto& self, auto& fields) {
+    fields(self.group);
+    fields.ending(self.doomed, [](raft::NodeId id) { return id.value != 0; });
+  }
+  // An optional last byte: 1 for the first flag, 2 for the second.
+  static void one_of(auto& first, auto& second, auto& fields) {
+    auto kind = static_cast<std::uint8_t>(second ? 2 : first);
+    fields.ending(kind, [](std::uint8_t number) { return number == 1 || number == 2; });
+    if constexpr (requires { first = true; }) {
+      first = kind == 1;
+      second = kind == 2;
+    }
+  }
   static void list(Is<SaveSnapshot> auto& self, auto& fields) {
     fields(self.group);
-    auto kind = static_cast<std::uint8_t>(self.is_current ? 2 : self.tidies);
-    fields.ending(kind, [](std::uint8_t number) { return number == 1 || number == 2; });
-    if constexpr (requires { self.tidies = true; }) {
-      self.tidies = kind == 1;
-      self.is_current = kind == 2;
-    }
+    one_of(self.tidies, self.is_current, fields);
   }
   static void list(Is<CheckPeer> auto& self, auto& fields) { fields(self.group, self.peer, self.backend); }
   static void list(Is<StartPeer, RestorePeer> auto& self, auto& fields) {
@@ -92,8 +100,7 @@ struct ServiceFields {
   static void list(Is<TransferLeadership> auto& self, auto& fields) { fields(self.group, self.target); }
   static void list(Is<DestroyPeer, UndoPeer> auto& self, auto& fields) {
     fields(self.group, self.group_id, self.self);
-    if constexpr (requires { self.is_checked; })
-      fields.ending(self.is_checked, [](bool is_checked) { return is_checked; });
+    if constexpr (requires { self.is_checked; }) one_of(self.is_checked, self.ends_group, fields);
   }
   static void list(Is<QueryChanges> auto& self, auto& fields) { fields(self.group, self.after, self.data); }
   static void list(Is<AwaitStatus> auto& self, auto& fields) { fields(self.group, self.seen); }
@@ -231,6 +238,18 @@ std::optional<std::size_t> object_size(std::size_t data_bytes) {
   return data_bytes < frame_body_max / 2 ? std::optional(data_bytes + other_fields) : std::nullopt;
 }
 
+// The request without the fields that an earlier host refuses. Nothing: it has none. The client checks instead.
+std::optional<RequestBody> before_version_13(const RequestBody& request) {
+  if (const auto* body = std::get_if<DestroyPeer>(&request); body && (body->is_checked || body->ends_group)) {
+    return DestroyPeer{body->group, body->group_id, body->self};
+  }
+  if (const auto* body = std::get_if<SaveSnapshot>(&request); body && body->is_current)
+    return SaveSnapshot{body->group};
+  if (const auto* body = std::get_if<GetStatus>(&request); body && body->doomed.value != 0)
+    return GetStatus{body->group};
+  return std::nullopt;
+}
+
 }  // namespace
 
 Bytes encode(const Request& request, std::uint16_t version) {
@@ -252,13 +271,8 @@ Bytes encode(const Request& request, std::uint16_t version) {
     instead.life = {};
     return encode({.id = request.id, .timeout_ms = request.timeout_ms, .body = std::move(instead)}, version);
   }
-  // For an earlier host, the client has made these two checks itself.
-  if (const auto* body = std::get_if<DestroyPeer>(&request.body); version < versions::v13 && body && body->is_checked) {
-    return encode({request.id, request.timeout_ms, DestroyPeer{body->group, body->group_id, body->self}}, version);
-  }
-  if (const auto* body = std::get_if<SaveSnapshot>(&request.body);
-      version < versions::v13 && body && body->is_current) {
-    return encode({request.id, request.timeout_ms, SaveSnapshot{body->group}}, version);
+  if (const auto plain = version < versions::v13 ? before_version_13(request.body) : std::nullopt) {
+    return encode({.id = request.id, .timeout_ms = request.timeout_ms, .body = *plain}, version);
   }
   Bytes bytes =
       encode_fields<ServiceFields>(request.id, request.timeout_ms, static_cast<const AnyRequest&>(request.body));

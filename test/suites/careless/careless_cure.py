@@ -84,6 +84,8 @@ def follow(site: Site, ledger: Ledger, problem: Json) -> bool:
         site.start(node)
     else:
         if account := ledger.accounts.get(problem["group"]):
+            if not account.lost_disks and not account.may_have_rival:
+                raise Failure(f"commands without --force have cost {problem['group']} its majority")
             account.id = ""
         site.kill(node)
         if action == "run_stopped":
@@ -112,7 +114,7 @@ def cure(site: Site, ledger: Ledger) -> None:
             raise Failure(f"the advice does not end in health: {problems}")
         if any(follow(site, ledger, problem) for problem in problems):
             continue
-        is_quiet = all(not problem["group"] or "it waits to join" in problem["text"] for problem in problems)
+        is_quiet = all(not one["group"] or re.search("it waits to join|only the copy", one["text"]) for one in problems)
         if is_quiet and not make_missing_groups(site, ledger) and not problems:
             if site.is_whole():
                 break

@@ -179,7 +179,9 @@ class Operator:
         for (name, words), ran in zip(commands, ended):
             self.site.counted.append(f"{name}:{'done' if ran.code == 0 else 'not'}")
             if name == "recover" and "--apply" in words and (ran.code == 0 or life):
-                self.check_recovery(words, ran)
+                self.check_recovery(hosts, words, ran)
+            if name == "destroy" and ran.code == 0 and len(commands) == 1:
+                self.check_destruction(words)
         for file in sorted(self.site.backups() - before):
             self.check_backup(file, expected)
         for file in self.last_backups.values():
@@ -195,14 +197,23 @@ class Operator:
         for word in words if name in ("create", "restore") else []:
             self.ledger.note_rival(word)
 
-    def check_recovery(self, words: Words, ran: Ran) -> None:
+    def check_destruction(self, words: Words) -> None:
+        account = self.ledger.accounts.get(words[0])
+        if account is None or "--dry-run" in words or any("@" in word for word in words) or self.ledger.has_fault:
+            return
+        if any(row["role"] == "leader" and row["group_id"] == account.id for row in self.site.rows(words[0])):
+            raise Failure("destroy has succeeded, but the group has a leader")
+
+    def check_recovery(self, hosts: Words, words: Words, ran: Ran) -> None:
         """A leader that answers would have refused it, so its writes count."""
         account = self.ledger.accounts.get(words[0])
         if account is None or "--force" in words:
             return
         leaders = [row for row in self.site.rows(words[0]) if row["role"] == "leader" and row["group_id"] == account.id]
         others = [node for node in self.site.nodes if self.site.directory_of(node) not in words]
-        if not leaders or not all(map(self.site.is_reachable, others)) or account.lost_disks:
+        if ran.code == 0 and not hosts and any(node.name in self.site.frozen - self.site.cut for node in others):
+            raise Failure("recover has taken a suspended node for lost")
+        if not leaders or any(node.name in self.site.down | self.site.cut for node in others) or account.lost_disks:
             self.ledger.excuse(words[0], "a recovery that nobody could object to")
         elif ran.code == 0:
             self.ledger.note_rival(words[0])

@@ -51,7 +51,7 @@ void ClusterKeeper::look_at_change(Duration pause_max) {
 }
 
 void ClusterKeeper::look() {
-  host::survey_nodes(loop_, client_, group_, {options_.own_address}, [this](host::Survey own, const auto& silent) {
+  host::survey_nodes(loop_, client_, {group_}, {options_.own_address}, [this](host::Survey own, const auto& silent) {
     if (!silent.empty()) return look_later(forming_pause);
     // The node still lists a removed member, possibly beside a newer member of the same group.
     std::erase_if(own.others,
@@ -178,10 +178,11 @@ void ClusterKeeper::compare(const net::PeerStatus& member) {
     for (const raft::Member& other : member.membership.members) {
       if (other.id != member.self) addresses.insert(address_of(other));
     }
-    host::survey_nodes(loop_, client_, group_, addresses, [this, member](host::Survey survey, const auto& /*silent*/) {
-      look_for_rivals(member, std::move(survey.others));
-      look_later(keeping_pause);
-    });
+    host::survey_nodes(loop_, client_, {group_}, addresses,
+                       [this, member](host::Survey survey, const auto& /*silent*/) {
+                         look_for_rivals(member, std::move(survey.others));
+                         look_later(keeping_pause);
+                       });
   };
   options_.at_host([at_keeper = options_.at_keeper, ask](const host::Host& host) {
     at_keeper([ask, callers = host.callers().hosts] { ask(callers); });
