@@ -16,7 +16,6 @@
 #include "cli/health.h"
 #include "cli/monitoring_report.h"
 #include "cli/printing.h"
-#include "zraft/client/status_rows.h"
 
 namespace zraft::cli {
 namespace {
@@ -47,7 +46,7 @@ std::vector<std::string> tls_options(const net::TlsFiles& tls) {
 }  // namespace
 
 Outcome run_health(const Command& command, client::Client& client) {
-  const auto problems = health_problems(client::patient_status(client, command.timeout));
+  const auto problems = health_problems(client.patient_status(command.timeout));
   return {problems.empty() ? Exit::done : Exit::none,
           command.format == Format::json ? health_json(problems, tls_options(command.tls)) : health_text(problems),
           {}};

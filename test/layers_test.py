@@ -26,9 +26,9 @@ WORLD = re.compile(
 # Headers that the core must not include (docs/architecture.md, row `raft`).
 NOT_IN_RAFT = re.compile(r"<(thread|mutex|shared_mutex|condition_variable|future|atomic|chrono|filesystem|iostream)>")
 SLEEP = re.compile(r"sleep_for|sleep_until|\b(u|nano|time\.)?sleep\s*\(|^\s*sleep\s")
-# Exceptions: the helper that waits for real processes by polling with a deadline, and the chaos run, which is not part
-# of the test suite and uses pauses as the length of faults.
-MAY_SLEEP = ["test/system/wait*", "test/chaos/*"]
+# Exceptions: the helper that waits for real processes by polling with a deadline, and the chaos run and the careless
+# operator, which use pauses as the length of faults and as the pace of their load.
+MAY_SLEEP = ["test/system/wait*", "test/chaos/*", "test/suites/careless/*"]
 WORDS = [
     (re.compile(r"#include\s*<format>"), "<format> is not in libstdc++ 12"),
     (re.compile(r"\bco_(await|return|yield)\b"), "a coroutine: GCC 12.2 miscompiles some"),

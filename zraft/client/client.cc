@@ -14,6 +14,7 @@
 #include "zraft/client/blocking_guard.h"
 #include "zraft/client/completion.h"
 #include "zraft/client/exactly_once.h"
+#include "zraft/client/status_rows.h"
 #include "zraft/net/address.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/system_seed.h"
@@ -255,14 +256,19 @@ Result<> Client::ensure_group(const NewGroup& group, Duration timeout) {
   return answer.wait();
 }
 
-std::vector<MemberStatus> Client::status(Duration timeout) {
+std::vector<MemberStatus> Client::status(Duration timeout) { return gather(timeout, false); }
+
+std::vector<MemberStatus> Client::patient_status(Duration timeout) { return gather(timeout, true); }
+
+std::vector<MemberStatus> Client::gather(Duration timeout, bool is_patient) {
   if (Result<> good = may_block(); !good) {
     return {{.peer = {}, .host = {}, .version = {}, .error = std::move(good.error()), .status = {}}};
   }
   Awaited<std::vector<MemberStatus>> answer;
   post([&](AsyncClient& session, node::Loop& loop) {
-    world_->members.gather(loop, session, deadline_of(loop, timeout),
-                           [&answer](std::vector<MemberStatus> rows) { answer.give(std::move(rows)); });
+    const auto give = [&answer](std::vector<MemberStatus> rows) { answer.give(std::move(rows)); };
+    is_patient ? gather_patiently(loop, session, world_->members, deadline_of(loop, timeout), give)
+               : world_->members.gather(loop, session, deadline_of(loop, timeout), give);
   });
   return answer.wait();
 }

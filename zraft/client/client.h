@@ -96,6 +96,8 @@ class Client : public ClientInside {
   [[nodiscard]] Result<> ensure_group(const NewGroup& group, Duration timeout);
   // Returns the status of all members of the client's group, or of all groups if Settings::group is empty.
   [[nodiscard]] std::vector<MemberStatus> status(Duration timeout);
+  // The same, but it waits for a silent node until the timeout, and not only for about a second.
+  [[nodiscard]] std::vector<MemberStatus> patient_status(Duration timeout);
   // Changes the members of a group; see members.h. Retries until the timeout. `progress` runs on the client's thread
   // and may be null. Errors: bad_request (the peer to remove does not exist, no voter would remain, or a peer is not
   // "name@host:port"), peers_changed, already_present (a host has another peer of this group), wrong_owner (a new host
@@ -118,6 +120,7 @@ class Client : public ClientInside {
   [[nodiscard]] Result<> destroy_group(const std::string& group, const std::string& at, Duration timeout);
 
  private:
+  [[nodiscard]] std::vector<MemberStatus> gather(Duration timeout, bool is_patient);
   explicit Client(std::unique_ptr<World> world);
 };
 

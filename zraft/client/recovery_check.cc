@@ -51,7 +51,7 @@ Result<> ask_before_recovery(const net::PeerStatus& copy, const std::vector<raft
   if (settings.hosts.empty()) return {};
   const auto client = Client::connect(std::move(settings));
   if (!client) return fail(client);
-  const std::vector<MemberStatus> rows = patient_status(**client, timeout);
+  const std::vector<MemberStatus> rows = (*client)->patient_status(timeout);
   if (Result<> may = check_recovery(copy, stopped, statuses_in(rows)); !may) return may;
   for (const MemberStatus& row : rows) {
     if (row.error.code == Code::ok || row.error.code == Code::not_found || !is_listening(row.address)) continue;

@@ -4,28 +4,41 @@
 #include "zraft/client/status_rows.h"
 
 #include <algorithm>
-#include <chrono>
+#include <optional>
 #include <string>
 #include <utility>
 
-#include "zraft/client/client.h"
-
 namespace zraft::client {
+namespace {
 
-std::vector<MemberStatus> patient_status(Client& client, Duration timeout) {
-  using Clock = std::chrono::steady_clock;
-  const auto count_silent = [](const std::vector<MemberStatus>& rows) {
-    return std::ranges::count_if(rows, [](const MemberStatus& row) {
-      return row.error.code == Code::timeout || row.error.text.ends_with(" does not answer");
-    });
-  };
-  const Clock::time_point end = Clock::now() + std::chrono::nanoseconds(timeout.ns);
-  std::vector<MemberStatus> rows = client.status(timeout);
-  while (count_silent(rows) > 0 && Clock::now() < end) {
-    std::vector<MemberStatus> again = client.status(end - Clock::now());
-    if (Clock::now() < end || count_silent(again) < count_silent(rows)) rows = std::move(again);
-  }
-  return rows;
+std::ptrdiff_t count_silent(const std::vector<MemberStatus>& rows) {
+  return std::ranges::count_if(rows, [](const MemberStatus& row) {
+    return row.error.code == Code::timeout || row.error.text.ends_with(" does not answer");
+  });
+}
+
+// NOLINTBEGIN(misc-no-recursion): through a callback
+void gather_again(node::Loop& loop, AsyncClient& session, StatusReader& reader, Instant deadline,
+                  std::optional<std::vector<MemberStatus>> before,
+                  MoveOnlyFunction<void(std::vector<MemberStatus>)> done) {
+  reader.gather(loop, session, deadline,
+                [&loop, &session, &reader, deadline, before = std::move(before),
+                 done = std::move(done)](std::vector<MemberStatus> rows) mutable {
+                  if (count_silent(rows) == 0) return done(std::move(rows));
+                  if (loop.now() < deadline) {
+                    return gather_again(loop, session, reader, deadline, std::move(rows), std::move(done));
+                  }
+                  // The deadline may have cut this round short.
+                  done(before && count_silent(*before) <= count_silent(rows) ? std::move(*before) : std::move(rows));
+                });
+}
+// NOLINTEND(misc-no-recursion)
+
+}  // namespace
+
+void gather_patiently(node::Loop& loop, AsyncClient& session, StatusReader& reader, Instant deadline,
+                      MoveOnlyFunction<void(std::vector<MemberStatus>)> done) {
+  gather_again(loop, session, reader, deadline, std::nullopt, std::move(done));
 }
 
 std::vector<net::PeerStatus> statuses_in(const std::vector<MemberStatus>& rows) {

@@ -5,15 +5,14 @@
 
 #include <vector>
 
-#include "zraft/base/time.h"
-#include "zraft/client/admin.h"
+#include "zraft/client/async_admin.h"
 
 namespace zraft::client {
 
-class Client;
-
-// Client::status() gives a silent node up after about a second. It may only be slow, so this asks until the timeout.
-[[nodiscard]] std::vector<MemberStatus> patient_status(Client& client, Duration timeout);
+// A gathering gives a silent node up after about a second. It may only be slow, so this one asks until the deadline.
+// Requires: `reader` lives until `done` was called.
+void gather_patiently(node::Loop& loop, AsyncClient& session, StatusReader& reader, Instant deadline,
+                      MoveOnlyFunction<void(std::vector<MemberStatus>)> done);
 // Of the members that have answered.
 [[nodiscard]] std::vector<net::PeerStatus> statuses_in(const std::vector<MemberStatus>& rows);
 // For the rows of one name. Errors: conflict (groups with different ids have leaders).
