@@ -26,7 +26,6 @@
 #include "zraft/etcd/files/snapshot_file.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/machines/rocksdb_kv.h"
-#include "zraft/raft/record.h"
 
 namespace zraft::cli {
 namespace {
@@ -140,7 +139,8 @@ Outcome back_up_to_stdout(const Command& command, Backup backup) {
 }
 
 // The nodes without a member join those that have one.
-Outcome complete_restore(const Command& command, const Restore& restore, const Error& exists) {
+Outcome complete_restore(const Command& command, const Restore& restore, const backup::Restoration& trial,
+                         const Error& exists) {
   const auto client =
       client::Client::connect({.hosts = command.hosts, .group = command.group, .name = "zraft", .tls = command.tls});
   if (!client) return failed(command, client.error());
@@ -151,9 +151,7 @@ Outcome complete_restore(const Command& command, const Restore& restore, const E
   const auto member = std::ranges::max_element(
       rows, {}, [&](const client::MemberStatus& row) { return std::pair(is_member(row), row.status.last); });
   if (member == rows.end() || !is_member(*member)) return failed(command, exists);
-  // A restore gives a new id, and skips many indexes. A snapshot of etcd has neither.
-  const backup::Backup backup = backup::describe_backup(restore.file).value_or(backup::Backup());
-  if (member->status.group_id == backup.group_id || member->status.last < backup.index + raft::indexes_skipped_min) {
+  if (!trial.has_made(member->status.group_id)) {
     return failed(command, {exists.code, exists.text + "; that group was not restored from this backup"});
   }
   const client::NewGroup group{command.group, restore.peers, member->status.backend};
@@ -183,6 +181,10 @@ Outcome run_backup(const Command& command, const Backup& backup) {
                                                                         .file = backup.file,
                                                                         .make_machine = make_store});
   if (!taken) return failed(command, taken.error());
+  if (!taken->rival.empty()) {
+    print_problem("zraft: " + taken->rival + " has another group with the name " + command.group +
+                  ", whose data is not in this backup; see zraft health\n");
+  }
   std::optional<bool> is_restored;
   if (backup.is_tried) {
     const Result<bool> tried = restore_for_trial(backup.file, taken->backend);
@@ -224,7 +226,7 @@ Outcome run_restore(const Command& command, const Restore& restore) {
       return run_restore(command, stored);
     });
   }
-  const backup::RestoreOptions options{.file = restore.file,
+  backup::RestoreOptions options{.file = restore.file,
                                        .group = command.group,
                                        .peers = restore.peers,
                                        .bytes_per_second = restore.bytes_per_second,
@@ -235,9 +237,15 @@ Outcome run_restore(const Command& command, const Restore& restore) {
   const Result<bool> is_of_etcd = etcd::is_snapshot_file(restore.file);
   if (!is_of_etcd) return failed(command, is_of_etcd.error());
   const auto tell = [](LogLevel, std::string_view text) { std::cerr << "zraft: " << text << "\n"; };
-  const auto restored = *is_of_etcd ? etcd::restore_snapshot_file(options, tell) : backup::restore_backup(options);
+  const auto run = [&] {
+    return *is_of_etcd ? etcd::restore_snapshot_file(options, tell) : backup::restore_backup(options);
+  };
+  auto restored = run();
   if (!restored && restored.error().code == Code::already_present && command.is_only_if_needed) {
-    return complete_restore(command, restore, restored.error());
+    options.is_dry_run = true;
+    const auto trial = run();
+    return trial ? complete_restore(command, restore, *trial, restored.error())
+                 : failed_to_read(command, trial.error());
   }
   if (!restored) return failed_to_read(command, restored.error());
   if (restored->backup.is_unconfirmed) print_problem("zraft: " + restore.file + unconfirmed_text + "\n");
@@ -246,7 +254,7 @@ Outcome run_restore(const Command& command, const Restore& restore) {
   for (const backup::Restoration::Peer& peer : restored->peers) {
     if (peer.problem.code == Code::ok) continue;
     if (peer.problem.code == Code::already_present && command.is_only_if_needed) {
-      return complete_restore(command, restore, peer.problem);
+      return complete_restore(command, restore, *restored, peer.problem);
     }
     if (outcome.status == Exit::done) outcome.status = status_of(peer.problem.code);
     outcome.problem += "zraft: " + peer.name + ": " + peer.problem.text + "\n";

@@ -479,7 +479,7 @@ class Grammar {
         ->check(not_negative())
         ->type_name("BYTES/s");
     add_dry_run(restore, "Verify the file and ask the nodes, but change nothing.");
-    add_if_needed(restore, "Succeed if a restore has made the group, and start its missing members.");
+    add_if_needed(restore, "Succeed if the group was restored from this file, and start its missing members.");
   }
 
   void add_sessions() {

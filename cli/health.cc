@@ -115,6 +115,7 @@ class GroupHealth {
     for (const MemberStatus* row : members_) {
       const net::PeerStatus& other = row->status;
       if (other.group_id == id_) continue;
+      if (client::is_beyond_recovery(other, reports_)) continue;  // see add_copies_beyond_recovery()
       if (other.leader.empty() && client::is_needless(other, reports_)) {
         tell_left_over(*row);
       } else if (is_continued(other.group_id)) {
@@ -184,6 +185,9 @@ class GroupHealth {
           text + (is_any_silent ? start : "no member has a usable copy. Mount their disks, or restore a backup"),
           {is_any_silent ? Remedy::wait : Remedy::decide});
     }
+    const auto damaged = std::ranges::find_if(members_, [this](const MemberStatus* row) {
+      return row->status.group_id == id_ && row->status.is(MemberRole::damaged);
+    });
     const Advice rebuild = has_etcd_flags_
                                ? Advice{Remedy::restart_with, newest->peer, {"--force-new-cluster"}}
                                : Advice{Remedy::run_stopped, newest->peer,
@@ -191,6 +195,11 @@ class GroupHealth {
     const std::string how = (has_etcd_flags_ ? "restart the node of " + newest->peer + " once with "
                                              : "stop the node of " + newest->peer + ", and run there: ") +
                             client::shell_line(rebuild.command);
+    if (!is_any_silent && damaged != members_.end()) {
+      return tell(text + (*damaged)->peer +
+                  " is damaged, and may have the newest copy. Restore its files, and restart " +
+                  "it. To give that copy up, stop its node. Then " + how);
+    }
     if (is_any_silent) return tell(text + start + ". If a majority is lost for good, " + how, {Remedy::wait});
     const std::string finish = has_etcd_flags_ ? ""
                                                : ". If you have destroyed the group on purpose: " +
@@ -228,15 +237,14 @@ class GroupHealth {
     tell(row.peer + ": " + problem, {member.problem.empty() ? Remedy::wait : Remedy::decide, row.peer});
   }
 
+  // The status does not say whether a chosen quota or the memory is the limit.
   void check_quota(const net::PeerStatus& store) {
-    if (store.quota_bytes == 0 || store.data_bytes + small_write_bytes <= store.quota_bytes) return;
-    const std::string text = "its store is full, and refuses writes that add data: delete keys";
-    if (has_etcd_flags_) {
-      return tell(text + " and compact, or raise --quota-backend-bytes. Then run: etcdctl alarm disarm");
-    }
-    const std::string twice = std::to_string(((store.data_bytes * 2) >> 20U) + 1) + "M";
-    const Line line = client::command_of(net::address_in(store.peer), "store", {name_}, {"--quota", twice});
-    tell(text + ", or if the nodes have room for more, run: " + client::shell_line(line), {Remedy::decide, {}, line});
+    const bool is_full = store.quota_bytes != 0 && store.quota_bytes < store.data_bytes + small_write_bytes;
+    if (!is_full && !store.has_alarm) return;
+    const std::string quota = has_etcd_flags_ ? "--quota-backend-bytes" : "the quota with zraft store";
+    tell("its store is full or has an alarm, and refuses writes that add data: delete keys and compact, or raise " +
+         quota + ", as far as the memory of the nodes allows" +
+         (store.has_alarm ? ". Then run: etcdctl alarm disarm" : ""));
   }
 
   // A new member would fail too if the cause is the disk or the program, so a person must read the cause.
@@ -333,6 +341,26 @@ void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const raft::
   }
 }
 
+// Such a member stops as soon as it hears of the recovery, and then counts as removed.
+void add_copies_beyond_recovery(const std::vector<MemberStatus>& rows, std::vector<HealthProblem>& to) {
+  std::map<std::string, std::vector<net::PeerStatus>> by_name;
+  for (const MemberStatus& row : rows) {
+    if (is_present(row) && !row.status.membership.removed.empty()) by_name[row.status.group].push_back(row.status);
+  }
+  for (const MemberStatus& row : rows) {
+    const std::string& group = row.status.group;
+    if (!by_name.contains(group) || !client::is_beyond_recovery(row.status, by_name.at(group))) continue;
+    const Line save = client::command_of({}, "backup", {group, "FILE"}, {"--data", "DIR"});
+    const Line drop = client::command_of(row.address, "destroy", {group, row.peer}, {"--force"});
+    to.push_back(
+        {group,
+         row.peer + " has a newer copy than the one from which the group was recovered. To save it, stop its " +
+             "node, and run there: " + client::shell_line(save) +
+             ". To give it up: " + (row.status.serves_only_peers ? rejoining_of_etcd : client::shell_line(drop)),
+         {Remedy::decide, row.peer}});
+  }
+}
+
 }  // namespace
 
 std::vector<HealthProblem> health_problems(const std::vector<MemberStatus>& rows) {
@@ -343,6 +371,7 @@ std::vector<HealthProblem> health_problems(const std::vector<MemberStatus>& rows
     if (row.error.code != Code::ok) failed.emplace(row.peer, &row);
   }
   std::vector<HealthProblem> problems;
+  add_copies_beyond_recovery(rows, problems);
   std::set<std::string> members_of_all;  // answering or not
   std::optional<raft::Membership> of_roles;
   for (const auto& [name, present] : groups) {

@@ -9,6 +9,7 @@
 
 #include "test/cli/three_voters.h"
 #include "zraft/client/advice.h"
+#include "zraft/node/recovery_point.h"
 #include "zraft/raft/lineage.h"
 
 namespace zraft::cli {
@@ -170,8 +171,31 @@ TEST(Health, FindsAFullStore) {
   std::vector rows{member(1), member(2), member(3)};
   rows[0].status.quota_bytes = 1 << 20;
   EXPECT_TRUE(health_problems(rows).empty());
+  rows[0].status.has_alarm = true;
+  EXPECT_TRUE(health_text(health_problems(rows)).contains("alarm disarm"));
+  rows[0].status.has_alarm = false;
   rows[0].status.data_bytes = 1 << 20;
-  EXPECT_EQ(commands_for(rows), "zraft --hosts h:1 store kv --quota 3M\n");
+  EXPECT_TRUE(health_text(health_problems(rows)).contains("is full"));
+}
+
+TEST(Health, AdvisesNoRecoveryBesideADamagedCopy) {
+  std::vector rows{without_leader(member(1)), without_leader(member(2))};
+  rows[0].status.role = "damaged";
+  rows[0].status.last = {};
+  EXPECT_EQ(commands_for(rows), "");
+  EXPECT_TRUE(health_text(health_problems(rows)).contains("may have the newest copy"));
+}
+
+TEST(Health, FindsACopyThatIsNewerThanTheRecoveredOne) {
+  std::vector rows{member(1), member(2), member(3), without_leader(member(4))};
+  rows[3].status.group_id = {99};
+  rows[3].status.role = "removed";
+  rows[3].status.last_term = {7};
+  rows[0].status.membership.removed = node::marks_of_recovery({99}, {{7}, {100}});
+  EXPECT_TRUE(health_problems(rows).empty());
+  rows[3].status.last = {101};
+  EXPECT_TRUE(health_text(health_problems(rows)).contains("has a newer copy"));
+  EXPECT_EQ(commands_for(rows), "");
 }
 
 TEST(Health, NamesTheCopyOfARemovedMemberIfItFindsNothingElse) {

@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include "zraft/node/recovery_point.h"
 #include "zraft/raft/lineage.h"
 
 namespace zraft::client {
@@ -72,6 +73,26 @@ TEST(CopyGate, AVoterThatTheLeaderDoesNotReachIsNoEvidence) {
   EXPECT_FALSE(may_go(voter(1), others));
 }
 
+TEST(CopyGate, ACopyThatIsNewerThanTheRecoveredOneStays) {
+  net::PeerStatus recovered = voter(2, "leader");
+  recovered.group_id = {78};
+  for (const raft::Position point : {raft::Position{{5}, {99}}, {{4}, {200}}, {{5}, {100}}, {{6}, {1}}}) {
+    recovered.membership.removed = node::marks_of_recovery({77}, point);
+    EXPECT_EQ(may_go(voter(1, "removed"), {recovered}), (raft::Position{{5}, {100}} <= point));
+  }
+  recovered.membership.removed = {raft::mark_of({77}), {3}, {4}};
+  EXPECT_TRUE(may_go(voter(1, "removed"), {recovered})) << "as an earlier release has left it";
+}
+
+TEST(CopyGate, ALearnerThatIsBeingPromotedCountsAsAVoter) {
+  net::PeerStatus leader = voter(1, "leader", 2);
+  leader.membership.voters = {{1}};
+  EXPECT_TRUE(may_go(voter(2, "learner", 2), {leader}));
+  leader.membership.promoting = {{2}};
+  EXPECT_FALSE(may_go(voter(2, "learner", 2), {leader}));
+  EXPECT_TRUE(may_go(voter(2, "damaged", 2), {leader}));
+}
+
 TEST(CopyGate, OnlyACommittedRemovalCounts) {
   net::PeerStatus other = voter(2, "follower", 3);
   other.membership.removed = {{4}};
@@ -111,6 +132,7 @@ TEST(CopyGate, ARecoveryIsRefusedWhileTheOthersShowABetterWay) {
   EXPECT_TRUE(why({other, voter(3, "follower", 5)}).contains("it is a majority"));
   EXPECT_TRUE(why({voter(2, "leader", 5)}).contains("leads the group"));
   EXPECT_TRUE(why({voter(2, "loading", 5)}).contains("still loading"));
+  EXPECT_TRUE(why({voter(2, "damaged", 5)}).contains("is damaged"));
   other.last = {99};
   other.last_term = {6};
   EXPECT_TRUE(why({other}).contains("has a newer copy"));

@@ -166,6 +166,13 @@ TEST_F(Operated, TheLeaderDoesNotCountOnAVoterThatWasJustDestroyed) {
   EXPECT_EQ(hosts_[0].told(net::ChangeMembers{"kv", status(0).membership_index, wanted}).error.code, Code::not_stable);
 }
 
+TEST_F(Operated, ALearnerThatIsBeingDestroyedIsNotPromoted) {
+  hosts_[0].told(net::GetStatus{"kv", status(3).self});
+  raft::Membership wanted = status(0).membership;
+  wanted.promoting = {status(3).self};
+  EXPECT_EQ(hosts_[0].told(net::ChangeMembers{"kv", status(0).membership_index, wanted}).error.code, Code::not_stable);
+}
+
 TEST_F(Operated, NoVoterIsRemovedRightAfterAnotherHasDied) {
   hosts_[1].end();
   EXPECT_TRUE(has(change({.gone = {peer(2)}}).error().text, "too few of the remaining voters"));

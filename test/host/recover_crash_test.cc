@@ -30,7 +30,8 @@ bool is_new_after_start(RecoverWorld& world) {
   const net::PeerStatus status = world.status(1);
   EXPECT_GE(status.last.value, 5U) << "no entry is missing";
   const bool is_new = status.group_id != RecoverWorld::group_id;
-  EXPECT_EQ(status.membership, is_new ? RecoverWorld::recovered({1}) : RecoverWorld::members({1, 2}));
+  EXPECT_TRUE(is_new ? RecoverWorld::is_recovered(status.membership, {1})
+                     : status.membership == RecoverWorld::members({1, 2}));
   if (!is_new) {
     world.end(1);
     Offline offline(world, {1}, 5);

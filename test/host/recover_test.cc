@@ -184,7 +184,7 @@ TEST(Recover, MakesOneMemberTheWholeGroupAndTheOthersStayOut) {
   world.start(2);
   EXPECT_EQ(world.write("d", {2}), "a,b,c,d,");
   EXPECT_EQ(world.status(2).group_id, new_id);
-  EXPECT_EQ(world.status(2).membership, RecoverWorld::recovered({2}));
+  EXPECT_TRUE(RecoverWorld::is_recovered(world.status(2).membership, {2}));
 
   // The lost hosts return with their old data and form a majority, but only of the old group. The new group is a
   // different one. They stop as soon as they reach it.
@@ -200,7 +200,7 @@ TEST(Recover, MakesOneMemberTheWholeGroupAndTheOthersStayOut) {
 
   world.join(2, 4, RecoverWorld::member(4).id);
   EXPECT_EQ(world.write("f", {2, 4}), "a,b,c,d,e,f,");
-  EXPECT_EQ(world.status(4).membership, RecoverWorld::recovered({2, 4}));
+  EXPECT_TRUE(RecoverWorld::is_recovered(world.status(4).membership, {2, 4}));
   world.end(2, Ending::power_lost);
   world.start(2);
   EXPECT_EQ(world.write("g", {2, 4}), "a,b,c,d,e,f,g,");

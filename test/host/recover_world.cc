@@ -2,13 +2,13 @@
 //
 // See recover_world.h.
 #include "test/host/recover_world.h"
+#include "zraft/node/recovery_point.h"
 
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <optional>
 #include <utility>
-#include "zraft/raft/lineage.h"
 
 namespace zraft::host::test {
 namespace {
@@ -59,10 +59,10 @@ raft::Membership RecoverWorld::members(const std::vector<std::size_t>& numbers) 
   return raft::membership_of(std::move(out));
 }
 
-raft::Membership RecoverWorld::recovered(const std::vector<std::size_t>& numbers) {
-  raft::Membership membership = members(numbers);
-  membership.removed = {raft::mark_of(group_id)};
-  return membership;
+bool RecoverWorld::is_recovered(raft::Membership membership, const std::vector<std::size_t>& numbers) {
+  const auto point = node::recovery_point(membership, group_id);
+  return point && std::exchange(membership.removed, {}) == node::marks_of_recovery(group_id, *point) &&
+         membership == members(numbers);
 }
 
 net::StartPeer RecoverWorld::start_peer(std::size_t n, const raft::Membership& membership) {

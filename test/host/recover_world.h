@@ -20,7 +20,8 @@ class RecoverWorld {
   static constexpr raft::GroupId group_id{77};
   [[nodiscard]] static raft::Member member(std::size_t n);
   [[nodiscard]] static raft::Membership members(const std::vector<std::size_t>& numbers);  // all are voters
-  [[nodiscard]] static raft::Membership recovered(const std::vector<std::size_t>& numbers);  // after one recovery
+  [[nodiscard]] static bool is_recovered(raft::Membership membership,
+                                         const std::vector<std::size_t>& numbers);  // after one recovery
   [[nodiscard]] static net::StartPeer start_peer(std::size_t n, const raft::Membership& membership);
 
   // Starts all hosts.

@@ -95,6 +95,21 @@ class Operator(SystemTest):
         self.assertIn("runs, but does not tell", self.expect(None, 5, "--timeout", "2", *recover, "--apply").stderr)
         self.expect(None, 0, *recover, "--apply", "--force")
         self.assertIn("only voter already", self.expect(None, 0, *recover, "--apply", "--if-needed").stdout)
+        for node in others:
+            node.signal(signal.SIGCONT)
+        stale.start()
+        wait.until("they have stopped", lambda: self.zraft("status").stdout.count("removed") == 2)
+        self.assertIn("has a newer copy", self.expect(None, 1, "health").stdout)
+        self.assertIn("--force", self.expect(None, 5, "destroy", GROUP, others[0].peer).stderr)
+
+    def test_a_group_with_host_names_can_be_destroyed_twice(self):
+        nodes = self.add_nodes(2)
+        for node in nodes:
+            node.start()
+        self.expect(None, 0, "create", GROUP, *(f"{node.name}@localhost:{node.port}" for node in nodes))
+        self.expect(None, 5, "remove", GROUP, nodes[0].peer, "--if-needed")
+        for _ in range(2):
+            self.expect(None, 0, "destroy", GROUP)
 
 
 if __name__ == "__main__":

@@ -40,6 +40,8 @@ struct Backup {
   std::string peer = {};             // the member that delivered the state; empty: unknown
   // From take_backup_of_disk(): it may lack acknowledged writes, and have others that were never acknowledged.
   bool is_unconfirmed = false;
+  std::string rival =
+      {};  // from take_backup(): a member of another group with this name, whose data is not in the file
 };
 
 // Options of take_backup().
@@ -111,6 +113,10 @@ struct Restoration {
   std::string group = {};        // name of the new group
   raft::GroupId group_id = {};   // of the new group; 0: this was a dry run
   std::vector<Peer> peers = {};  // the first one receives the state from the file, the others fetch it from the first
+  std::uint32_t digest = 0;      // of the state in the file
+
+  // True if the group with this id was made from the same state.
+  [[nodiscard]] bool has_made(raft::GroupId id) const { return id.value >> 32U == digest; }
 };
 
 // Creates a group with the state in `file`. It has an id of its own, so the original group is not affected. Returns

@@ -10,6 +10,7 @@
 #include "zraft/base/versions.h"
 #include "zraft/client/advice.h"
 #include "zraft/client/async_admin.h"
+#include "zraft/client/copy_gate.h"
 #include "zraft/client/status_rows.h"
 #include "zraft/net/address.h"
 
@@ -59,6 +60,13 @@ void BackupJob::choose(std::vector<client::MemberStatus> members) {
     if (member.error.code != Code::ok) last_failure_ = member.error;
   }
   if (const Result<> one = client::check_one_group(members); !one) return done_(fail(one));
+  const std::vector<net::PeerStatus> statuses = client::statuses_in(members);
+  const auto led = std::ranges::find_if(statuses, [](const net::PeerStatus& row) { return !row.leader.empty(); });
+  rival_.clear();
+  for (const net::PeerStatus& row : statuses) {
+    const bool is_other = led != statuses.end() && row.group_id != led->group_id && !row.backend.empty();
+    if (is_other && !client::is_needless(row, statuses)) rival_ = row.peer;
+  }
   const bool is_any_loading = std::ranges::any_of(members, [](const client::MemberStatus& member) {
     return member.error.code == Code::loading || member.status.is(net::MemberRole::loading);
   });
@@ -125,7 +133,9 @@ void BackupJob::on_fetched(const Result<storage::SnapshotManifest>& fetched) {
   seams_.loop.cancel(progress_timer_);
   fetcher_.reset();
   if (fetched) {
-    return done_(summary_of(writer_->header(), options_.file, writer_->bytes(), member_.peer));
+    Backup taken = summary_of(writer_->header(), options_.file, writer_->bytes(), member_.peer);
+ taken.rival = rival_;
+ return done_(std::move(taken));
   }
   // The fetcher's last task may still write to the file.
   tasks_.run([writer = writer_] { writer->discard(); },

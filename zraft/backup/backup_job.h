@@ -51,6 +51,7 @@ class BackupJob {
   client::MemberStatus member_;                // the one that sends the snapshot
   const Instant deadline_ = seams_.loop.now() + options_.timeout;
   Error last_failure_;
+  std::string rival_;
   bool lacks_leader_ = false;  // so another look may help
   std::shared_ptr<BackupWriter> writer_;
   std::unique_ptr<snapshots::SnapshotFetcher> fetcher_;

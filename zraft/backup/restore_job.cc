@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "zraft/backup/backup_file.h"
+#include "zraft/base/digest.h"
 #include "zraft/client/async_admin.h"
 #include "zraft/net/address.h"
 
@@ -30,6 +31,15 @@ RestoreSource source_of_backup(const std::shared_ptr<const BackupReader>& backup
   return source;
 }
 
+std::uint32_t digest_of(const storage::SnapshotManifest& manifest) {
+  std::uint64_t hash = 0;
+  for (const storage::SnapshotFile& file : manifest.files) {
+    hash = mix(hash, file.size);
+    for (const std::uint32_t chunk : file.chunks) hash = mix(hash, std::uint64_t{chunk});
+  }
+  return std::max<std::uint32_t>(static_cast<std::uint32_t>(hash >> 32U), 1);
+}
+
 }  // namespace
 
 RestoreJob::RestoreJob(node::Loop& loop, node::Network& network, const RestoreOptions& options,
@@ -49,7 +59,11 @@ RestoreJob::RestoreJob(node::Loop& loop, node::Network& network, RestoreOptions 
                .group = options_.group,
                .name = "zraft restore"},
               random.fork()),
-      restoration_{.backup = source_.summary, .group = options_.group, .group_id = {}, .peers = {}} {
+      restoration_{.backup = source_.summary,
+                   .group = options_.group,
+                   .group_id = {},
+                   .peers = {},
+                   .digest = digest_of(source_.manifest)} {
   for (const std::string& peer : options_.peers) restoration_.peers.push_back({.name = peer, .problem = {}});
   options_.is_dry_run ? check() : restore(random);
 }
@@ -64,7 +78,7 @@ void RestoreJob::restore(Random random) {
         if (!restored) return done_(fail(restored));
         done_(std::move(restoration_));
       },
-      source_.manifest.meta.last.term);
+      source_.manifest.meta.last.term, restoration_.digest);
 }
 
 void RestoreJob::check() {

@@ -33,8 +33,9 @@ class Creation : public std::enable_shared_from_this<Creation> {
         done_(std::move(done)) {}
 
   // `term`: of the state that the first peer brings.
-  void start(Random random, raft::Term term = {}) {
+  void start(Random random, raft::Term term = {}, std::uint32_t digest = 0) {
     group_id_ = draw_group_id(random);
+    if (digest != 0) group_id_.value = (std::uint64_t{digest} << 32U) | (group_id_.value & UINT32_MAX);
     auto membership = membership_of(group_, [&, is_founder = bring_ != nullptr](const net::PeerName& peer) mutable {
       const bool is_first = std::exchange(is_founder, false);
       return is_first ? founder_id_of(group_id_, peer.name, term) : first_id_of(group_id_, peer.name);
@@ -351,10 +352,10 @@ void create_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instan
 }
 
 void restore_group(node::Loop& loop, AsyncClient& session, NewGroup group, Bring bring, Duration timeout, Random random,
-                   MoveOnlyFunction<void(Result<>)> done, raft::Term term) {
+                   MoveOnlyFunction<void(Result<>)> done, raft::Term term, std::uint32_t digest) {
   auto creation = std::make_shared<Creation>(loop, session, std::move(group), std::move(bring), loop.now() + timeout,
                                              std::move(done));
-  loop.post([creation, random, term] { creation->start(random, term); });
+  loop.post([creation, random, term, digest] { creation->start(random, term, digest); });
 }
 
 Result<> check_group_name(const std::string& group) {

@@ -52,10 +52,10 @@ void ensure_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instan
 using Bring = MoveOnlyFunction<void(const net::RestorePeer& first, MoveOnlyFunction<void(Result<>)> done)>;
 
 // Creates a group with an initial state. `bring` starts the first peer; the others start empty and receive the state
-// from it. `timeout` does not include `bring`. `term`: of the last entry in that state. Errors: those of
-// create_group().
+// from it. `timeout` does not include `bring`. `term`: of the last entry in that state. `digest`: of that state;
+// unless it is 0, it becomes the upper half of the group's id. Errors: those of create_group().
 void restore_group(node::Loop& loop, AsyncClient& session, NewGroup group, Bring bring, Duration timeout, Random random,
-                   MoveOnlyFunction<void(Result<>)> done, raft::Term term = {});
+                   MoveOnlyFunction<void(Result<>)> done, raft::Term term = {}, std::uint32_t digest = 0);
 
 // A host whose member was removed from the group can name one that is still in it.
 enum class Former : std::uint8_t { is_the_end, leads_on };

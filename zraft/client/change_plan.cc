@@ -56,9 +56,9 @@ bool was_removed_before(const ChangePlan& plan, const raft::Membership& now, con
     return !plan.is_to_stay(member.peer) &&
            (net::name_in(member.peer) == net::name_in(peer) || net::address_in(member.peer) == net::address_in(peer));
   };
+  const bool is_plausible = plan.change.is_only_if_needed || !now.removed.empty();
   return are_members(now, staying_in(plan.change)) &&
-         (plan.change.is_only_if_needed || plan.moves.contains(peer) ||
-          (!now.removed.empty() && std::ranges::none_of(now.members, is_similar)));
+         (plan.moves.contains(peer) || (is_plausible && std::ranges::none_of(now.members, is_similar)));
 }
 
 Result<> check_named_members(const ChangePlan& plan, const raft::Membership& now) {

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "zraft/node/recovery_point.h"
 #include "zraft/raft/lineage.h"
 #include "zraft/raft/quorum.h"
 
@@ -84,16 +85,33 @@ const net::PeerStatus* best_informed(const Reports& rows, raft::GroupId group) {
   return best;
 }
 
+bool is_beyond_recovery(const net::PeerStatus& copy, const Reports& rows) {
+  return std::ranges::any_of(rows, [&copy](const net::PeerStatus& row) {
+    const auto point = node::recovery_point(row.membership, copy.group_id);
+    return point && *point < raft::Position{copy.last_term, copy.last};
+  });
+}
+
 bool is_needless(const net::PeerStatus& copy, const Reports& rows, raft::Position first) {
+  if (is_beyond_recovery(copy, rows)) return false;
   const auto has_left_out = [&copy](const net::PeerStatus& row) { return was_left_out(copy, row); };
   return copy.is(MemberRole::removed) || has_no_writes(copy, rows, first) || std::ranges::any_of(rows, has_left_out);
 }
 
 Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows, raft::Position first) {
   if (is_needless(copy, rows, first)) return {};
+  if (is_beyond_recovery(copy, rows)) {
+    return fail(Code::conflict, copy.peer + " may have acknowledged writes that the recovered group " + copy.group +
+                                    " lacks. See zraft health; only --force deletes it now");
+  }
   const net::PeerStatus* const best = best_informed(rows, copy.group_id);
   const auto remains = [&](raft::NodeId id) { return id != copy.self && is_working(rows, copy.group_id, id); };
-  if (best != nullptr && raft::is_quorum(best->membership, remains)) return {};
+  if (best != nullptr && raft::is_quorum(best->membership, remains)) {
+    // The leader may give it a vote at any moment.
+    raft::Membership later = best->membership;
+    if (can_vote(copy) && std::ranges::count(later.promoting, copy.self) != 0) later.voters.push_back(copy.self);
+    if (raft::is_quorum(later, remains)) return {};
+  }
   std::string absent;
   for (const raft::Member& member : best == nullptr ? std::vector<raft::Member>() : best->membership.members) {
     if (member.id == copy.self || !best->membership.is_voter(member.id) || remains(member.id)) continue;
@@ -134,6 +152,7 @@ Result<> check_recovery(const net::PeerStatus& copy, const std::vector<raft::Nod
   }
   for (const net::PeerStatus& row : own) {
     if (row.is(MemberRole::loading)) return refuse(row.peer + " is still loading its copy. Try again");
+    if (row.is(MemberRole::damaged)) return refuse(row.peer + " is damaged, and may have a newer copy: " + row.problem);
     if (has_newer_log(row, copy)) return refuse(row.peer + " has a newer copy. Stop its node, and recover there");
   }
   return {};

@@ -29,8 +29,10 @@ namespace zraft::client {
 // of them shows a membership.
 [[nodiscard]] const net::PeerStatus* best_informed(const std::vector<net::PeerStatus>& rows, raft::GroupId group);
 
-// True if the copy has never taken a write, or its group has gone on without it. `first`: where the log of the group
-// began, if the caller knows it. Only an election raises its term.
+// True if another row shows that the group was recovered from an older log than that of this copy.
+[[nodiscard]] bool is_beyond_recovery(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
+// True if the copy has never taken a write, or its group has gone on without it and has all its writes. `first`: where
+// the log of the group began, if the caller knows it. Only an election raises its term.
 [[nodiscard]] bool is_needless(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows,
                                raft::Position first = first_entries);
 // A copy may go if it is needless, or if a majority of the voters works without it: that majority has every

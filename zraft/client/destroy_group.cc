@@ -30,12 +30,12 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
     rows_ = std::move(rows);
     std::vector<const MemberStatus*> first;
     for (const MemberStatus& row : rows_) {
-      if (wanted_.peer && row.peer != *wanted_.peer && !is_at_new_address(row)) continue;
+      if (!is_meant(row)) continue;
       was_destroyed_ = was_destroyed_ || (wanted_.peer ? row.was_destroyed : row.is_group_gone);
       if (row.error.code == Code::not_found || (row.error.code != Code::ok && does_answer(row.peer))) continue;
       if (row.error.code != Code::ok) {
         note(row, row.error);
-      } else if (!wanted_.id || *wanted_.id == row.status.group_id) {
+      } else if ((!wanted_.id || *wanted_.id == row.status.group_id) && &row == &row_of(row.status)) {
         (std::ranges::count(given_, row.address) == 0 ? first : last_).push_back(&row);
       }
     }
@@ -60,6 +60,17 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
     if (--under_way_ == 0) last_.empty() ? finish() : destroy(std::exchange(last_, {}));
   }
 
+  // A member may answer at several addresses. The one that the caller has named counts.
+  [[nodiscard]] const MemberStatus& row_of(const net::PeerStatus& member) const {
+    return *std::ranges::max_element(rows_, {}, [&](const MemberStatus& row) {
+      const bool is_same = row.error.code == Code::ok && row.status.group_id == member.group_id &&
+                           row.status.self == member.self && is_meant(row);
+      return std::pair(is_same, std::ranges::count(given_, row.address) != 0);
+    });
+  }
+  [[nodiscard]] bool is_meant(const MemberStatus& row) const {
+    return !wanted_.peer || row.peer == *wanted_.peer || is_at_new_address(row);
+  }
   // True if the peer names the row's node by its new address, while the membership still has the old address.
   [[nodiscard]] bool is_at_new_address(const MemberStatus& row) const {
     const auto at = net::parse_peer(*wanted_.peer);
@@ -121,7 +132,9 @@ void destroy_copy(AsyncClient& client, const Rows& rows, const MemberStatus& cop
   // The node may not know where the group is that has gone on without it.
   const bool is_left_over = is_needless(member, statuses_in(rows)) && !is_needless(member, {});
   caution.is_checked = caution.is_checked && !is_left_over;
-  if (caution.is_checked && (caution.is_dry_run || member.version_newest < versions::v13)) {
+  const bool is_judged_here =
+      caution.is_dry_run || member.version_newest < versions::v13 || is_beyond_recovery(member, statuses_in(rows));
+  if (caution.is_checked && is_judged_here) {
     if (Result<> may = check_deletion(member, statuses_in(rows)); !may) return done(std::move(may));
   }
   if (caution.is_dry_run) return done({});

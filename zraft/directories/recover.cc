@@ -14,7 +14,7 @@
 #include "zraft/directories/member_files.h"
 #include "zraft/directories/places.h"
 #include "zraft/node/new_life.h"
-#include "zraft/raft/lineage.h"
+#include "zraft/node/recovery_point.h"
 #include "zraft/snapshots/machine_files.h"
 #include "zraft/snapshots/machine_mark.h"
 #include "zraft/snapshots/peer_snapshots.h"
@@ -267,8 +267,10 @@ class Recovering {
     raft::keep_notes(chosen_.membership, membership);
     membership.removed = chosen_.membership.removed;
     std::erase(membership.removed, chosen_.entry.self);
-    if (membership.removed.size() == raft::removed_max) membership.removed.erase(membership.removed.begin());
-    membership.removed.push_back(raft::mark_of(chosen_.entry.group_id));
+    for (const raft::NodeId mark : node::marks_of_recovery(chosen_.entry.group_id, chosen_.last())) {
+      if (membership.removed.size() == raft::removed_max) membership.removed.erase(membership.removed.begin());
+      membership.removed.push_back(mark);
+    }
     raft::encode(membership, alone);
     const raft::Position first{state.term, next(chosen_.last().index)};
     entries.push_back(

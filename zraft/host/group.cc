@@ -278,7 +278,8 @@ net::PeerStatus Group::status(Instant now) const {
           .quota_bytes = store_keeper_.quota(),
           .program_version = parts_.machine->program_version(),
           .has_revisions = usage_.has_revisions,
-          .last_term = core.log().last().term};
+          .last_term = core.log().last().term,
+          .has_alarm = usage_.has_alarm};
 }
 
 // Afterwards, the core has noticed by itself that the member no longer answers.
@@ -290,7 +291,10 @@ void Group::note_doomed(raft::NodeId member) {
 
 bool Group::counts_on_doomed(const raft::Membership& wanted) const {
   const auto stays = [this](raft::NodeId id) { return !doomed_.contains(id) || doomed_.at(id) < loop_.now(); };
-  return wanted.voters != node_.core().membership().voters && !raft::is_quorum(wanted, stays);
+  const raft::Membership& now = node_.core().membership();
+  const auto is_promoted = [&](raft::NodeId id) { return !stays(id) && std::ranges::count(now.promoting, id) == 0; };
+  if (std::ranges::any_of(wanted.promoting, is_promoted)) return true;
+  return wanted.voters != now.voters && !raft::is_quorum(wanted, stays);
 }
 
 void Group::add_lists(net::PeerStatus& status, Instant now) const {

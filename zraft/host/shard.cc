@@ -194,7 +194,9 @@ Result<> Shard::run_catalogue(std::map<raft::GroupId, raft::Recovered> logs) {
     raft::Recovered recovered = std::move(logs.extract(entry.log).mapped());
     if (entry.is_removed) {
       if (const auto newest = directories::check_entries(entry, recovered)) remember_left(entry, newest->membership);
-      retired_[{entry.group_id, entry.self}].entries = std::move(storage::last_entries(recovered));
+      Retired& retired = retired_[{entry.group_id, entry.self}];
+      retired.last = storage::last_position(recovered);
+      retired.entries = std::move(storage::last_entries(recovered));
       continue;
     }
     if (Result<> good = check(entry, recovered); !good) {

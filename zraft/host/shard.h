@@ -175,6 +175,7 @@ class Shard {
   struct Retired {
     EndedPeer ended;
     std::vector<raft::Record> entries;  // for rewrite()
+    raft::Position last;
   };
 
   Shard(Seams seams, Surroundings around, Random random, Told failed, TurnAway turn_away, TellWatch tell_watch);

@@ -362,6 +362,7 @@ void Shard::retire(directories::PeerKey key) {
       peer->snapshots().drop_fetch();
       view.term = peer->node().core().term();
       retired.entries = entries_in(peer->node().core().log());
+      retired.last = peer->node().core().log().last();
       retired.ended = end_peer(key);
     } else {
       raft::HardState state = quarantine_.log_of(key)->hard_state;
@@ -372,6 +373,7 @@ void Shard::retire(directories::PeerKey key) {
         wal_->log_of(removed.log)->write({.hard_state = state}, node::Durability::durable, [](const Result<>&) {});
       }
       retired.entries = *entries_at_rest(key);
+      retired.last = storage::last_position(*quarantine_.log_of(key));
       retired.ended.tasks = quarantine_.remove(key);
     }
     retired_[key] = std::move(retired);

@@ -475,6 +475,10 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
       running->second->add_recent_changes(status.peers.back(), seams_.loop.now());
       changes += status.peers.back().leader_changes.size();
     }
+    if (const auto retired = retired_.find(key); retired != retired_.end()) {
+      status.peers.back().last = retired->second.last.index;
+      status.peers.back().last_term = retired->second.last.term;
+    }
     if (const Error* why = quarantine_.find(key)) {
       status.peers.back().role = name_of(net::MemberRole::damaged);
       status.peers.back().problem = why->text;

@@ -39,6 +39,9 @@ using WillRun = std::function<bool(raft::GroupId)>;
 [[nodiscard]] inline bool has_gap(const raft::Recovered& log) { return log.base.last.index < log.snapshot_min(); }
 // The last entries of the log: those after the gap, if it has one.
 [[nodiscard]] auto& last_entries(auto& log) { return log.later.empty() ? log.entries : log.later; }
+[[nodiscard]] inline raft::Position last_position(const raft::Recovered& log) {
+  return last_entries(log).empty() ? log.base.last : last_entries(log).back().position();
+}
 
 // The end of the log.
 struct Tail {

@@ -65,6 +65,11 @@ def choose_group(site: Site, ledger: Ledger, problem: Json) -> bool:
 def follow(site: Site, ledger: Ledger, problem: Json) -> bool:
     """Returns false if there is nothing to do."""
     action, command, node = problem["action"], problem["command"], site.node_at(problem["node"])
+    if action == "decide" and node is not None and "has a newer copy than" in problem["text"]:
+        # The ledger has excused that recovery, or finds the loss.
+        site.counted.append("given_up")
+        site.rejoin(node) if site.way == "etcd" else site.run("destroy", problem["group"], node.peer, "--force")
+        return True
     if action == "decide":
         return choose_group(site, ledger, problem)
     if action == "wait":
