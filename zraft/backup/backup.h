@@ -100,6 +100,7 @@ struct RestoreOptions {
   bool is_dry_run = false;                  // verify the file, and ask the hosts whether they can create the peers
   client::Progress progress = nullptr;      // as in BackupOptions
   net::TlsFiles tls = {};                   // as in BackupOptions
+  std::uint32_t digest = 0;                 // for Restoration::has_made(); 0: that of the state
 };
 
 // The result of restore_backup().

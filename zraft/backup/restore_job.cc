@@ -63,7 +63,7 @@ RestoreJob::RestoreJob(node::Loop& loop, node::Network& network, RestoreOptions 
                    .group = options_.group,
                    .group_id = {},
                    .peers = {},
-                   .digest = digest_of(source_.manifest)} {
+                   .digest = options_.digest != 0 ? options_.digest : digest_of(source_.manifest)} {
   for (const std::string& peer : options_.peers) restoration_.peers.push_back({.name = peer, .problem = {}});
   options_.is_dry_run ? check() : restore(random);
 }

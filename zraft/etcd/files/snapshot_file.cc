@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/base/checksum.h"
 #include "zraft/etcd/files/database.h"
 #include "zraft/etcd/files/read_only.h"
 #include "zraft/etcd/files/sha256.h"
@@ -38,9 +39,20 @@ Result<Input> without_hash(Input file, const LogSink& log) {
   return file;
 }
 
-Result<backup::Restoration> restore_database(const backup::RestoreOptions& options, const LogSink& log) {
+// The imported state depends on the nodes too. The file begins with the number of its last transaction, and usually
+// ends with its hash.
+Result<std::uint32_t> digest_of_ends(const Input& file) {
+  const std::uint64_t length = std::min(hashed_at_once, file.size);
+  const Result<Bytes> head = file.read(0, length);
+  const Result<Bytes> tail = head ? file.read(file.size - length, length) : head;
+  return tail ? Result<std::uint32_t>(crc32c(*tail, crc32c(*head)) | 1U) : fail(tail);
+}
+
+Result<backup::Restoration> restore_database(backup::RestoreOptions options, const LogSink& log) {
   const Result<Input> file = open_read_only(options.file);
-  if (!file) return fail(file);
+  const Result<std::uint32_t> digest = file ? digest_of_ends(*file) : fail(file);
+  if (!digest) return fail(digest);
+  options.digest = *digest;
   const Result<Database> database = read_with(Database::open, without_hash(*file, log));
   if (!database) return fail(database);
   database->guards().warn(log);
