@@ -65,10 +65,10 @@ struct BackupOptions {
 // Options of take_backup_of_disk().
 struct DiskBackupOptions {
   std::string data_dir = {};      // of a node that does not run
-  std::string log_dir = {};       // empty: the same as `data_dir`, like the next one
-  std::string snapshot_dir = {};
-  std::string group = "kv";
-  std::string file = {};  // must not exist
+  std::string log_dir = {};       // empty: the same as `data_dir`
+  std::string snapshot_dir = {};  // empty: the same as `data_dir`
+  std::string group = "kv";       // name of the group
+  std::string file = {};          // must not exist
   // Returns a new state machine of this backend. If it needs files, it keeps them in `directory`, which is temporary.
   std::function<Result<std::unique_ptr<node::StateMachine>>(const std::string& backend, const std::string& directory)>
       make_machine = nullptr;
