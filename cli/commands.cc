@@ -234,7 +234,9 @@ class Conversation {
       const bool is_wanted = std::ranges::find(change.voters, row.peer) != change.voters.end() ||
                              std::ranges::find(change.learners, row.peer) != change.learners.end();
       if (!row.status.is(net::MemberRole::removed) || !is_wanted) continue;
-      if (auto done = client_.destroy_group(command_.group, row.peer, command_.timeout); !done) return done;
+      const auto gone =
+          client_.destroy({.group = command_.group, .peer = row.peer, .is_forced = change.is_forced}, command_.timeout);
+      if (!gone) return fail(gone);
     }
     return {};
   }

@@ -195,10 +195,11 @@ class GroupHealth {
     const std::string how = (has_etcd_flags_ ? "restart the node of " + newest->peer + " once with "
                                              : "stop the node of " + newest->peer + ", and run there: ") +
                             client::shell_line(rebuild.command);
-    if (!is_any_silent && damaged != members_.end()) {
+    if (damaged != members_.end()) {
       return tell(text + (*damaged)->peer +
-                  " is damaged, and may have the newest copy. Restore its files, and restart " +
-                  "it. To give that copy up, stop its node. Then " + how);
+                      " is damaged, and may have the newest copy. Restore its files, and restart " +
+                      "it. To give that copy up, stop its node. Then " + how,
+                  {is_any_silent ? Remedy::wait : Remedy::decide});
     }
     if (is_any_silent) return tell(text + start + ". If a majority is lost for good, " + how, {Remedy::wait});
     const std::string finish = has_etcd_flags_ ? ""
@@ -329,6 +330,9 @@ class GroupHealth {
 void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const raft::Membership& of_roles,
                              std::vector<HealthProblem>& to) {
   std::set<std::string> told;
+  for (const HealthProblem& problem : to) {
+    if (problem.group == roles::roles_group) told.insert(net::name_in(problem.advice.node));
+  }
   for (const raft::Member& member : of_roles.members) told.insert(net::name_in(member.peer));
   for (const MemberStatus& row : rows) {
     if (!is_present(row) || !told.insert(net::name_in(row.peer)).second) continue;
@@ -351,7 +355,10 @@ void add_copies_beyond_recovery(const std::vector<MemberStatus>& rows, std::vect
     const std::string& group = row.status.group;
     if (!by_name.contains(group) || !client::is_beyond_recovery(row.status, by_name.at(group))) continue;
     const Line save = client::command_of({}, "backup", {group, "FILE"}, {"--data", "DIR"});
-    const Line drop = client::command_of(row.address, "destroy", {group, row.peer}, {"--force"});
+    // A node must not be without the roles.
+    const Line drop = group == roles::roles_group
+                          ? client::command_of({}, "replace", {group, row.peer, row.peer}, {"--force"})
+                          : client::command_of(row.address, "destroy", {group, row.peer}, {"--force"});
     to.push_back(
         {group,
          row.peer + " has a newer copy than the one from which the group was recovered. To save it, stop its " +

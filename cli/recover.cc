@@ -11,6 +11,7 @@
 #include "zraft/client/recovery_check.h"
 #include "zraft/directories/stopped_hosts.h"
 #include "zraft/raft/quorum.h"
+#include "zraft/storage/recovery.h"
 
 namespace zraft::cli {
 namespace {
@@ -131,6 +132,12 @@ Outcome run_recover(const Command& command, const Recover& recover) {
           ? Result<>()
           : client::ask_before_recovery(directories::status_of(copy), stopped,
                                         {.hosts = command.hosts, .name = "zraft", .tls = command.tls}, command.timeout);
+  for (const directories::GroupCopy& other : recovery.survey.copies) {
+    const bool is_newer = other.entry.group_id == copy.entry.group_id &&
+                          copy.last() < storage::last_write(other.log.entries, other.log.base.last);
+    if (command.is_forced || !is_newer || !other.problem.empty()) continue;
+    may = fail(Code::conflict, other.entry.peer + " has a newer copy: choose it with --peer");
+  }
   if (!may) may.error().text += ". Nothing was changed; --force recovers all the same";
   if (!may && recover.applies) return failed(command, may.error());
   std::string problems = may ? "" : "zraft: --apply would be refused: " + may.error().text + "\n";

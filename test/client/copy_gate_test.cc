@@ -82,6 +82,7 @@ TEST(CopyGate, ACopyThatIsNewerThanTheRecoveredOneStays) {
   }
   recovered.membership.removed = {raft::mark_of({77}), {3}, {4}};
   EXPECT_TRUE(may_go(voter(1, "removed"), {recovered})) << "as an earlier release has left it";
+  EXPECT_FALSE(may_go(voter(1, "removed"), {})) << "nobody says why it was stopped";
 }
 
 TEST(CopyGate, ALearnerThatIsBeingPromotedCountsAsAVoter) {
@@ -89,7 +90,9 @@ TEST(CopyGate, ALearnerThatIsBeingPromotedCountsAsAVoter) {
   leader.membership.voters = {{1}};
   EXPECT_TRUE(may_go(voter(2, "learner", 2), {leader}));
   leader.membership.promoting = {{2}};
-  EXPECT_FALSE(may_go(voter(2, "learner", 2), {leader}));
+  net::PeerStatus learner = voter(2, "learner", 2);
+  learner.is_being_destroyed = true;  // as its own node sees it
+  EXPECT_FALSE(may_go(learner, {leader}));
   EXPECT_TRUE(may_go(voter(2, "damaged", 2), {leader}));
 }
 

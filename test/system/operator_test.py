@@ -100,7 +100,11 @@ class Operator(SystemTest):
         stale.start()
         wait.until("they have stopped", lambda: self.zraft("status").stdout.count("removed") == 2)
         self.assertIn("has a newer copy", self.expect(None, 1, "health").stdout)
-        self.assertIn("--force", self.expect(None, 5, "destroy", GROUP, others[0].peer).stderr)
+        destroy = ("--hosts", others[0].address, "destroy", GROUP, others[0].peer)
+        self.assertIn("--force", self.expect(None, 5, *destroy).stderr)
+        stale.kill()
+        self.expect(None, 5, *destroy)
+        self.expect(None, 0, *destroy, "--force")
 
     def test_a_group_with_host_names_can_be_destroyed_twice(self):
         nodes = self.add_nodes(2)

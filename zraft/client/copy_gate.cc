@@ -19,7 +19,7 @@ using Reports = std::vector<net::PeerStatus>;
 
 // A member that does not run cannot show that.
 bool has_no_writes(const net::PeerStatus& copy, const Reports& rows, raft::Position first) {
-  if (copy.is(MemberRole::loading, MemberRole::damaged, MemberRole::stopped)) return false;
+  if (copy.is(MemberRole::loading, MemberRole::damaged, MemberRole::stopped, MemberRole::removed)) return false;
   if (copy.term <= first.term && copy.last <= first.index) return true;
   if (copy.self == founder_id_of(copy.group_id, copy.peer, copy.term)) return true;  // it has begun no election
   if (copy.last != raft::Index{} || rows.empty()) return false;
@@ -92,10 +92,15 @@ bool is_beyond_recovery(const net::PeerStatus& copy, const Reports& rows) {
   });
 }
 
+bool is_left_over(const net::PeerStatus& copy, const Reports& rows) {
+  const auto has_left_out = [&copy](const net::PeerStatus& row) { return was_left_out(copy, row); };
+  return std::ranges::any_of(rows, has_left_out) && !is_beyond_recovery(copy, rows);
+}
+
 bool is_needless(const net::PeerStatus& copy, const Reports& rows, raft::Position first) {
   if (is_beyond_recovery(copy, rows)) return false;
-  const auto has_left_out = [&copy](const net::PeerStatus& row) { return was_left_out(copy, row); };
-  return copy.is(MemberRole::removed) || has_no_writes(copy, rows, first) || std::ranges::any_of(rows, has_left_out);
+  const bool has_left = copy.is(MemberRole::removed) && copy.membership.find(copy.self) == nullptr;
+  return has_left || has_no_writes(copy, rows, first) || is_left_over(copy, rows);
 }
 
 Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows, raft::Position first) {
@@ -109,7 +114,8 @@ Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows, raft::
   if (best != nullptr && raft::is_quorum(best->membership, remains)) {
     // The leader may give it a vote at any moment.
     raft::Membership later = best->membership;
-    if (can_vote(copy) && std::ranges::count(later.promoting, copy.self) != 0) later.voters.push_back(copy.self);
+    if (copy.is(MemberRole::learner) && std::ranges::count(later.promoting, copy.self) != 0)
+      later.voters.push_back(copy.self);
     if (raft::is_quorum(later, remains)) return {};
   }
   std::string absent;

@@ -31,8 +31,11 @@ namespace zraft::client {
 
 // True if another row shows that the group was recovered from an older log than that of this copy.
 [[nodiscard]] bool is_beyond_recovery(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
-// True if the copy has never taken a write, or its group has gone on without it and has all its writes. `first`: where
-// the log of the group began, if the caller knows it. Only an election raises its term.
+// True if another row shows that the group has gone on without this copy, and has all its writes.
+[[nodiscard]] bool is_left_over(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
+// True if the copy has never taken a write, or is left over, or was removed. A removed copy that shows itself among the
+// members may have been stopped by a recovery, so that alone is no evidence. `first`: where the log of the group began,
+// if the caller knows it. Only an election raises its term.
 [[nodiscard]] bool is_needless(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows,
                                raft::Position first = first_entries);
 // A copy may go if it is needless, or if a majority of the voters works without it: that majority has every

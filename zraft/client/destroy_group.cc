@@ -130,8 +130,7 @@ void destroy_copy(AsyncClient& client, const Rows& rows, const MemberStatus& cop
                   MoveOnlyFunction<void(Result<>)> done) {
   const net::PeerStatus& member = copy.status;
   // The node may not know where the group is that has gone on without it.
-  const bool is_left_over = is_needless(member, statuses_in(rows)) && !is_needless(member, {});
-  caution.is_checked = caution.is_checked && !is_left_over;
+  caution.is_checked = caution.is_checked && !is_left_over(member, statuses_in(rows));
   const bool is_judged_here =
       caution.is_dry_run || member.version_newest < versions::v13 || is_beyond_recovery(member, statuses_in(rows));
   if (caution.is_checked && is_judged_here) {

@@ -54,7 +54,8 @@ Wish wish_of(const net::EnsureGroup& body, const Host& host) {
 }  // namespace
 
 void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetStatus& question,
-                  const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster) {
+                  const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster,
+                  std::optional<Duration> patience) {
   if (addresses.empty()) return then({}, {});
   struct Round {
     std::size_t missing = 0;
@@ -82,7 +83,7 @@ void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetS
       std::ranges::sort(round->survey.others, {}, &net::PeerStatus::peer);  // keeps the text of a Wait stable
       then(std::move(round->survey), std::move(round->silent));
     };
-    client.ask(address, question, loop.now() + client.attempt_timeout(), take);
+    client.ask(address, question, loop.now() + patience.value_or(client.attempt_timeout()), take);
   }
 }
 

@@ -23,7 +23,8 @@ namespace zraft::host {
 // to another cluster than `cluster`.
 using TakeSurvey = std::function<void(Survey survey, std::set<std::string> silent)>;
 void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetStatus& question,
-                  const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster = {});
+                  const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster = {},
+                  std::optional<Duration> patience = {});
 
 class Host::Formations {
  public:

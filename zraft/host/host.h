@@ -176,7 +176,10 @@ class Host {
   void serve_of_all(net::Request request, Answer answer);
   void serve_at(std::size_t shard, net::Request request, Answer answer);
   void destroy(net::Request request, Answer answer);
-  void check_deletion(const net::DestroyPeer& body, MoveOnlyFunction<void(const Result<>&)> then);
+  void check_deletion(const net::DestroyPeer& body, std::uint32_t timeout_ms,
+                      MoveOnlyFunction<void(const Result<>&)> then);
+  void ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
+                 const std::function<void(const Result<>&)>& then);
   void serve_change(std::size_t shard, const std::string& group, net::Request request, Answer answer);
   using Change = MoveOnlyFunction<void(Shard&, Answer)>;
   void change(std::size_t shard, const std::string& group, Change change, Answer answer);

@@ -47,13 +47,13 @@ void Host::destroy(net::Request request, Answer answer) {
       go_on(reply.error.code == Code::conflict ? Result<>() : std::unexpected(std::move(reply.error)));
     });
   }
-  body.is_checked ? check_deletion(body, std::move(go_on)) : go_on({});
+  body.is_checked ? check_deletion(body, request.timeout_ms, std::move(go_on)) : go_on({});
 }
 
 // The member shows first that it is being destroyed, and only then are the others asked. So of two members that are
-// destroyed at the same time, at least one sees the other. If it may go, the others are asked again, and told of it. So
-// either their answers show a change of the members, or that change knows of this deletion.
-void Host::check_deletion(const net::DestroyPeer& body, MoveOnlyFunction<void(const Result<>&)> then) {
+// destroyed at the same time, at least one sees the other.
+void Host::check_deletion(const net::DestroyPeer& body, std::uint32_t timeout_ms,
+                          MoveOnlyFunction<void(const Result<>&)> then) {
   const directories::PeerKey key{body.group_id, body.self};
   being_destroyed_.insert(key);
   const auto judged = std::make_shared<MoveOnlyFunction<void(const Result<>&)>>(std::move(then));
@@ -61,37 +61,57 @@ void Host::check_deletion(const net::DestroyPeer& body, MoveOnlyFunction<void(co
     if (!may) being_destroyed_.erase(key);
     (*judged)(may);
   };
-  serve({.body = net::GetStatus{body.group}}, [this, life = lifetime_.watch(), key, end](net::Reply reply) {
-    if (life.is_over()) return;
-    auto* const status = std::get_if<net::Status>(&reply.body);
-    const Statuses own = status == nullptr ? Statuses() : std::move(status->peers);
-    const auto copy = std::ranges::find(own, key, [](const auto& row) { return std::pair(row.group_id, row.self); });
-    if (copy == own.end() || client::is_needless(*copy, {})) return end({});
-    // A member that cannot run shows no membership, but the others connect to its node.
-    std::set<std::string> addresses;
-    for (const raft::Member& member : copy->membership.members) {
-      if (member.id != copy->self) addresses.insert(net::address_in(member.peer));
-    }
-    for (std::string& caller : callers().hosts) addresses.insert(std::move(caller));
-    if (checker_ == nullptr) {
-      checker_ =
-          std::make_unique<client::AsyncClient>(loop(), seams_.front().network, client_settings(), random_.fork());
-    }
-    const auto judge = [copy = *copy](Survey survey) {
-      survey.others.push_back(copy);
-      return client::check_deletion(copy, survey.others);
-    };
-    const auto announce = [this, copy = *copy, addresses, judge, end](Survey survey, const auto& silent) {
-      if (const Result<> may = judge(std::move(survey)); !may) return end(may);
-      std::set<std::string> answering;
-      std::ranges::set_difference(addresses, silent, std::inserter(answering, answering.end()));
-      serve({.body = net::GetStatus{copy.group, copy.self}}, [](const net::Reply& /*reply*/) {});
-      survey_nodes(
-          loop(), *checker_, {copy.group, copy.self}, answering,
-          [judge, end](Survey again, const auto& /*silent*/) { end(judge(std::move(again))); }, options_.cluster);
-    };
-    survey_nodes(loop(), *checker_, {copy->group}, addresses, announce, options_.cluster);
+  const auto with_copy = [this, group = body.group, key, end](raft::NodeId doomed, auto use) {
+    serve({.body = net::GetStatus{group, doomed}}, [life = lifetime_.watch(), key, end, use](net::Reply reply) {
+      if (life.is_over()) return;
+      auto* const status = std::get_if<net::Status>(&reply.body);
+      const Statuses own = status == nullptr ? Statuses() : std::move(status->peers);
+      const auto copy = std::ranges::find(own, key, [](const auto& row) { return std::pair(row.group_id, row.self); });
+      copy == own.end() ? end({}) : use(*copy);
+    });
+  };
+  const auto ask = [this, timeout_ms, end](const net::PeerStatus& copy) { ask_about(copy, timeout_ms, end); };
+  // A removed member shows its membership only to this second request.
+  with_copy({}, [with_copy, ask](const net::PeerStatus& copy) {
+    copy.is(net::MemberRole::removed) ? with_copy(copy.self, ask) : ask(copy);
   });
+}
+
+// If the copy may go, the others are asked again, and told of it. So either their answers show a change of the members,
+// or that change knows of this deletion.
+void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
+                     const std::function<void(const Result<>&)>& then) {
+  if (client::is_needless(copy, {})) return then({});
+  std::set<std::string> addresses;
+  for (const raft::Member& member : copy.membership.members) {
+    if (member.id != copy.self) addresses.insert(net::address_in(member.peer));
+  }
+  // A member that cannot run shows no membership, but the others connect to its node.
+  for (std::string& caller : callers().hosts) addresses.insert(std::move(caller));
+  if (checker_ == nullptr) {
+    checker_ = std::make_unique<client::AsyncClient>(loop(), seams_.front().network, client_settings(), random_.fork());
+  }
+  Duration patience = checker_->attempt_timeout();
+  if (timeout_ms != 0) patience = std::min(patience, Duration::milliseconds(timeout_ms) / 2);
+  const auto judge = [copy](Survey survey, const std::set<std::string>& silent) {
+    survey.others.push_back(copy);
+    net::PeerStatus& own = survey.others.back();
+    // If all nodes answer, none hides a recovery.
+    if (own.is(net::MemberRole::removed) && silent.empty()) own.membership = {};
+    return client::check_deletion(own, survey.others);
+  };
+  const auto announce = [this, copy, addresses, patience, judge, then](Survey survey, const auto& silent) {
+    const Result<> may = judge(std::move(survey), silent);
+    if (!may || copy.is(net::MemberRole::removed)) return then(may);
+    std::set<std::string> answering;
+    std::ranges::set_difference(addresses, silent, std::inserter(answering, answering.end()));
+    serve({.body = net::GetStatus{copy.group, copy.self}}, [](const net::Reply& /*reply*/) {});
+    survey_nodes(
+        loop(), *checker_, {copy.group, copy.self}, answering,
+        [judge, then](Survey again, const auto& late) { then(judge(std::move(again), late)); }, options_.cluster,
+        patience);
+  };
+  survey_nodes(loop(), *checker_, {copy.group}, addresses, announce, options_.cluster, patience);
 }
 
 }  // namespace zraft::host

@@ -193,10 +193,11 @@ Result<> Shard::run_catalogue(std::map<raft::GroupId, raft::Recovered> logs) {
   for (const directories::CatalogueEntry& entry : catalogue_) {
     raft::Recovered recovered = std::move(logs.extract(entry.log).mapped());
     if (entry.is_removed) {
-      if (const auto newest = directories::check_entries(entry, recovered)) remember_left(entry, newest->membership);
       Retired& retired = retired_[{entry.group_id, entry.self}];
-      retired.last = storage::last_position(recovered);
+      if (const auto newest = directories::check_entries(entry, recovered)) retired.membership = newest->membership;
+      remember_left(entry, retired.membership);
       retired.entries = std::move(storage::last_entries(recovered));
+      retired.last_write = storage::last_write(retired.entries, recovered.base.last);
       continue;
     }
     if (Result<> good = check(entry, recovered); !good) {

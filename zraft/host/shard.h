@@ -175,7 +175,8 @@ class Shard {
   struct Retired {
     EndedPeer ended;
     std::vector<raft::Record> entries;  // for rewrite()
-    raft::Position last;
+    raft::Position last_write;
+    raft::Membership membership;  // the newest one in its log
   };
 
   Shard(Seams seams, Surroundings around, Random random, Told failed, TurnAway turn_away, TellWatch tell_watch);

@@ -358,11 +358,12 @@ void Shard::retire(directories::PeerKey key) {
         "group " + removed.group + ": " + removed.peer + " was removed from the group and stops; its data is kept");
     GroupView view{.state = GroupView::State::removed};
     Retired retired;
+    retired.membership = *membership_of(key);
     if (Group* const peer = find(key)) {
       peer->snapshots().drop_fetch();
       view.term = peer->node().core().term();
       retired.entries = entries_in(peer->node().core().log());
-      retired.last = peer->node().core().log().last();
+      retired.last_write = storage::last_write(retired.entries, peer->node().core().log().base().last);
       retired.ended = end_peer(key);
     } else {
       raft::HardState state = quarantine_.log_of(key)->hard_state;
@@ -373,7 +374,7 @@ void Shard::retire(directories::PeerKey key) {
         wal_->log_of(removed.log)->write({.hard_state = state}, node::Durability::durable, [](const Result<>&) {});
       }
       retired.entries = *entries_at_rest(key);
-      retired.last = storage::last_position(*quarantine_.log_of(key));
+      retired.last_write = storage::last_write(retired.entries, quarantine_.log_of(key)->base.last);
       retired.ended.tasks = quarantine_.remove(key);
     }
     retired_[key] = std::move(retired);

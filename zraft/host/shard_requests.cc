@@ -476,8 +476,10 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
       changes += status.peers.back().leader_changes.size();
     }
     if (const auto retired = retired_.find(key); retired != retired_.end()) {
-      status.peers.back().last = retired->second.last.index;
-      status.peers.back().last_term = retired->second.last.term;
+      status.peers.back().last = retired->second.last_write.index;
+      status.peers.back().last_term = retired->second.last_write.term;
+      // Nobody but its own host should take these for the members of the group.
+      if (body.doomed == entry.self) status.peers.back().membership = retired->second.membership;
     }
     if (const Error* why = quarantine_.find(key)) {
       status.peers.back().role = name_of(net::MemberRole::damaged);

@@ -39,8 +39,13 @@ using WillRun = std::function<bool(raft::GroupId)>;
 [[nodiscard]] inline bool has_gap(const raft::Recovered& log) { return log.base.last.index < log.snapshot_min(); }
 // The last entries of the log: those after the gap, if it has one.
 [[nodiscard]] auto& last_entries(auto& log) { return log.later.empty() ? log.entries : log.later; }
-[[nodiscard]] inline raft::Position last_position(const raft::Recovered& log) {
-  return last_entries(log).empty() ? log.base.last : last_entries(log).back().position();
+// The last of these entries that may have changed the state, or else `base`.
+[[nodiscard]] inline raft::Position last_write(const std::vector<raft::Record>& entries, raft::Position base) {
+  for (auto entry = entries.rbegin(); entry != entries.rend(); ++entry) {
+    if (entry->type() == raft::EntryType::command || entry->type() == raft::EntryType::session)
+      return entry->position();
+  }
+  return base;
 }
 
 // The end of the log.
