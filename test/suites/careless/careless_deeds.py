@@ -160,9 +160,9 @@ class Operator:
         votes = [member["member"] != "learner" for member in (old, new)]
         if (votes[0] != votes[1] and (name == "replace" or votes[0])) or old["priority"] != new["priority"]:
             raise Failure(f"{name} has made {new} of {old}")
-        if "--if-needed" in words and is_calm and old["peer"] == new["peer"] and old["id"] != new["id"]:
-            if old["role"] in ("leader", "follower", "learner"):
-                raise Failure("--if-needed has rebuilt a working member")
+        has_worked = is_calm and old["role"] in ("leader", "follower", "learner")
+        if "--if-needed" in words and has_worked and old["peer"] == new["peer"] and old["id"] != new["id"]:
+            raise Failure("--if-needed has rebuilt a working member")
 
     def perform(self, hosts: Words, commands: list[tuple[str, Words]], life: float = 0) -> Ran:
         """Returns how the first command has ended. `life`: it is killed after this time."""
