@@ -166,6 +166,12 @@ class GroupHealth {
       return row != nullptr && (client::can_vote(row->status) || row->status.is(MemberRole::loading));
     };
     const auto is_loading = [](const MemberStatus* row) { return row->status.is(MemberRole::loading); };
+    const auto is_joining = [this](const MemberStatus* row) {
+      return std::ranges::any_of(membership_.members, [row](const raft::Member& member) {
+        return net::address_in(member.peer) == row->address;
+      });
+    };
+    if (std::ranges::any_of(forming_, is_joining)) return tell(text + "nodes are about to join it", {Remedy::wait});
     // After a start or a failure, an election takes a moment. Nobody should think of zraft recover then.
     if (std::ranges::any_of(members_, is_loading) || (!membership_.voters.empty() && can_elect(will_vote))) {
       return tell(text + "the members elect one. If this lasts, their nodes cannot reach each other, or have a " +

@@ -167,6 +167,12 @@ TEST(Health, LeavesAGroupAloneThatElectsBesideTheCopyOfAnEarlierOne) {
   EXPECT_EQ(commands_for(rows), "");
 }
 
+TEST(Health, AdvisesNoRecoveryWhileTheGroupForms) {
+  std::vector rows{without_leader(member(1)), without_leader(member(2)), without_leader(member(3))};
+  rows[1].status.role = rows[2].status.role = "forming";
+  EXPECT_EQ(commands_for(rows), "");
+}
+
 TEST(Health, FindsAFullStore) {
   std::vector rows{member(1), member(2), member(3)};
   rows[0].status.quota_bytes = 1 << 20;
