@@ -54,6 +54,8 @@ class Operator:
         self.perform([], [("backup", ["backups", "--keep", "1"])])
 
     def step(self) -> None:
+        if self.dice.random() < 0.4 and not self.ledger.has_fault:
+            self.deed(self.dice.choice(["add", "remove", "replace", "replace"]), "repeated")  # a playbook runs twice
         if self.dice.random() < 0.4:
             self.mishaps.strike()
             # The reflexes of a tired operator, and the backup service.
@@ -116,10 +118,10 @@ class Operator:
     def any_backup(self) -> str:
         return str(self.dice.choice(sorted(self.site.backups()) or [pathlib.Path("none.bak")]))
 
-    def deed(self, name: str = "") -> None:
+    def deed(self, name: str = "", slip: str = "") -> None:
         name, words = self.draw(name)
         hosts = self.maybe("--hosts", self.node().address, chance=0.3)
-        slip = self.dice.choices(list(SLIPS), list(SLIPS.values()))[0]
+        slip = slip or self.dice.choices(list(SLIPS), list(SLIPS.values()))[0]
         values = [at for at, word in enumerate(words) if not word.startswith("--")]
         if slip == "empty" and values:
             words[self.dice.choice(values)] = ""
