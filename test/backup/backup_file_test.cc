@@ -73,6 +73,10 @@ TEST(Backup, BeginsWithTheHeaderInTheDocument) {
   const Bytes backup = backup_of(small_contents);
   EXPECT_EQ(backup.substr(0, 16), BytesView("zraftbak\x01\0\0\0\x02\0\0\0", 16));
   EXPECT_EQ(backup.substr(24, 10), "kvzraftsna");
+  BackupHeader unconfirmed = header_of(small_contents);
+  unconfirmed.is_unconfirmed = true;
+  EXPECT_EQ(encode(unconfirmed).substr(0, 12), BytesView("zraftbak\x02\0\0\0", 12));
+  EXPECT_EQ(decode_backup_header(encode(unconfirmed)).value(), unconfirmed);
 }
 
 TEST(Backup, DetectsFlippedBytesTruncationAndAdditionalBytes) {

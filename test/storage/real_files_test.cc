@@ -259,6 +259,14 @@ TEST_P(RealFiles, CanGiveAFileASecondName) {
   EXPECT_EQ(storage::read_file(*files_, "a/two", 10).value(), "x");
 }
 
+TEST_P(RealFiles, AnOpenFileKnowsThatItWasDeleted) {
+  const auto file = files_->open("one", storage::OpenMode::create).value();
+  ASSERT_TRUE(files_->rename("one", "two"));
+  EXPECT_TRUE(file->has_name());
+  ASSERT_TRUE(storage::replace_file(*files_, "two", "an old copy"));
+  EXPECT_FALSE(file->has_name());
+}
+
 TEST_P(RealFiles, SendsAFileWithoutAName) {
   ASSERT_TRUE(storage::replace_file(*files_, "one", "content"));
   auto file = files_->open_to_send("one");

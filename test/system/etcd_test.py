@@ -133,6 +133,9 @@ class Etcdctl(Etcd):
             status = json.loads(self.etcdctl(node, "snapshot", "status", str(file), "--write-out", "json"))
             self.assertGreaterEqual(status["totalKey"], 3)
             self.etcdctl(node, "snapshot", "restore", str(file), "--data-dir", str(self.place / f"{node.name}.etcd"))
+        restore = ("--group", "copy", "restore", str(file), *(node.peer for node in self.nodes), "--if-needed")
+        self.expect(None, 0, "--timeout", str(wait.PATIENCE), *restore)
+        self.assertIn("not restored again", self.expect(None, 0, *restore).stdout)
 
     def cluster(self, node):
         members = json.loads(self.etcdctl(node, "member", "list", "--write-out", "json"))["members"]

@@ -97,6 +97,30 @@ class Http(AdminTest):
         self.assertEqual([put["event"], put["key"], put["value"]], ["put", "a/1", "one"])
         self.assertEqual([deleted["event"], deleted["key"]], ["deleted", "a/1"])
 
+    def test_a_change_of_members_has_the_flags_of_the_command_line(self):
+        asked, rebuilt, dead = self.start_with_admin()
+
+        def change(**fields):
+            headers = {"Content-Type": "application/json"}
+            return self.ask(asked, "POST", "/v1/groups/kv/members", json.dumps(fields), headers)
+
+        def ids():
+            members = json.loads(self.expect(None, 0, "--output", "json", "members", GROUP).stdout)["members"]
+            return {member["peer"]: member["id"] for member in members}
+
+        before = ids()
+        anew = {"add": [rebuilt.peer], "remove": [rebuilt.peer]}
+        for fields in ({"remove": [dead.peer], "dry_run": True}, {**anew, "if_needed": True}):
+            self.assertEqual(change(**fields)[0], 200)
+            self.assertEqual(ids(), before)
+        self.assertIn("true or false", change(**anew, force="no")[1])
+        self.expect(None, 0, "transfer", GROUP, asked.peer)
+        dead.kill()
+        self.assertIn("has no majority without", change(**anew)[1])
+        self.assertIn("too few of the remaining voters", change(**anew, dry_run=True)[1])
+        self.assertEqual(change(**anew, dry_run=True, force=True)[0], 200)
+        self.assertEqual(ids(), before)
+
     def test_bad_requests_are_refused_with_a_reason(self):
         node = self.start_with_admin(1)[0]
         for method, path, body, status, part in (

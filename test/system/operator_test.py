@@ -2,6 +2,7 @@
 #
 # Mistakes of an operator that need real processes and files. test/suites/careless makes such mistakes at random.
 import json
+import pathlib
 import shutil
 import signal
 import unittest
@@ -45,6 +46,28 @@ class Operator(SystemTest):
             self.assertIn("may lack acknowledged writes", self.expect(None, 0, *restore).stderr)
             self.assertIn("not restored again", self.expect(None, 0, *restore, "--if-needed").stdout)
             self.expect(f"after\t{LARGE}\nbefore\t{LARGE}\n", 0, "--group", group, "scan", "")
+
+    def test_a_stored_backup_of_a_disk_is_restored_without_its_sessions(self):
+        """The file has format version 2. Its node was killed while a client held the lock `job`."""
+        (node,) = self.add_nodes(1)
+        node.start()
+        file = str(pathlib.Path(__file__).parent / "data" / "unconfirmed.bak")
+        self.assertIn("may lack acknowledged writes", self.expect(None, 0, "restore", file, node.peer).stderr)
+        self.expect("key\tvalue\n", 0, "scan", "")
+
+    def test_health_notices_deleted_directories_while_a_backup_can_save_all(self):
+        nodes = self.start_group(3)
+        for node in nodes:
+            shutil.rmtree(node.data)
+        self.expect(None, 0, "put", "key", "value")
+        self.assertEqual(self.expect(None, 1, "health").stdout.count("was deleted while it runs"), 3)
+        file = str(self.place / "all.bak")
+        self.expect(None, 0, "backup", GROUP, file)
+        for node in nodes:
+            node.kill()
+            node.start()
+        self.expect(None, 0, "restore", file, *(node.peer for node in nodes))
+        self.expect("value\n", 0, "get", "key")
 
     def test_an_empty_successor_neither_displaces_backups_nor_passes_for_a_restore(self):
         (node,) = self.start_group(1)

@@ -81,6 +81,7 @@ class Recover(SystemTest):
         for node in nodes[:2]:
             node.kill()
         data = [word for node in reversed(nodes) for word in ("--data", str(node.data))]
+        self.assertIn("has a newer copy", self.recover(5, *data, "--apply", "--peer", behind.peer).stderr)
         done = json.loads(self.recover(0, *data, "--apply", "--output", "json").stdout)
         self.assertEqual(done["problems"], [])
         chosen = next(node for node in nodes if node.peer == done["chosen"])

@@ -457,6 +457,7 @@ void Shard::on(net::AwaitStatus&& body, Instant deadline, Answer answer) {
 void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
   net::Status status{.host = options_.name, .version = ZRAFT_VERSION, .peers = {}};
   const node::Histogram::Reading syncs = measurements_.of(monitoring::Measurements::Span::log_sync).read();
+  const bool is_log_deleted = wal_ != nullptr && wal_->is_deleted();
   std::size_t changes = 0;
   for (const directories::CatalogueEntry& entry : catalogue_) {
     if (!body.group.empty() && entry.group != body.group) continue;
@@ -487,7 +488,11 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
       status.peers.back().fetching = fetching_of(quarantine_.fetching(key));
     }
     std::string& problem = status.peers.back().problem;
-    if (wal_ != nullptr && wal_->damage() && problem.empty()) {
+    if (is_log_deleted) {
+      problem =
+          "the log of this node was deleted while it runs, so its data is lost when it stops. Save a backup now. "
+          "Then restart such nodes one by one, and follow zraft health after each";
+    } else if (wal_ != nullptr && wal_->damage() && problem.empty()) {
       problem = "the log of this node is damaged; do not stop the node: " + wal_->damage()->text;
     }
   }

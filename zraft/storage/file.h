@@ -44,6 +44,9 @@ class File {
   // Makes all earlier writes durable. Later reads come from the disk, not from the cache.
   virtual Result<> sync() = 0;
   virtual Result<> truncate(std::uint64_t size) = 0;
+
+  // False if the file has lost its last name, so that its content ends when it is closed. Needs no disk access.
+  [[nodiscard]] virtual bool has_name() const { return true; }
 };
 
 enum class OpenMode : std::uint8_t {

@@ -78,6 +78,8 @@ class LogWriter {
   [[nodiscard]] bool has_room_to_grow(std::size_t bytes) const;
   [[nodiscard]] bool is_worth_rewriting(raft::GroupId group, std::size_t bytes) const;  // see Wal
 
+  [[nodiscard]] bool is_deleted() const { return had_name_ && !current_.file->has_name(); }  // see Wal
+
   // The closed segments that are still needed, oldest first.
   [[nodiscard]] const std::deque<ClosedSegment>& closed() const { return closed_; }
   // A closed segment is damaged. Calls `on_pinned` with the groups that need this segment or an older one. These
@@ -118,6 +120,7 @@ class LogWriter {
   LogIndex log_index_;
   std::deque<ClosedSegment> closed_;
   Segment current_;
+  const bool had_name_ = current_.file->has_name();  // some file systems count no names
   Tail tail_;
   std::unique_ptr<SegmentPool> pool_;
   std::unique_ptr<SyncedMark> mark_;

@@ -194,6 +194,11 @@ class RealFile final : public File {
     return static_cast<std::uint64_t>(about.st_size);
   }
 
+  [[nodiscard]] bool has_name() const override {
+    struct stat about {};
+    return ::fstat(file_->get(), &about) != 0 || about.st_nlink > 0;
+  }
+
   // A chunk of a snapshot bypasses the page cache, from which the next sync() would drop it anyway.
   Result<> write_now(std::uint64_t offset, BytesView bytes) override {
     is_dirty_ = true;

@@ -241,6 +241,8 @@ void Wal::end_group(raft::GroupId group, Done done) {
 
 const std::optional<Error>& Wal::damage() const { return scrubber_->damage(); }
 
+bool Wal::is_deleted() const { return writer_->is_deleted(); }
+
 bool Wal::has(raft::GroupId group) const { return writer_->has(group); }
 
 std::unique_ptr<node::GroupLog> Wal::log_of(raft::GroupId group) {

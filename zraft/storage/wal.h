@@ -138,6 +138,8 @@ class Wal {
 
   // The damage of a closed segment that groups still need. The next start would refuse this log.
   [[nodiscard]] const std::optional<Error>& damage() const;
+  // True if somebody has deleted the segment that is being written. Writes succeed, but the next start finds none.
+  [[nodiscard]] bool is_deleted() const;
 
   [[nodiscard]] bool has(raft::GroupId group) const;
   // Requires: has(group); the Wal outlives the returned object.
