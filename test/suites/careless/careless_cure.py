@@ -120,12 +120,12 @@ def cure(site: Site, ledger: Ledger) -> None:
         if any(follow(site, ledger, problem) for problem in problems):
             continue
         is_quiet = all(not one["group"] or re.search("it waits to join|only the copy", one["text"]) for one in problems)
-        if is_quiet and not make_missing_groups(site, ledger) and not problems:
-            if site.is_whole():
-                break
+        if is_quiet and not site.is_whole():
             # Such as the node of a learner.
             for node in site.nodes:
                 site.start(node)
+        elif is_quiet and not make_missing_groups(site, ledger) and not problems:
+            break
         time.sleep(LOOK_PAUSE)
     check_health(site, ledger)
     for group in site.groups:
