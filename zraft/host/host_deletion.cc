@@ -43,9 +43,10 @@ void Host::destroy(net::Request request, Answer answer) {
   if (request.outsider != nullptr || request.is_of_outsider) {
     // Only the shard knows the client's rights. It checks them for a request whose condition never holds.
     std::get<net::DestroyPeer>(request.body).only_at = raft::Index{UINT64_MAX};
-    return serve_at(shard_of(body.group_id), std::move(request), [go_on = std::move(go_on)](net::Reply reply) mutable {
-      go_on(reply.error.code == Code::conflict ? Result<>() : std::unexpected(std::move(reply.error)));
-    });
+    return serve_at(shard_of(body.group_id), std::move(request),
+                    [go_on = std::move(go_on)](const net::Reply& reply) mutable {
+                      go_on(reply.error.code == Code::conflict ? Result<>() : std::unexpected(reply.error));
+                    });
   }
   body.is_checked ? check_deletion(body, request.timeout_ms, std::move(go_on)) : go_on({});
 }
@@ -61,7 +62,7 @@ void Host::check_deletion(const net::DestroyPeer& body, std::uint32_t timeout_ms
     if (!may) being_destroyed_.erase(key);
     (*judged)(may);
   };
-  const auto with_copy = [this, group = body.group, key, end](raft::NodeId doomed, auto use) {
+  const auto with_copy = [this, group = body.group, key, end](raft::NodeId doomed, const auto& use) {
     serve({.body = net::GetStatus{group, doomed}}, [life = lifetime_.watch(), key, end, use](net::Reply reply) {
       if (life.is_over()) return;
       auto* const status = std::get_if<net::Status>(&reply.body);
