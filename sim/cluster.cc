@@ -243,16 +243,12 @@ void Cluster::write_before_backup(Group& group) {
 }
 
 void Cluster::destroy(const Group& group) {
-  for (const std::string& peer : first_peers()) {
-    std::optional<Result<>> destroyed;
-    operator_->destroy(group.name, peer, Duration::seconds(10),
-                       [&destroyed](const Result<>& result) { destroyed = result; });
-    run_until(Duration::seconds(20), [&] { return destroyed.has_value(); });
-    if (!broken_.empty()) return;
-    if (!destroyed || !*destroyed) {
-      return expect(false, "destruction", peer + ": " + (destroyed ? destroyed->error().text : "it does not end"));
-    }
-  }
+  std::optional<Result<>> destroyed;
+  operator_->destroy(group.name, "", Duration::seconds(10),
+                     [&destroyed](const Result<>& result) { destroyed = result; });
+  run_until(Duration::seconds(20), [&] { return destroyed.has_value(); });
+  if (!broken_.empty() || (destroyed && *destroyed)) return;
+  expect(false, "destruction", destroyed ? destroyed->error().text : "it does not end");
 }
 
 void Cluster::try_creation() {
