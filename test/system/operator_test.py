@@ -57,9 +57,9 @@ class Operator(SystemTest):
 
     def test_health_notices_deleted_directories_while_a_backup_can_save_all(self):
         nodes = self.start_group(3)
-        for node in nodes:
-            shutil.rmtree(node.data)
         self.expect(None, 0, "put", "key", "value")
+        for node in nodes:
+            shutil.rmtree(node.data.rename(self.place / "doomed"))  # where the node adds no files meanwhile
         self.assertEqual(self.expect(None, 1, "health").stdout.count("was deleted while it runs"), 3)
         file = str(self.place / "all.bak")
         self.expect(None, 0, "backup", GROUP, file)
