@@ -162,6 +162,17 @@ TEST_F(Formation, ANodeWhoseMemberWasUndoneGoesOnWaiting) {
   EXPECT_EQ(told.code, Code::timeout) << told.text;
 }
 
+TEST_F(Formation, AnEmptyMemberGivesWayOnlyIfTheNodeOfItsFounderHasNoMember) {
+  const net::EnsureGroup wish{.group = "kv", .backend = "memory", .first = raft::membership_of({{{1}, peer(0)}})};
+  for (const auto& [n, founder] : {std::pair<std::size_t, std::string>(1, peer(0)), {2, "moved@n1:1"}}) {
+    const net::StartPeer start{"kv", {7}, "memory", {n + 1}, peer(n), raft::membership_of({{{1}, founder}})};
+    ASSERT_EQ(hosts_[n].told(start).error.text, "");
+    hosts_[n].told(wish);
+    run_seconds(3);
+    EXPECT_EQ(status(n).backend.empty(), founder == peer(0)) << founder;
+  }
+}
+
 TEST_F(Formation, ADestroyedMemberStaysAwayUntilItIsReplaced) {
   ASSERT_EQ(ensure(0).text, "");
   ASSERT_TRUE(destroy({.peer = peer(2)}));
@@ -288,9 +299,9 @@ TEST(NextStep, AMemberThatKnowsOfAnElectionKeepsItsGroupAlthoughNoVoterHasData) 
   net::PeerStatus member{.group_id = {7}, .peer = "a@a:1", .self = {1}, .role = "incomplete"};
   member.membership = raft::membership_of({{{2}, "b@b:1"}, {{3}, "c@c:1"}});
   const Wish wish{.node = "a"};
-  EXPECT_EQ(std::get<Wait>(next_step(wish, {.without = {"b:1", "c:1"}, .member = member})).what, Wait::For::leader);
+  EXPECT_EQ(std::get<Wait>(next_step(wish, {.without = {"b@b:1", "c@c:1"}, .member = member})).what, Wait::For::leader);
   member.role = "learner";
-  EXPECT_TRUE(std::holds_alternative<GiveWay>(next_step(wish, {.without = {"b:1", "c:1"}, .member = member})));
+  EXPECT_TRUE(std::holds_alternative<GiveWay>(next_step(wish, {.without = {"b@b:1", "c@c:1"}, .member = member})));
 }
 
 TEST_F(Formation, AnotherNodeDoesNotStartTheMemberOfASpare) {
@@ -313,7 +324,7 @@ TEST(NextStep, AMemberWithoutATermProvesNoAbsenceOfElectionsUnlessItIsTheFounder
   row.membership = raft::membership_of({{{1}, "a@a:1"}, {{2}, "b@b:1"}, {{3}, "c@c:1"}});
   const Wish wish{.node = "b"};
   EXPECT_EQ(std::get<Wait>(next_step(wish, {.others = {row}})).what, Wait::For::nodes);
-  EXPECT_EQ(std::get<Wait>(next_step(wish, {.others = {row}, .without = {"c:1"}})).what, Wait::For::nodes);
+  EXPECT_EQ(std::get<Wait>(next_step(wish, {.others = {row}, .without = {"c@c:1"}})).what, Wait::For::nodes);
   const net::PeerStatus third = candidate_of({.node = "c", .address = "c:1"});
   EXPECT_FALSE(std::get<Join>(next_step(wish, {.others = {row, third}})).start.is_incomplete);
   row.self = client::founder_id_of(row.group_id, row.peer, row.term);

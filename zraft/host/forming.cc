@@ -234,7 +234,7 @@ Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatu
   // The founder has lost its disk, or has given way. After an election, a learner may still have the data.
   const auto is_empty = [](const net::PeerStatus& row) { return row.last == raft::Index{}; };
   const auto is_gone = [&survey](const raft::Member& voter) {
-    return std::ranges::count(survey.without, address_in(voter.peer)) != 0 ||
+    return std::ranges::count(survey.without, voter.peer) != 0 ||
            std::ranges::any_of(survey.others, [&voter](const auto& row) { return row.peer == voter.peer; });
   };
   if (!member.is(MemberRole::incomplete)) {

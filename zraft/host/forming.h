@@ -40,7 +40,7 @@ constexpr Duration forming_patience = Duration::milliseconds(1'100);
 // What a node knows when it decides.
 struct Survey {
   Statuses others = {};                                // members and candidates
-  std::vector<std::string> without = {};               // the addresses of those that answered, but have no member
+  std::vector<std::string> without = {};               // the peers that answered, but have no member
   std::optional<net::PeerStatus> member = {};          // of this node
   std::optional<directories::PeerKey> destroyed = {};  // the last member that an operator has destroyed here
   bool may_begin_again = false;                        // somebody has asked for a new group since
