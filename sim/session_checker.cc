@@ -9,6 +9,7 @@
 #include "zraft/base/check.h"
 #include "zraft/base/checksum.h"
 #include "zraft/kv/revisions.h"
+#include "zraft/node/large_state.h"
 
 namespace zraft::sim {
 
@@ -43,9 +44,8 @@ std::uint64_t digest_of(const session::SessionMachine& machine) {
 // A store that cannot read a value fails the entry that it is at, which may have touched its session already, and the
 // member stops. The entries before it are still reported.
 bool has_lost_a_value(const session::SessionMachine& machine) {
-  const Inspection inspection;
-  const auto answer = machine.query(kv::encode(kv::Query(kv::Get{.key = "no such key"})));
-  return !answer && answer.error().code == Code::stopped;
+  const node::LargeState* const state = const_cast<session::SessionMachine&>(machine).large_state();
+  return state != nullptr && state->damage();
 }
 
 std::string shown(const std::vector<node::Change>& changes) {
