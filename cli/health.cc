@@ -35,7 +35,6 @@ constexpr const char* rejoining_of_etcd =
     "stop the node, move its data directory away, and start it with --initial-cluster-state existing";
 
 bool is_present(const MemberStatus& row) { return row.error.code == Code::ok && !row.status.is(MemberRole::removed); }
-bool is_forming(const MemberStatus& row) { return row.status.role == "forming" || row.status.role == "founding"; }
 
 // All that the nodes report under one name.
 class GroupHealth {
@@ -44,8 +43,8 @@ class GroupHealth {
               const std::map<std::string, const MemberStatus*>& failed, std::vector<HealthProblem>& problems)
       : name_(std::move(name)), failed_(failed), problems_(problems) {
     for (const MemberStatus* row : present) {
-      (is_forming(*row) ? forming_ : members_).push_back(row);
-      if (!is_forming(*row)) reports_.push_back(row->status);
+      (client::is_candidate(row->status) ? forming_ : members_).push_back(row);
+      if (!client::is_candidate(row->status)) reports_.push_back(row->status);
       has_etcd_flags_ = has_etcd_flags_ || row->status.serves_only_peers;
     }
     if (members_.empty()) return;

@@ -148,6 +148,8 @@ class AsyncClient {
   [[nodiscard]] raft::Version group_version() const { return group_version_; }
   // Name of the cluster of a host, from its newest hello. Empty: any cluster, or the host has not answered yet.
   [[nodiscard]] const std::string& cluster_of(const std::string& host);
+  // Name of the node that has answered at this address last. Empty: none has.
+  [[nodiscard]] const std::string& node_at(const std::string& host);
   [[nodiscard]] std::size_t under_way() const { return requests_.size(); }
   [[nodiscard]] const std::vector<std::string>& hosts() const { return hosts_.all(); }  // given and learned
 

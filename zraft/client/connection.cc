@@ -14,6 +14,7 @@ namespace zraft::client {
 constexpr std::int64_t ignored_counted_max = 3;
 
 const std::string& AsyncClient::cluster_of(const std::string& host) { return connection(host).cluster(); }
+const std::string& AsyncClient::node_at(const std::string& host) { return connection(host).node(); }
 
 net::Hello AsyncClient::Connection::hello() const {
   return net::hello_of_client(session_.settings_.name, session_.settings_.origin);

@@ -28,17 +28,14 @@ bool has_no_writes(const net::PeerStatus& copy, const Reports& rows, raft::Posit
   return copy.is(MemberRole::incomplete) || std::ranges::none_of(rows, has_log);
 }
 
-bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row) {
-  if (row.group_id != copy.group_id) return copy.leader.empty() && raft::continues(row.membership, copy.group_id);
-  return row.membership_index <= row.commit && raft::was_removed(row.membership, copy.self);
-}
-
 bool is_voting(const Reports& rows, raft::GroupId group, raft::NodeId id) {
   return std::ranges::any_of(
       rows, [&](const net::PeerStatus& row) { return row.group_id == group && row.self == id && can_vote(row); });
 }
 
 }  // namespace
+
+bool is_candidate(const net::PeerStatus& row) { return row.role == forming_role || row.role == founding_role; }
 
 bool can_vote(const net::PeerStatus& member) {
   using enum MemberRole;
@@ -92,8 +89,15 @@ bool is_beyond_recovery(const net::PeerStatus& copy, const Reports& rows) {
   });
 }
 
+bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row) {
+  if (row.group_id != copy.group_id) return raft::continues(row.membership, copy.group_id);
+  return row.membership_index <= row.commit && raft::was_removed(row.membership, copy.self);
+}
+
 bool is_left_over(const net::PeerStatus& copy, const Reports& rows) {
-  const auto has_left_out = [&copy](const net::PeerStatus& row) { return was_left_out(copy, row); };
+  const auto has_left_out = [&copy](const net::PeerStatus& row) {
+    return was_left_out(copy, row) && (row.group_id == copy.group_id || copy.leader.empty());
+  };
   return std::ranges::any_of(rows, has_left_out) && !is_beyond_recovery(copy, rows);
 }
 

@@ -14,6 +14,11 @@
 
 namespace zraft::client {
 
+// The roles of a node that has no member yet (host/forming.h).
+constexpr const char* forming_role = "forming";
+constexpr const char* founding_role = "founding";
+[[nodiscard]] bool is_candidate(const net::PeerStatus& row);
+
 // True if the member runs with its whole log, and is not about to be destroyed.
 [[nodiscard]] bool can_vote(const net::PeerStatus& member);
 // True if a row shows that this member can vote, or fetches what it has lost.
@@ -31,6 +36,8 @@ namespace zraft::client {
 
 // True if another row shows that the group was recovered from an older log than that of this copy.
 [[nodiscard]] bool is_beyond_recovery(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
+// True if `row` shows a committed removal of this copy, or a group that continues the one of this copy.
+[[nodiscard]] bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row);
 // True if another row shows that the group has gone on without this copy, and has all its writes.
 [[nodiscard]] bool is_left_over(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
 // True if the copy has never taken a write, or is left over, or was removed. A removed copy that shows itself among the

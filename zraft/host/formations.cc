@@ -32,15 +32,6 @@ auto while_formed(const std::shared_ptr<Formation>& formation, auto then) {
   };
 }
 
-// The node that has answered a GetStatus. It may not be the expected one, because addresses change. A node without a
-// member names itself only in its error (Shard::not_here).
-std::string node_in(const net::Reply& reply) {
-  if (const auto* status = std::get_if<net::Status>(&reply.body)) return status->host;
-  constexpr std::string_view before = "node ";
-  const std::string& text = reply.error.text;
-  return text.starts_with(before) ? text.substr(before.size(), text.find(" has no group") - before.size()) : "";
-}
-
 Wish wish_of(const net::EnsureGroup& body, const Host& host) {
   Wish wish{.group = body.group,
             .backend = body.backend,
@@ -81,7 +72,7 @@ void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetS
       if (status == nullptr && reply.error.code != Code::not_found) {
         round->silent.insert(address);
       } else if (std::ranges::all_of(rows, is_candidate)) {
-        round->survey.without.push_back(node_in(reply) + "@" + address);
+        round->survey.without.push_back(client.node_at(address) + "@" + address);  // the address may have changed hands
       }
       for (net::PeerStatus& row : rows) {
         if (!row.leader.empty()) row.peer = net::name_in(row.peer) + "@" + address;

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "zraft/client/advice.h"
-#include "zraft/client/copy_gate.h"
 #include "zraft/client/first_ids.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/lineage.h"
@@ -17,12 +16,11 @@ namespace zraft::host {
 namespace {
 
 using For = Wait::For;
+using client::forming_role;
+using client::founding_role;
 using net::address_in;
 using net::MemberRole;
 using net::name_in;
-
-constexpr const char* forming_role = "forming";
-constexpr const char* founding_role = "founding";
 
 bool is_unready(const net::PeerStatus& row) { return row.is(MemberRole::loading, MemberRole::damaged); }
 
@@ -203,13 +201,16 @@ Step step_of_candidate(const Wish& wish, const Survey& survey) {
 // was continued does not count: it campaigns, and then its host marks it on the disk (raft/lineage.h).
 bool is_left_out(const net::PeerStatus& member, const net::PeerStatus& row) {
   const bool campaigns = member.membership.is_voter(member.self) && !member.is(MemberRole::incomplete);
-  if (row.group_id != member.group_id) return !campaigns && raft::continues(row.membership, member.group_id);
-  return row.membership_index <= row.commit && raft::was_removed(row.membership, member.self);
+  return client::was_left_out(member, row) && (row.group_id == member.group_id || !campaigns);
 }
 
 Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatus& member) {
   const auto any = [&survey](const auto& holds) { return std::ranges::any_of(survey.others, holds); };
   if (member.is(MemberRole::removed) || any([&](const auto& row) { return is_left_out(member, row); })) {
+    if (client::is_beyond_recovery(member, survey.others)) {
+      return Wait{For::removed, "the group " + wish.group + " was recovered from an older copy than " + member.peer,
+                  "To save this copy, or to give it up, see zraft health"};
+    }
     return Wait{For::removed, member.peer + " was removed from the group " + wish.group,
                 "To delete its data and join again, run: " +
                     client::shell_line(client::renewal_of(wish.address, wish.group, member.peer))};
@@ -303,8 +304,6 @@ net::PeerStatus candidate_of(const Wish& wish, bool is_founding) {
   status.version_newest = wish.version;
   return status;
 }
-
-bool is_candidate(const net::PeerStatus& row) { return row.role == forming_role || row.role == founding_role; }
 
 // A term above the first one proves an election, because the term rises only after a majority has granted a pre-vote.
 bool has_seen_election(const Customs& customs, const net::PeerStatus& member) {

@@ -23,6 +23,7 @@
 #include <variant>
 #include <vector>
 
+#include "zraft/client/copy_gate.h"
 #include "zraft/client/first_ids.h"
 #include "zraft/directories/catalogue.h"
 #include "zraft/net/wire.h"
@@ -32,6 +33,7 @@ namespace zraft::host {
 using Statuses = std::vector<net::PeerStatus>;
 
 using client::first_entries;
+using client::is_candidate;
 
 // How long a node waits before a step that slow nodes could make wrong. The wait also reveals members of an earlier
 // group that the wish does not name, because they connect to this node at least once a second.
@@ -133,7 +135,6 @@ struct Wish {
 [[nodiscard]] net::StartPeer start_of_joiner(const net::PeerStatus& through, raft::NodeId id, std::string peer);
 // The status that a node without a member reports. `is_founding`: it has decided to found the group.
 [[nodiscard]] net::PeerStatus candidate_of(const Wish& wish, bool is_founding = false);
-[[nodiscard]] bool is_candidate(const net::PeerStatus& row);
 // Whether the group of this member has had an election, as far as the member knows.
 [[nodiscard]] bool has_seen_election(const Customs& customs, const net::PeerStatus& member);
 // True if the log of the member has nothing but what each new group begins with.
