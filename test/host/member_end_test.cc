@@ -449,7 +449,7 @@ TEST(RemovedMember, IsNotDialledForEver) {
   EXPECT_EQ(world.host(1).fabric.times_dialled("n3:1"), dialled);
 }
 
-TEST(HalfFetchedSnapshot, IsDroppedWhenAnotherLeaderSendsTheEntries) {
+void interrupt_fetch(bool restarts) {
   SnapshotWorld world(3);
   world.host(1).options.snapshot_rate = 100'000;
   world.host(2).options.log_bytes_retained = std::size_t{8} << 20;
@@ -467,11 +467,15 @@ TEST(HalfFetchedSnapshot, IsDroppedWhenAnotherLeaderSendsTheEntries) {
   world.run(Duration::milliseconds(500));
   ASSERT_FALSE(world.host(3).paths("/part-").empty());
   world.host(1).end();
+  if (restarts) world.host(3).restart();
   ASSERT_TRUE(world.agree({2, 3}));
   world.run(Duration::seconds(1));
   EXPECT_FALSE(world.peer(3)->snapshots().is_fetching());
   EXPECT_EQ(world.host(3).paths("/part-"), std::vector<std::string>());
 }
+
+TEST(HalfFetchedSnapshot, IsDroppedWhenAnotherLeaderSendsTheEntries) { interrupt_fetch(/*restarts=*/false); }
+TEST(HalfFetchedSnapshot, IsDroppedAlsoIfAnEarlierProcessHasFetchedIt) { interrupt_fetch(/*restarts=*/true); }
 
 TEST(DestroyedMember, AnswersTheRequestsThatWaitForIt) {
   SnapshotWorld world(1);

@@ -217,6 +217,8 @@ void Host::Formations::ask_others(const Shared& formation, std::optional<net::Pe
   if (member) {
     addresses.clear();
     announced_.erase(wish.group);
+    // It shows no members, and the advice depends on whether the others were recovered from an older copy.
+    if (member->is(net::MemberRole::removed)) addresses.insert(wish.addresses.begin(), wish.addresses.end());
     for (const raft::Member& other :
          member->leader.empty() ? member->membership.members : std::vector<raft::Member>()) {
       if (other.id != member->self) addresses.insert(net::address_in(other.peer));

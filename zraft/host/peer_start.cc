@@ -36,6 +36,7 @@ Result<> find(storage::Files& files, const std::string& directory, PreparedPeer&
   peer.snapshots = std::move(found->complete);
   peer.damaged = std::move(found->worth_a_look);
   peer.story = std::move(found->damaged);
+  if (found->partial) peer.half_fetched = found->partial->meta.last.index;
   return {};
 }
 

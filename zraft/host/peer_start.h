@@ -30,6 +30,7 @@ struct PreparedPeer {
   std::optional<Error> problem;
   bool lacks_snapshot = false;  // a snapshot of another member would repair it
   raft::Index snapshot_min;     // that snapshot must also reach this index, which the state machine has applied
+  raft::Index half_fetched;     // see node::Node::Options
 };
 
 struct PeerFiles {

@@ -168,8 +168,10 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
                              .roles_read = entry.group == roles::roles_group ? around_.roles_read : nullptr,
                              .measurements = measurements_,
                              .slow_requests = slow_requests_};
+  node::Node::Options options = node_options(entry);
+  options.half_fetched = prepared.half_fetched;
   const auto [peer, is_new] = peers_.emplace(
-      key, std::make_unique<Group>(entry, std::move(parts), seams_.loop, seams_.worker, node_options(entry),
+      key, std::make_unique<Group>(entry, std::move(parts), seams_.loop, seams_.worker, std::move(options),
                                    std::move(prepared.recovered), std::move(callbacks), options_.watch_history_bytes));
   CHECK(is_new, "a peer runs once");
   by_key_.emplace(std::ranges::lower_bound(by_key_, key, {}, &Keyed::first), key, peer->second.get());

@@ -52,7 +52,8 @@ Node::Node(Seams seams, Options options, raft::Recovered recovered)
       snapshot_overhead_(options.snapshot_overhead),
       core_(options.core, std::move(recovered), seams.loop.now()),
       runner_({.loop = seams.loop, .worker = seams.worker, .snapshots = seams.snapshots, .machine = seams.machine},
-              *this, options.snapshots, options.core.group, core_.applied(), core_.snapshot().last.index) {
+              *this, options.snapshots, options.core.group, core_.applied(), core_.snapshot().last.index),
+      offered_(options.half_fetched) {
   weigh_old_log();
   want_turn();
 }

@@ -109,6 +109,7 @@ class Node final : private MachineRunner::Owner {
     SnapshotRules snapshots;
     std::size_t requests_max = 100'000;  // in progress; beyond: busy
     std::uint64_t snapshot_overhead = 0;  // what the transfer of a snapshot counts beside its bytes
+    raft::Index half_fetched = {};        // the end of a snapshot that an earlier process began to fetch; 0: none
   };
 
   Node(Seams seams, Options options, raft::Recovered recovered);
