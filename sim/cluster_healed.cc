@@ -25,6 +25,12 @@ constexpr Duration spared_max = Duration::seconds(10);
 // A front end that is not at the leader waits for some seconds longer until it ends a lease.
 constexpr Duration lease_end_takes = Duration::seconds(10);
 
+// True if the leader of its group does not list this member.
+bool is_unlisted(const auto& hosts, directories::PeerKey member) {
+  const host::Group* const leader = leader_of(hosts, member.first);
+  return leader != nullptr && leader->node().core().membership().find(member.second) == nullptr;
+}
+
 }  // namespace
 
 void Cluster::live() {
@@ -85,14 +91,15 @@ void Cluster::live() {
     await_end_of_sessions();
   }
   if (broken_.empty()) end_calm(healed);
+  const auto was_removed = [this](directories::PeerKey member) { return is_unlisted(hosts_, member); };
   for (const auto& host : hosts_) {
     // A snapshot may be in progress. run_until() checks after each event, which is too often for a walk of the disk.
-    for (int round = 0; round < 60 && broken_.empty() && !host->needless_file().empty(); ++round) {
+    for (int round = 0; round < 60 && broken_.empty() && !host->needless_file(was_removed).empty(); ++round) {
       run_for(Duration::seconds(1));
     }
     const std::string name = world_.name_of(host->id());
     const std::string harmed = host->disk().harmed_foreign();
-    const std::string needless = host->needless_file();
+    const std::string needless = host->needless_file(was_removed);
     if (broken_.empty()) expect(harmed.empty(), "I76", name + " has removed or changed the foreign file " + harmed);
     if (broken_.empty()) expect(needless.empty(), "I77", name + " keeps " + needless + ", which nobody needs");
   }
@@ -258,10 +265,25 @@ void Cluster::end_session_clients() {
   gather_of_clients();
 }
 
+// As in check_last_change(), for a removal just before the faults have ended.
+void Cluster::excuse_missed_removals(const Group& group) {
+  const host::Group* const leader = leader_of(hosts_, group.id);
+  if (leader == nullptr) return;
+  const Instant noticed = world_.now() + scenario_.host.longest_timeout() * 12;
+  for (const raft::NodeId removed : leader->node().core().membership().removed) {
+    const host::Group* const member = find_peer(hosts_, group.id, removed);
+    if (member == nullptr) continue;
+    for (const auto& front_end : group.front_ends) {
+      if (is_at(member->entry().peer, front_end->node_address())) front_end->expect_fault_until(noticed);
+    }
+  }
+}
+
 void Cluster::serve_front_ends() {
   std::map<const Group*, kv::Revision> here;
   for (const auto& group : groups_) {
     for (const auto& front_end : group->front_ends) front_end->calm();
+    excuse_missed_removals(*group);
     if (!group->front_ends.empty()) here[group.get()] = revision_checkers_.at(group->id).revision();
   }
   const auto is_served = [&here](const Group& group) {

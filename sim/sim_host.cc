@@ -135,7 +135,7 @@ void SimHost::add_foreign_files() {
   }
 }
 
-std::string SimHost::needless_file() const {
+std::string SimHost::needless_file(const std::function<bool(directories::PeerKey)>& was_removed) const {
   // Without a descriptor, a removal fails and is left to the next start.
   if (!is_loaded() || disk_.counts().refused_opens != refused_opens_at_start_) return {};
   for (std::size_t number = 0; number < host_->shards().size(); ++number) {
@@ -144,12 +144,13 @@ std::string SimHost::needless_file() const {
       const std::string folders = storage::join(directories::directory_of_shard(number), kind);
       for (const std::string& member : disk_.names_in(folders)) {
         std::string folder = storage::join(folders, member);
-        const bool is_listed =
-            std::ranges::any_of(catalogue, [&](const auto& entry) { return storage::hex(entry.log.value) == member; });
+        const auto entry = std::ranges::find(catalogue, member, [](auto& one) { return storage::hex(one.log.value); });
+        const bool is_listed = entry != catalogue.end();
+        const bool may_fetch = is_listed && !entry->is_removed && was_removed({entry->group_id, entry->self});
         if (!is_listed && !disk_.holds_foreign(folder)) return folder;
         for (const std::string& name : disk_.names_in(folder)) {
           std::string path = storage::join(folder, name);
-          const bool is_needed = is_listed && !name.starts_with("part-") && !name.starts_with("tmp-");
+          const bool is_needed = is_listed && (may_fetch || !name.starts_with("part-")) && !name.starts_with("tmp-");
           if (!is_needed && !disk_.holds_foreign(path)) return path;
         }
       }

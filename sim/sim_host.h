@@ -120,8 +120,9 @@ class SimHost : private host::Watcher {
   // The reason why the host last stopped by itself.
   [[nodiscard]] const std::string& last_words() const { return last_words_; }
   // The path of a file or folder of zraft that nobody needs: of a member that no catalogue lists, or of a snapshot that
-  // is half fetched or temporary. Empty: there is none, or the host is not loaded.
-  [[nodiscard]] std::string needless_file() const;
+  // is half fetched or temporary. Empty: there is none, or the host is not loaded. A member that `was_removed`, and
+  // has not heard of it, may go on fetching.
+  [[nodiscard]] std::string needless_file(const std::function<bool(directories::PeerKey)>& was_removed) const;
 
  private:
   // Everything that exists only as long as the process.
