@@ -78,6 +78,7 @@ class Cluster {
   void end_sessions();
   void end_calm(Instant healed);
   void end_session_clients();
+  void check_files();
   void excuse_missed_removals(const Group& group);
   void serve_front_ends();
   void end_front_ends();

@@ -91,6 +91,10 @@ void Cluster::live() {
     await_end_of_sessions();
   }
   if (broken_.empty()) end_calm(healed);
+  check_files();
+}
+
+void Cluster::check_files() {
   const auto was_removed = [this](directories::PeerKey member) { return is_unlisted(hosts_, member); };
   for (const auto& host : hosts_) {
     // A snapshot may be in progress. run_until() checks after each event, which is too often for a walk of the disk.
