@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <array>
 #include <map>
-#include <optional>
 #include <set>
 #include <sstream>
 #include <tuple>
@@ -60,6 +59,7 @@ class GroupHealth {
   }
 
   [[nodiscard]] const raft::Membership& membership() const { return membership_; }
+  [[nodiscard]] const MemberStatus* led() const { return led_; }
 
   void check() {
     const bool has_rival = check_other_groups();
@@ -330,23 +330,24 @@ class GroupHealth {
   bool has_etcd_flags_ = false;
 };
 
-// A node without a member of the group `_roles` does not know what its clients may do. If that member was removed, the
-// node refuses them after its next start. If it was destroyed, or there was none, the node allows everything.
-void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const raft::Membership& of_roles,
+// A node without a member of the group `_roles` refuses its clients.
+void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const GroupHealth& of_roles,
                              std::vector<HealthProblem>& to) {
   std::set<std::string> told;
   for (const HealthProblem& problem : to) {
     if (problem.group == roles::roles_group) told.insert(net::name_in(problem.advice.node));
   }
-  for (const raft::Member& member : of_roles.members) told.insert(net::name_in(member.peer));
+  for (const raft::Member& member : of_roles.membership().members) told.insert(net::name_in(member.peer));
   for (const MemberStatus& row : rows) {
     if (!is_present(row) || !told.insert(net::name_in(row.peer)).second) continue;
     const Line arguments{roles::roles_group, row.peer};
-    const std::string host = of_roles.members.empty() ? "" : net::address_in(of_roles.members.front().peer);
+    const MemberStatus* const led = of_roles.led();
     to.push_back({roles::roles_group,
                   row.peer + ": its node does not know what clients may do; run: " +
                       client::shell_line(client::command_of({}, "add", arguments)),
-                  {Remedy::run, row.peer, client::command_of(host, "add", arguments)}});
+                  led == nullptr ? Advice{Remedy::wait}
+                                 : Advice{Remedy::run, row.peer,
+                                          client::command_of(led->address + "," + row.address, "add", arguments)}});
   }
 }
 
@@ -385,14 +386,15 @@ std::vector<HealthProblem> health_problems(const std::vector<MemberStatus>& rows
   std::vector<HealthProblem> problems;
   add_copies_beyond_recovery(rows, problems);
   std::set<std::string> members_of_all;  // answering or not
-  std::optional<raft::Membership> of_roles;
   for (const auto& [name, present] : groups) {
+    const std::ptrdiff_t before = std::ssize(problems);
     GroupHealth group(name, present, failed, problems);
     group.check();
     for (const raft::Member& member : group.membership().members) members_of_all.insert(member.peer);
-    if (name == roles::roles_group) of_roles = group.membership();
+    if (name != roles::roles_group) continue;
+    add_nodes_without_roles(rows, group, problems);
+    std::ranges::rotate(problems, problems.begin() + before);  // other advice works only if the roles are known
   }
-  if (of_roles) add_nodes_without_roles(rows, *of_roles, problems);
   for (const auto& [peer, row] : failed) {
     const bool answers = row->error.code == Code::not_found;
     // A node without the requested group is not a problem.

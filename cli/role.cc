@@ -9,6 +9,7 @@
 #include <set>
 #include <utility>
 
+#include "zraft/base/versions.h"
 #include "zraft/client/advice.h"
 #include "zraft/client/json.h"
 #include "zraft/client/kv_client.h"
@@ -42,7 +43,8 @@ Result<> prepare(const Command& command) {
   if (!client) return fail(client);
   std::map<std::string, std::string> peers;  // by the name of the node
   std::set<std::string> covered;
-  for (const client::MemberStatus& row : (*client)->status(command.timeout)) {
+  const std::vector<client::MemberStatus> rows = (*client)->status(command.timeout);
+  for (const client::MemberStatus& row : rows) {
     const auto peer = net::parse_peer(row.peer);
     if (!peer || row.status.is(net::MemberRole::removed)) continue;
     peers.emplace(peer->name, row.peer);
@@ -52,6 +54,7 @@ Result<> prepare(const Command& command) {
     }
   }
   const std::string group = roles::roles_group;
+  if (peers.empty() && !rows.empty() && rows.front().error.code != Code::ok) return std::unexpected(rows.front().error);
   if (peers.empty()) {
     return fail(Code::not_found, "the nodes have no groups yet; first run: zraft create " + group +
                                      " PEER... with the NAME@HOST:PORT of every node");
@@ -159,6 +162,7 @@ Result<> check_loss_of_roles(const std::vector<client::MemberStatus>& rows, cons
   for (const client::MemberStatus& row : rows) {
     const auto here = net::parse_peer(row.peer);
     if (row.error.code != Code::ok || !here || here->name != node->name) continue;
+    if (row.status.version_newest >= versions::v13) return {};  // it stays guarded
     if (row.status.group != roles::roles_group) {
       has_others = true;
     } else if (row.peer != peer && !row.status.is(net::MemberRole::removed)) {

@@ -87,6 +87,22 @@ void take_own_variables(CommandLine& asked) {
   }
 }
 
+// A file of variables with the line ends of Windows leaves a CR in each value. Dropping it would be wrong: the data may
+// be in a directory whose name has it.
+std::vector<std::string> words_with_cr(std::vector<std::string> words, bool reads_variables) {
+  for (std::string& variable : reads_variables ? environment() : std::vector<std::string>()) {
+    if (variable.starts_with("ETCD_") || variable.starts_with("ZRAFT_")) words.push_back(std::move(variable));
+  }
+  std::vector<std::string> problems;
+  for (const std::string& word : words) {
+    if (!word.ends_with('\r')) continue;
+    problems.push_back(word.substr(0, word.find_first_of("=\r")) +
+                       " ends with a carriage return (CR); save its file with the line ends of Unix. If the name of " +
+                       "an existing directory has the CR too, rename it first");
+  }
+  return problems;
+}
+
 CommandLine parse_own_flags(std::vector<std::string> arguments) {
   CommandLine asked;
   std::string path;
@@ -149,9 +165,11 @@ CommandLine parse_own_flags(std::vector<std::string> arguments) {
 
 CommandLine parse_command_line(std::vector<std::string> arguments) {
   const bool is_etcd = !arguments.empty() && arguments.front() == "etcd";
+  std::vector<std::string> with_cr = words_with_cr(arguments, is_etcd);
   CommandLine asked = is_etcd ? etcd_flags::translate({arguments.begin() + 1, arguments.end()}, environment())
                               : parse_own_flags(std::move(arguments));
   if (is_etcd) take_own_variables(asked);
+  if (!with_cr.empty()) asked.problems = std::move(with_cr);
   if (asked.action == CommandLine::Action::check_config && (asked.problems.empty() || !is_etcd)) {
     std::ranges::move(check_own_certificates(asked.settings), std::back_inserter(asked.problems));
   }

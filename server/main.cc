@@ -98,7 +98,8 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const 
          .directories = {settings.host.data_dir, settings.host.log_dir, settings.host.snapshot_dir},
          .log = log,
          .limits = limits,
-         .election_timeout = settings.host.host.election_timeout},
+         .election_timeout = settings.host.host.election_timeout,
+         .etcd_tls = ends.etcd_tls},
         host, recent_log);
     if (!admin) return fail(admin);
     ends.admin = std::move(*admin);
@@ -338,8 +339,14 @@ int main(int argc, char** argv) {
   if (!has_same_files) return refuse({has_same_files.error().text});
   if (!asked.problems.empty()) return refuse(asked.problems);
   if (const auto warning = running.and_then(server::warning_of_system_files)) asked.notes.push_back(*warning);
+  for (const std::string& door : server::open_doors_of(asked.settings)) {
+    asked.notes.push_back(server::in_terms_of(asked.settings, door));
+  }
   switch (asked.action) {
-    case CommandLine::Action::check_config: print("zraftd: the settings are valid\n"); return 0;
+    case CommandLine::Action::check_config:
+      for (const std::string& note : asked.notes) std::fprintf(stderr, "zraftd: warning: %s\n", note.c_str());
+      print("zraftd: the settings are valid\n");
+      return 0;
     case CommandLine::Action::print_config: print(server::to_toml(server::in_force(asked.settings))); return 0;
     case CommandLine::Action::rehearse:
     case CommandLine::Action::rehearse_with_hashes:

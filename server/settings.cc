@@ -189,6 +189,31 @@ const Setting* find_setting(std::string_view name) {
   return nullptr;
 }
 
+std::vector<std::string> open_doors_of(const Settings& settings) {
+  const Settings used = in_force(settings);
+  const net::TlsRules& own = used.host.tls_rules;
+  const net::TlsRules& etcd = used.etcd_tls_rules;
+  const bool is_host_safe = demands_certificates(used.host.tls, own);
+  const bool is_etcd_safe = !used.etcd_tls.ca.empty();
+  std::vector<std::string> doors;
+  for (const auto& [name, address] : plain_addresses_of(used)) {
+    if ((!is_host_safe && !is_etcd_safe) || !net::parse_address(address)) continue;
+    doors.push_back("another port demands certificates, but " + address + " of " + name + " does not");
+  }
+  if (!is_host_safe || !is_etcd_safe || used.etcd_listen == "none") return doors;
+  const auto compare = [&doors](const std::string& name, bool has_own, bool has_etcd) {
+    if (has_own && !has_etcd) doors.push_back(name + " does not guard etcd_listen; for that port, set etcd_" + name);
+    if (has_etcd && !has_own)
+      doors.push_back("etcd_" + name + " guards only etcd_listen; for the other ports, set " + name);
+  };
+  compare("tls_crl", !own.crl.empty(), !etcd.crl.empty());
+  // A port for peers alone is meant to allow fewer names than one for clients.
+  if (used.host.host.serves_only_peers && !(own.allowed_names.empty() && own.allowed_hosts.empty())) return doors;
+  compare("tls_allowed_names", !own.allowed_names.empty(), !etcd.allowed_names.empty());
+  compare("tls_allowed_hosts", !own.allowed_hosts.empty(), !etcd.allowed_hosts.empty());
+  return doors;
+}
+
 std::vector<std::string> problems_of(const Settings& settings) {
   std::vector<std::string> problems;
   const auto expect_given = [&problems](std::string name, const std::string& value) {

@@ -65,6 +65,8 @@ struct Setting {
 
 // Returns one sentence for each problem, with the name of the setting and what to do.
 [[nodiscard]] std::vector<std::string> problems_of(const Settings& settings);
+// Returns a warning for each setting that guards one port, and leaves another one open.
+[[nodiscard]] std::vector<std::string> open_doors_of(const Settings& settings);
 
 // Replaces empty and 0 by the values that they stand for.
 [[nodiscard]] Settings in_force(Settings settings);

@@ -110,7 +110,7 @@ def functions_beyond(lines, length_max):
     start = None
     for number, line in enumerate(lines, 1):
         opens = re.match(r"\S.*\{$", line) and not re.match(r"(namespace|class|struct|enum|union|extern)\b", line)
-        if start is None and opens:
+        if start is None and opens and not line.endswith("= {"):  # a table is no function
             start = number
         elif start is not None and line.startswith("}"):
             if number - start + 1 > length_max:

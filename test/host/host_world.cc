@@ -75,7 +75,8 @@ Result<> HostWorld::begin() {
                      .snapshot_worker = running_->worker,
                      .files = running_->files.emplace_back(*mounted.data, process_, root),
                      .log_files = running_->log_files.emplace_back(*mounted.log, process_, root),
-                     .snapshot_files = running_->snapshot_files.emplace_back(*mounted.snapshots, process_, root)});
+                     .snapshot_files = running_->snapshot_files.emplace_back(*mounted.snapshots, process_, root),
+                     .names_nodes = names_nodes});
   }
   const auto say = [this](LogLevel level, std::string_view text) {
     if (level == LogLevel::warning || level == LogLevel::error) said.emplace_back(text);

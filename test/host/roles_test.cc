@@ -5,8 +5,13 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
+#include <fstream>
+#include <sstream>
+
 #include "test/host/host_world.h"
 #include "zraft/kv/messages.h"
+#include "zraft/kv/revisions.h"
 #include "zraft/roles/access.h"
 
 namespace zraft::host::test {
@@ -93,6 +98,9 @@ TEST_F(Access, DependsOnTheRequestAndItsKeys) {
       {net::KeepAlive{.group = "kv", .session = {9}}, writers},
       {net::CloseSession{.group = "kv", .session = {9}}, writers},
       {net::SaveSnapshot{"kv"}, all_keys},
+      {net::Propose{"kv", encode(kv::RevisionCommand(kv::ChangeAccounts{kv::SetAuthentication{true}}))}, "admin"},
+      {net::Propose{"kv", encode(kv::RevisionCommand(kv::RenewLeases{{7}}))}, writers_of_all},
+      {net::Query{.group = "kv", .data = encode(kv::RevisionQuery(kv::ReadLeases{}))}, all_keys},
       {net::ChangeMembers{.group = "kv", .expected = {}, .wanted = {}}, "admin"},
       {net::TransferLeadership{.group = "kv", .target = {}}, "admin"},
       {net::CheckPeer{.group = "new", .peer = "n1@h:1", .backend = "memory"}, "admin"},
@@ -146,7 +154,9 @@ TEST_F(Access, IsLimitedByGivenRolesAlsoIfTheCertificateIsValidForServers) {
   EXPECT_FALSE(is_admin(rights_of(known("lost none"), &lost)));
   EXPECT_FALSE(is_admin(rights_of(known("lost none"), &lost, true)));
   EXPECT_EQ(text_of(rights_of(known("* read"), &lost).rules), "read");
-  EXPECT_TRUE(is_admin(rights_of(known("* read"), &lost, true))) << "a new node must fetch the roles";
+  const Rights of_node = rights_of(known("* read"), &lost, true);
+  EXPECT_TRUE(check_snapshot_access(of_node, &lost)) << "a new node must fetch the roles";
+  EXPECT_FALSE(check_access(of_node, &lost, query(kv::Get{"x"})));
   EXPECT_TRUE(is_admin(rights_of(known("a admin"), &lost))) << "no role was given";
   const KnownRoles unknown{.state = KnownRoles::State::unknown, .hosts = {"n1"}};
   const node::Principal host{.names = {"n1"}, .may_be_host = true};
@@ -158,6 +168,46 @@ TEST_F(Access, IsLimitedByGivenRolesAlsoIfTheCertificateIsValidForServers) {
 TEST_F(Access, OfACertificateWithSeveralNamesCombinesTheirRoles) {
   const node::Principal client{.names = {"x", "reader", "part", "*"}};
   EXPECT_EQ(text_of(rights_of(roles_, &client).rules), "read read:kv/app/ write:kv/app/mine/ write:kv/log/");
+}
+
+TEST(Roles, TheManualHasTheTableOfRights) {
+  constexpr std::array ports{"The port `listen`", "The admin port", "The etcd port, in gRPC and JSON"};
+  constexpr std::array needs{"-", "read, for its keys", "write, for its keys", "write, for any part of the group",
+                             "read, for the group", "write, for the group", "read, for all groups",
+                             "admin, also [without a majority](security.md#how-a-node-knows-the-roles)", "admin"};
+  constexpr std::array users{"-", "any", "with a permission for its keys", "root, or the user itself", "root",
+                             "none is accepted"};
+  const std::string path = ZRAFT_SOURCE_DIR "/docs/rights.md";
+  std::ostringstream page;
+  page << std::ifstream(path).rdbuf();
+  std::string wanted = page.str().substr(0, page.str().find("\n### "));
+  for (const Right* row = std::begin(rights_table); row != std::end(rights_table);) {
+    const Right& first = *row;
+    if (row == std::begin(rights_table) || row[-1].port != row->port) {
+      wanted += std::string("\n### ") + ports.at(std::to_underlying(row->port));
+      wanted += "\n\n| request | role | user |\n|---|---|---|\n";
+    }
+    const auto kind_of = [](const Right& one) { return std::tuple(one.port, one.need, one.user); };
+    for (; row != std::end(rights_table) && kind_of(*row) == kind_of(first); ++row) {
+      wanted += (row == &first ? "| `" : ", `") + std::string(row->name) + "`";
+    }
+    wanted += std::string(" | ") + needs.at(std::to_underlying(first.need)) + " | " +
+              users.at(std::to_underlying(first.user)) + " |\n";
+  }
+  if (std::getenv("REWRITE") != nullptr) std::ofstream(path) << wanted;
+  EXPECT_EQ(page.str(), wanted) << "run this test with REWRITE=1";
+}
+
+TEST(Roles, AreLostOnlyIfNoRuleCoversThem) {
+  const node::Principal client{.names = {"a"}};
+  const auto keeps = [&client](const std::string& before, const std::string& now) {
+    return includes(rights_of(known("a " + now), &client), rights_of(known("a " + before), &client));
+  };
+  for (const auto& [less, more] : {std::pair("none", "read:kv/x"), {"read:kv/x", "read:kv"}, {"read:kv", "write:kv"},
+                                   {"write:kv", "write"}, {"write", "admin"}}) {
+    EXPECT_TRUE(keeps(less, more)) << less;
+    EXPECT_FALSE(keeps(more, less)) << more;
+  }
 }
 
 TEST(Roles, AreDecodedAsTheyWereEncoded) {

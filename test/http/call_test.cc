@@ -18,7 +18,7 @@ TEST(Events, EndIfTheClientHasGoneWhileItsRightsWereChecked) {
   Call call(*server, back, nullptr);
   static_cast<Exchange&>(call).detach();
   int ends = 0;
-  call.begin_events([] {}, [&ends] { ++ends; });
+  call.begin_events([&ends] { ++ends; });
   call.send_event("begun");
   call.send_event("put");
   EXPECT_EQ(ends, 1);

@@ -60,12 +60,12 @@ class HttpServerTest : public testing::Test {
                     call->answer(300'000, []() -> Response { throw std::runtime_error("a bug"); });
                   }});
     server_->add({"GET", "/events", {}, [](const CallPtr& call) {
-                    call->begin_events([] {}, [] {});
+                    call->begin_events([] {});
                     for (int number = 1; number <= 3; ++number) call->send_event(number);
                     call->end_events();
                   }});
     server_->add({"GET", "/many", {}, [this](const CallPtr& call) {
-                    call->begin_events([] {}, [this] { has_ended_.set_value(); });
+                    call->begin_events([this] { has_ended_.set_value(); });
                     for (int count = 0; count < 5; ++count) call->send_event(std::string(std::size_t{1} << 20, 'x'));
                   }});
     const auto log = [this](LogLevel, std::string_view text) {

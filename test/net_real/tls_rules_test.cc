@@ -14,6 +14,7 @@
 #include "zraft/net/tcp_socket.h"
 #include "zraft/net/tls.h"
 #include "zraft/net/tls_loading.h"
+#include "zraft/net/tls_pem.h"
 
 namespace zraft::net {
 namespace {
@@ -207,6 +208,80 @@ TEST_F(TlsRulesTest, RevokedCertificatesAreRefusedWithoutARestart) {
   context->look_at_files(loop_.on_loop([this] { return loop_->now(); }) + Duration::seconds(2));
   EXPECT_EQ(outcome(context, first), "accepted");
   expect_begins(outcome(context, second), "has a certificate that is revoked");
+}
+
+TEST_F(TlsRulesTest, ARevocationWaitsForNoOtherFileAndADamagedListRefusesAll) {
+  const TlsParty client = party("b");
+  TlsParty server = party("a");
+  server.files.key = ca_.write("own.key", *read_tls_file("", server.files.key));
+  server.rules.crl = revoke(party("c"), true);
+  const Bytes harmless = *read_tls_file("", server.rules.crl);
+  const auto context = context_of(server);
+  Instant now = loop_.on_loop([this] { return loop_->now(); });
+  const auto outcome_with = [&](const Bytes& list) {
+    ca_.write("revoked.crl", list);
+    context->look_at_files(now = now + Duration::seconds(60));
+    return outcome(context, client);
+  };
+  ca_.write("own.key", *read_tls_file("", client.files.key));
+  const Bytes in_pem = *read_tls_file("", revoke(client, true));
+  const Bytes in_der = *read_tls_file("", revoke(client, false));
+  expect_begins(outcome_with(harmless + in_pem), "has a certificate that is revoked");
+  expect_begins(outcome_with(*read_tls_file("", revoke(party("d"), false)) + in_der),
+                "has a certificate that is revoked");
+  for (const Bytes& damaged : {harmless + in_pem.substr(0, 100), harmless + in_der, in_der.substr(0, 50), Bytes()}) {
+    EXPECT_EQ(outcome_with(harmless), "accepted");
+    expect_begins(outcome_with(damaged), "may be revoked");
+  }
+}
+
+TEST_F(TlsRulesTest, ARevocationEndsAnOpenConnection) {
+  const TlsParty client = party("b");
+  TlsParty server = party("a");
+  server.rules.crl = revoke(party("c"), true);
+  const auto context = context_of(server);
+  const std::array sides{*context_of(client)->begin(true, Instant{1}, false, "a"), *context->begin(false, Instant{1})};
+  std::array<char, TlsStream::record_max> plain{};
+  for (std::size_t turn = 0; turn < 3; ++turn) {
+    BytesView sent = sides[turn % 2]->output();
+    ASSERT_TRUE(sides[1 - (turn % 2)]->read(sent, plain));
+    sides[turn % 2]->remove_output(sides[turn % 2]->output().size());
+  }
+  EXPECT_TRUE(sides[1]->write("an event"));
+  revoke(client, false);
+  context->look_at_files(Instant{1} + Duration::seconds(2));
+  EXPECT_FALSE(sides[1]->write("the next event"));
+}
+
+TEST_F(TlsRulesTest, ANodeChecksItsOwnCertificateAsTheOthersWill) {
+  const TlsParty node = party("a");
+  EXPECT_TRUE(TlsContext::check(node.files, "a", {.allowed_names = {"a"}}));
+  EXPECT_FALSE(TlsContext::check(node.files, "a", {.allowed_names = {"b"}}));
+  EXPECT_FALSE(TlsContext::check(node.files, "a", {.crl = revoke(node, true)}));
+}
+
+TEST_F(TlsRulesTest, AFileIsReadToItsEndOrRefusedWithTheCause) {
+  const TlsFiles good = party("a").files;
+  const Bytes own = *read_tls_file("", good.cert);
+  const Bytes above = *read_tls_file("", good.ca);
+  Bytes wide;
+  for (const char c : own) wide += Bytes{c, '\0'};
+  const std::vector<std::pair<Bytes, std::string>> chains{
+      {"# -----BEGIN OLD-----\n" + own + "\n\xef\xbb\xbf" + above, "valid"},
+      {"It has -----BEGIN CERTIFICATE----- below.\n" + own.substr(0, own.size() - 1) + "\x1a", "valid"},
+      {above + own, "wrong order"},
+      {own + above.substr(0, 200), "no END line"},
+      {own.substr(0, own.size() - 1) + above, "a line feed is missing"},
+      {own + "  " + above, "indented"},
+      {own + above.substr(1), "do not match"},
+      {wide, "UTF-16"}};
+  for (const RuleIdentity identity : {RuleIdentity::node, RuleIdentity::address}) {
+    for (const auto& [chain, cause] : chains) {
+      const Result<> told = TlsContext::check({ca_.write("chain", chain), good.key, good.ca}, "a", {identity});
+      const std::string text = told ? "valid" : told.error().text;
+      EXPECT_TRUE(text.contains(cause)) << text;
+    }
+  }
 }
 
 TEST_F(TlsRulesTest, BothSidesNeedAVersionAndACipherInCommon) {

@@ -77,6 +77,17 @@ class SettingsFile : public testing::Test {
       std::filesystem::temp_directory_path() / ("zraft_settings_test." + std::to_string(::getpid()));
 };
 
+TEST(OpenDoors, AreThePortsThatAGuardLeavesOut) {
+  Settings settings = sample_settings();
+  EXPECT_EQ(open_doors_of(settings), Problems{});
+  settings.etcd_tls = {"cert", "key", "ca"};
+  EXPECT_EQ(open_doors_of(settings).at(0), "another port demands certificates, but 127.0.0.1:7101 of listen does not");
+  settings.host.tls = settings.etcd_tls;
+  EXPECT_EQ(open_doors_of(settings), Problems{});
+  settings.host.tls_rules.crl = "list";
+  EXPECT_EQ(open_doors_of(settings), Problems{"tls_crl does not guard etcd_listen; for that port, set etcd_tls_crl"});
+}
+
 TEST(SampleFile, ContainsEverySettingWithItsDefault) {
   const std::string wanted = sample_head + to_toml(sample_settings());
   if (std::getenv("REWRITE") != nullptr) std::ofstream(sample_path) << wanted;

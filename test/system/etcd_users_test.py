@@ -73,6 +73,17 @@ class InEtcdsPlace(SystemTest):
         (self.place / "key").write_bytes(os.urandom(32))
         self.check_tokens(f"--auth-token=jwt,sign-method=HS256,priv-key={self.place / 'key'},ttl=10m")
 
+    def test_a_jwt_changes_users_only_until_its_password_changes(self):
+        (self.place / "key").write_bytes(os.urandom(32))
+        [member] = self.cluster(1, f"--auth-token=jwt,sign-method=HS256,priv-key={self.place / 'key'}")
+        self.start_all([member])
+        for words in (["user", "add", ROOT], ["auth", "enable", "-w", "simple"]):
+            self.assertEqual(member.run(*words).returncode, 0)
+        token = post(f"{member.url}/v3/auth/authenticate", name="root", password="the secret of root")["token"]
+        told = [post(f"{member.url}/v3/auth/user/{change}", token, name=name, password="new").get("message", "done")
+                for change, name in (("add", "first"), ("changepw", "root"), ("add", "second"))]
+        self.assertEqual(told, ["done", "done", "etcdserver: revision of auth store is old"])
+
 
 class BesideZraftsClients(SystemTest):
     create_certs, files, be, flags = (getattr(tls_test.Tls, name) for name in ("create_certs", "files", "be", "flags"))

@@ -99,6 +99,13 @@ class HttpLimits(AdminTest):
                                      ("evil.example", "http://evil.example", 403)):
             answer = self.ask(node, "PUT", "/v1/kv/a", "1", {"Host": host, "Origin": origin})
             self.assertEqual(answer[0], status, answer)
+        # A browser sends no Origin with a GET to the site of its page. A program may use any name of the node.
+        for host, headers, path, status in (("evil.example", {"Accept-Language": ""}, "/v1/kv/a", 403),
+                                            ("evil.example", {"User-Agent": "Mozilla/5.0"}, "/log", 403),
+                                            (own, {"Accept-Language": "en"}, "/v1/kv/a", 200),
+                                            ("n1.lan", {"Accept-Language": "*", "Sec-Fetch-Mode": "cors"}, "/log", 200),
+                                            ("n1.example", {}, "/v1/kv/a", 200)):
+            self.assertEqual(self.ask(node, "GET", path, None, {"Host": host, **headers})[0], status, (host, path))
         # The body of a refused request is not taken for another request.
         hidden = b"PUT /v1/kv/hidden HTTP/1.1\r\nContent-Length: 1\r\n\r\n1"
         with socket.create_connection(("127.0.0.1", node.admin_port), timeout=wait.PATIENCE) as page:

@@ -9,47 +9,10 @@ import unittest
 
 import wait
 from processes import GROUP, SystemTest
+from harness.frames import HELLO, REQUEST, frame, header, hello, text
 
-HELLO, REQUEST = 1, 3
 MIB = 1 << 20
 UNREAD = 50  # unread answers of a connection, fewer than link_queue_bytes_max
-
-
-def crc32c_table():
-    table = []
-    for value in range(256):
-        for _ in range(8):
-            value = (value >> 1) ^ (0x82F63B78 if value & 1 else 0)
-        table.append(value)
-    return table
-
-
-TABLE = crc32c_table()
-
-
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc = (crc >> 8) ^ TABLE[(crc ^ byte) & 0xFF]
-    return crc ^ 0xFFFFFFFF
-
-
-def header(kind, length, checksum):
-    start = struct.pack("<HBBII", 0x465A, 1, kind, length, checksum)
-    return start + struct.pack("<I", crc32c(start))
-
-
-def frame(kind, body):
-    return header(kind, len(body), crc32c(body)) + body
-
-
-def text(value):
-    return struct.pack("<I", len(value)) + value.encode()
-
-
-def hello(role=2):
-    start = struct.pack("<HHBQ", 4, 4, role, 0)
-    return frame(HELLO, start + text("a test") + text("") + struct.pack("<Q", 0) + text(""))
 
 
 def scan(number):

@@ -13,8 +13,8 @@ import subprocess
 import unittest
 
 import wait
-from links_test import frame, hello
 from processes import GROUP, SystemTest, free_ports
+from harness.frames import frame, hello
 
 PEER = 2
 VARIABLES = ("ZRAFT_TLS_CA", "ZRAFT_TLS_CERT", "ZRAFT_TLS_KEY")
@@ -195,6 +195,7 @@ class Tls(SystemTest):
         self.assertEqual(self.ask_http("alice", nodes[0], "PUT", "/v1/kv/app/key", "value")[0], 200)
         for method, path, body in (("GET", "/v1/kv/secret", None), ("GET", "/v1/kv?prefix=s", None),
                                    ("PUT", "/v1/kv/secret", "x"), ("DELETE", "/v1/kv/secret", None),
+                                   ("GET", "/log", None),
                                    ("GET", "/v1/watch?prefix=", None), ("POST", "/v1/groups/kv/leader", "{}"),
                                    ("POST", "/v1/txn", '{"then": [{"delete": "secret"}]}')):
             with self.subTest(f"{method} {path}"):
@@ -203,7 +204,9 @@ class Tls(SystemTest):
                 self.assertIn("alice may not", answer)
 
         self.be("client")
-        self.assertIn(f"zraft replace _roles {nodes[0].peer}", self.expect_denied("destroy", "_roles", nodes[0].peer))
+        self.expect(None, 0, "destroy", "_roles", nodes[0].peer)
+        self.assertIn(self.ask_http("alice", nodes[0], "GET", "/v1/kv/secret")[0], (403, 503))
+        self.expect(None, 0, "--timeout", str(wait.PATIENCE), "replace", "_roles", nodes[0].peer, nodes[0].peer)
         self.expect("value\n", 0, "get", "secret")
         self.expect(None, 0, "role", "set", "alice", "none")
         self.be("alice")
@@ -235,7 +238,8 @@ class Tls(SystemTest):
         self.assertEqual(told("put", "app/key", "value"), "OK\n")
         self.assertEqual(told("get", "--prefix", "app/"), "app/key\nvalue\n")
         for command in (("get", "secret"), ("put", "secret", "x"), ("get", "--from-key", "app/"),
-                        ("del", "--prefix", "a"), ("watch", "secret"), ("compaction", "1")):
+                        ("del", "--prefix", "a"), ("watch", "secret"), ("compaction", "1"), ("defrag",),
+                        ("role", "add", "x"), ("user", "list")):
             with self.subTest(command):
                 self.assertIn("permission denied", told(*command))
         revision = json.loads(told("get", "app/key", "--write-out", "json"))["kvs"][0]["mod_revision"]
@@ -281,6 +285,15 @@ class Tls(SystemTest):
         self.assertEqual(self.ask_http("alice", node, "PUT", path)[0], 200)
         self.assertEqual(self.ask_http("client", node, "DELETE", path)[0], 200)
         self.assertEqual(self.ask_http("alice", node, "PUT", path)[0], 404)
+
+    def test_the_check_of_the_settings_shows_what_they_leave_open(self):
+        self.create_certs("n1")
+        node = ("--name", "n1", "--data", str(self.place / "n1"), "--listen", "127.0.0.1:7101", "--check-config")
+        said = self.refuses_to_start(0, *node, *self.flags("n1"), "--etcd_listen", "http://127.0.0.1:2379")
+        self.assertIn("warning: another port demands certificates, but 127.0.0.1:2379 of etcd_listen does not", said)
+        self.addCleanup(os.environ.pop, "ETCD_NAME")
+        os.environ["ETCD_NAME"] = "n1\r"
+        self.assertIn("ETCD_NAME ends with a carriage return", self.refuses_to_start(2, "etcd", "--check-config"))
 
     def test_a_node_needs_its_certificate_or_insecure_to_start(self):
         self.create_certs("n1", "n2")

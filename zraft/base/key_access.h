@@ -22,6 +22,7 @@ struct KeyAccess {
 struct KeyFinder {
   std::vector<KeyAccess> (*of_command)(BytesView command) = nullptr;  // for StateMachine::apply
   std::vector<KeyAccess> (*of_query)(BytesView query) = nullptr;      // for StateMachine::query
+  bool (*needs_admin)(BytesView command) = nullptr;  // true if the role `write` is not enough; missing: it always is
 };
 
 }  // namespace zraft

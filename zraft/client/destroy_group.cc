@@ -45,9 +45,11 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
  private:
   void destroy(const std::vector<const MemberStatus*>& members) {
     under_way_ = members.size() + 1;
+    // A node that loses only its own member of the roles stays guarded.
+    const bool is_last = (!first_error_ && last_.empty()) || wanted_.group == "_roles";
     const Caution caution{.is_checked = wanted_.peer && !wanted_.is_forced,
                           .is_dry_run = wanted_.is_dry_run,
-                          .ends_group = !wanted_.peer && !first_error_ && last_.empty()};
+                          .ends_group = !wanted_.peer && is_last};
     for (const MemberStatus* row : members) {
       destroy_copy(client_, rows_, *row, caution, deadline_, [self = shared_from_this(), row](const Result<>& gone) {
         gone ? self->peers_.push_back(row->peer) : self->note(*row, gone.error());

@@ -56,12 +56,6 @@ void keep_client_urls_in(const std::string& path, ServedGroupOptions& group) {
   };
 }
 
-void look_at_certificates(node::Loop& loop, const std::shared_ptr<net::TlsContext>& tls) {
-  constexpr Duration pause = Duration::seconds(5);
-  tls->look_at_files(loop.now());
-  loop.wake_at(loop.now() + pause, [&loop, tls] { look_at_certificates(loop, tls); });
-}
-
 std::vector<std::string> own_names_of(const std::vector<net::Url>& urls) {
   std::array<char, 256> machine{};
   ::gethostname(machine.data(), machine.size() - 1);
@@ -111,7 +105,7 @@ Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost&
                            .has_http2 = true,
                            .log = options.log,
                            .has_roles = host.tls() != nullptr && host.tls()->names_nodes()};
-  if (options.tls != nullptr) loop->post([this, tls = options.tls] { look_at_certificates(*loop, tls); });
+  if (options.tls != nullptr) loop->post([this, tls = options.tls] { net::watch_files(*loop, tls); });
   service.is_held = !options.cluster.initial_cluster.empty();
   auto made = std::make_unique<Service>(*loop, service, std::move(methods));
   api = made.get();
@@ -143,6 +137,9 @@ Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHo
                     then(may ? Result<Audited>(std::move(may->audited)) : fail(may));
                   });
   };
+  const auto permit = [this, name = options.group](const auto& client, std::string from, const auto& right, auto then) {
+    access->permit(client, std::move(from), right, name, std::move(then));
+  };
   const auto allows_all_keys = [this, name = options.group] { return access->allows_all_keys(name); };
   ServedGroupOptions wanted{.group = {.own_address = host.address(),
                                       .name = options.group,
@@ -151,6 +148,7 @@ Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHo
                                       .raises_alarm = options.cluster.quota_bytes != 0,
                                       .needs_own_member = !options.cluster.initial_cluster.empty(),
                                       .authorise = authorise,
+                                      .permit = permit,
                                       .allows_all_keys = allows_all_keys},
                             .watches = {.log = options.log},
                             .auth = options.auth,
@@ -158,6 +156,7 @@ Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHo
   PortMemory(options.memory).set_in(wanted);
   if (!options.directory.empty()) keep_client_urls_in(options.directory + "/etcd_addresses", wanted);
   group = std::make_unique<ServedGroup>(*loop, *network, std::move(wanted), Random(net::seed_of_the_system()));
+  access->listen([this](const roles::HasLost& has_lost) { group->client.callers().on_roles_changed(has_lost); });
   network->set_own([&status = group->client.status()](const std::string& address) {
     return status.has_member() && status.member().peer.ends_with("@" + address);
   });
@@ -226,9 +225,9 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   add_member_calls(methods, group, options.cluster);
   add_snapshot_calls(methods, group, memory.snapshots());
   add_auth_calls(methods, group, *world->hashes, options.log);
+  add_health_calls(methods, group);
   add_gates(methods, group);
   open_calls(methods, options.auth);
-  add_health_calls(methods, group);
   ServiceOptions service{.limits = memory.limits_of_transport(options.limits),
                          .version = etcd_version,
                          .own_names = own_names_of(*listen),
@@ -239,7 +238,7 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
                          .streams = memory.streams()};
   service.limits.time_without_leader = group.client.options().patience() * 2;
   world->metrics = std::make_unique<NodeMetrics>(*world->access, group.client, group.health, methods);
-  world->metrics->serve_in(service);
+  world->metrics->serve_in(service, host.tls(), options.tls);
   if (const Result<> open = world->open_ports(options, host, std::move(service), std::move(methods)); !open) {
     return fail(open);
   }

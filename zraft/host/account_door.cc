@@ -33,10 +33,7 @@ Bytes* message_in(net::RequestBody& request) {
 std::optional<kv::Needs> needs_without_message(const net::RequestBody& request) {
   if (is_open_to_all(request)) return std::nullopt;
   const auto* watch = std::get_if<net::Watch>(&request);
-  const bool is_of_session = std::holds_alternative<net::OpenSession>(request) ||
-                             std::holds_alternative<net::KeepAlive>(request) ||
-                             std::holds_alternative<net::CloseSession>(request);
-  kv::Needs needs{.rank = watch != nullptr || is_of_session ? Rank::user : Rank::root};
+  kv::Needs needs{.rank = roles::right_of(request).user == roles::User::root ? Rank::root : Rank::user};
   if (watch == nullptr) return needs;
   for (const auto& [key, is_prefix] : watch->watchable) {
     needs.keys.push_back({.keys = is_prefix ? kv::KeyRange::of_prefix(key) : kv::KeyRange{.key = key}});
@@ -46,9 +43,18 @@ std::optional<kv::Needs> needs_without_message(const net::RequestBody& request) 
 
 }  // namespace
 
-bool is_open_to_all(const net::RequestBody& request) {
-  return std::holds_alternative<net::GetStatus>(request) || std::holds_alternative<net::AwaitStatus>(request) ||
-         std::holds_alternative<net::UpgradeGroup>(request);
+bool is_open_to_all(const net::RequestBody& request) { return roles::right_of(request).user == roles::User::nobody; }
+
+bool is_local_read(const net::RequestBody& request) {
+  const auto* query = std::get_if<net::Query>(&request);
+  if (query == nullptr) return std::holds_alternative<net::QueryChanges>(request);
+  return query->consistency == net::Consistency::stale || query->consistency == net::Consistency::after;
+}
+
+Error unknown_users() {
+  return {Code::loading,
+          "this member does not know the users of etcd until it has caught up with a leader; try again, "
+          "or use the certificate of root or of its node"};
 }
 
 bool is_node_of(const raft::Member& member, const node::Principal& client) {

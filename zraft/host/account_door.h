@@ -22,8 +22,12 @@
 
 namespace zraft::host {
 
-// True if the request needs no user. An upgrade qualifies, because etcd upgrades by itself when all members are new.
+// True if the request needs no user.
 [[nodiscard]] bool is_open_to_all(const net::RequestBody& request);
+
+// True if the member would answer the request from its own state, without asking a leader.
+[[nodiscard]] bool is_local_read(const net::RequestBody& request);
+[[nodiscard]] Error unknown_users();  // the refusal while Group::knows_users() is false
 
 // True if this client's certificate is that of the member's node.
 [[nodiscard]] bool is_node_of(const raft::Member& member, const node::Principal& client);

@@ -411,7 +411,9 @@ void Shard::Creations::settle_later(const directories::CatalogueEntry& entry, En
 void Shard::Creations::remove_unlisted(const directories::CatalogueEntry& entry, EndedPeer ended) {
   std::erase(doubtful_, entry);
   // Clears the roles only with the last member of their group here: a removed member may have a successor.
-  if (entry.group == roles::roles_group && !shard_.has(entry.group)) shard_.around_.roles_read({});
+  if (entry.group == roles::roles_group && !shard_.has(entry.group)) {
+    shard_.around_.roles_read({.group = entry.group_id});
+  }
   shard_.wal_->end_group(entry.log, [](const Result<>&) {});
   shard_.remove_files(entry, std::move(ended));
 }

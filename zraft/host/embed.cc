@@ -42,7 +42,6 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds busy_pause{20};
-constexpr Duration certificates_pause = Duration::seconds(5);
 constexpr Duration drain_time_max = Duration::seconds(std::int64_t{365} * 24 * 3600);
 constexpr std::size_t known_shards_max = 100'000;  // then all are learned again, and destroyed groups are forgotten
 constexpr std::size_t memory_for_thread = std::size_t{64} << 20;  // its task takes a few MiB
@@ -96,11 +95,6 @@ Error naming(const std::string& directory, Error error) {
 std::uint32_t milliseconds_of(Duration timeout) {
   const std::int64_t ms = (timeout + Duration::nanoseconds(999'999)).to_milliseconds();
   return static_cast<std::uint32_t>(std::clamp<std::int64_t>(ms, 1, UINT32_MAX));
-}
-
-void watch_certificates(node::Loop& loop, std::shared_ptr<net::TlsContext> tls) {
-  tls->look_at_files(loop.now());
-  loop.wake_at(loop.now() + certificates_pause, [&loop, tls = std::move(tls)] { watch_certificates(loop, tls); });
 }
 
 Result<Bytes> data_of(net::Reply reply) {
@@ -275,7 +269,8 @@ Result<> HostInside::World::start(const EmbedOptions& options, const Backends& b
                      .files = *shard.files,
                      .log_files = shard.writing(),
                      .snapshot_files = shard.snapshots(),
-                     .on_view = std::bind_front(&MemberHub::on_view, hub.get())});
+                     .on_view = std::bind_front(&MemberHub::on_view, hub.get()),
+                     .names_nodes = tls != nullptr && tls->names_nodes()});
   }
   const std::string log_dir = shards.front().log_files ? options.log_dir : options.data_dir;
   auto running = Host::open(std::move(seams), std::move(wanted), backends, log_sink);
@@ -290,7 +285,7 @@ Result<> HostInside::World::start(const EmbedOptions& options, const Backends& b
              "the log in " + log_dir + " is written by " + std::string(shards.front().writing().method()));
   }
   if (tls != nullptr) {
-    post([&loop = *shards.front().loop, own = tls] { watch_certificates(loop, own); });
+    post([&loop = *shards.front().loop, own = tls] { net::watch_files(loop, own); });
   }
   if (Result<> run = run_loops(); !run) return run;
   std::unique_lock lock(mutex);

@@ -5,15 +5,19 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/host/embed.h"
 #include "zraft/monitoring/member_load.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/wire.h"
+#include "zraft/roles/rights_table.h"
+#include "zraft/roles/role_followers.h"
 
 namespace zraft::host {
 
@@ -35,6 +39,11 @@ class EmbeddedAccess {
   // Errors: those of Host::authorise.
   void check(const node::Principal& client, std::string from, net::RequestBody request,
              MoveOnlyFunction<void(Result<Allowed>)> then);
+  // See Host::permit().
+  void permit(const node::Principal& client, std::string from, const roles::Right& right, std::string group,
+              MoveOnlyFunction<void(Result<>)> then);
+  // Calls the listener after each change of the roles.
+  void listen(std::function<void(const roles::HasLost&)> listener);
   // See Host::allows_all_keys(). While this is true, a caller may skip check() and save two thread switches. False
   // until the first check() has ended.
   [[nodiscard]] bool allows_all_keys(const std::string& group) const;
@@ -42,9 +51,13 @@ class EmbeddedAccess {
   void read_load(std::string group, MoveOnlyFunction<void(std::optional<monitoring::MemberLoad>)> then);
 
  private:
+  using Task = MoveOnlyFunction<void(Host*)>;  // not a reference, because the type is incomplete
+  void at_host(Task task);
+
   EmbeddedHost& host_;
   net::EventLoop& loop_;
   std::shared_ptr<const std::atomic<bool>> allows_all_keys_;
+  std::vector<Task> waiting_;  // for Host::when_roles_asked(), and only on the host's loop
   const std::shared_ptr<bool> is_in_use_ = std::make_shared<bool>(true);  // accessed only on the host's loop
 };
 

@@ -10,6 +10,7 @@
 #include "zraft/base/versions.h"
 #include "zraft/client/advice.h"
 #include "zraft/host/account_door.h"
+#include "zraft/host/logged_rights.h"
 #include "zraft/net/address.h"
 #include "zraft/net/frame.h"
 #include "zraft/net/peer_name.h"
@@ -141,8 +142,10 @@ Group::Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, n
   parts_.snapshots->set_lost([this] { node_.replace_snapshot(); });
   entry_.peer = current_peer();
   on_state_changed();
+  if (usage_.has_revisions) users_change_at_ = last_change_of_users(node_.core(), usage_.account_changes != 0);
   if (callbacks.roles_read) {
-    role_reader_ = std::make_unique<roles::RoleReader>(loop_, node_, log_sink_, std::move(callbacks.roles_read));
+    role_reader_ = std::make_unique<roles::RoleReader>(loop_, node_, log_sink_, std::move(callbacks.roles_read),
+                                                       unapplied_roles(node_.core()));
     node_.set_awaited(true);  // new roles are in force at once
   }
   tell_program_version();
@@ -222,6 +225,17 @@ Result<std::string> Group::limit_of(std::string client) const {
 
 bool Group::trusts(const node::Principal& client, const std::string& own_name) const {
   return is_trusted(usage_, node_.core().membership(), client, own_name);
+}
+
+// A leader may have replaced the entry.
+bool Group::knows_users() const {
+  return std::min(users_change_at_, node_.core().log().last().index) <= node_.core().applied();
+}
+
+bool Group::is_joining() const {
+  const raft::Core& core = node_.core();
+  if (!usage_.has_revisions || core.log().last().index == raft::Index{}) return false;
+  return core.hard_state().is_incomplete || core.membership().find(entry_.self) == nullptr;
 }
 
 GroupView Group::view() const {

@@ -121,6 +121,10 @@ class Group final : private node::Observer, private session::Watches::Sink {
   [[nodiscard]] const kv::StoreUsage& store() const { return usage_; }  // after the last batch of entries
   // See is_trusted() in account_door.h.
   [[nodiscard]] bool trusts(const node::Principal& client, const std::string& own_name) const;
+  // False until the store has applied the changes of etcd's users that were in the log at the start.
+  [[nodiscard]] bool knows_users() const;
+  // True if a store has only the first part of its group's log, which may be from the time before the users.
+  [[nodiscard]] bool is_joining() const;
   [[nodiscard]] session::SessionKeeper& keeper() { return keeper_; }
   [[nodiscard]] MemberMemory* memory() { return memory_.get(); }  // null: the host has no limit
   [[nodiscard]] StatusChanges& status_changes() { return status_changes_; }
@@ -251,6 +255,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   };
   std::vector<Waiting> waiting_;  // for the next change
   std::uint64_t account_changes_ = usage_.account_changes;
+  raft::Index users_change_at_;  // see knows_users()
   raft::Index changed_;           // index of the last change
   raft::Index overdue_;           // await() has waited for this entry in vain
   node::Lifetime lifetime_;

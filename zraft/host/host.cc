@@ -14,6 +14,7 @@
 #include "zraft/host/link_rules.h"
 #include "zraft/host/link_watches.h"
 #include "zraft/host/moved_link.h"
+#include "zraft/host/role_keeper.h"
 #include "zraft/host/spares.h"
 #include "zraft/net/address.h"
 #include "zraft/roles/access.h"
@@ -22,7 +23,6 @@ namespace zraft::host {
 namespace {
 
 constexpr Duration hand_over_max = Duration::seconds(10);
-constexpr Duration time_for_roles_member = Duration::seconds(1);  // to report, after the groups are loaded
 constexpr Duration farewell = Duration::milliseconds(50);
 
 // These requests create or remove members, so all shards must be loaded first.
@@ -97,6 +97,7 @@ Host::~Host() {
   for (auto& links : moved_) links.clear();
   shards_.clear();
   formations_.reset();
+  role_keeper_.reset();
 }
 
 Result<std::unique_ptr<Host>> Host::open(std::vector<Seams> seams, Options options, Backends backends,
@@ -117,6 +118,8 @@ Result<> Host::start() {
   if (!destroyed) return fail(destroyed);
   for (const std::string& line : story) say(LogLevel::warning, line);
   formations_ = std::make_unique<Formations>(*this, std::move(*destroyed));
+  role_keeper_ = std::make_unique<RoleKeeper>(*this);
+  if (Result<> opened = role_keeper_->open(); !opened) return opened;
   if (!options_.spares.empty()) spares_ = std::make_unique<Spares>(*this);
   auto listener = listen(options_.listen);
   if (!listener) return fail(listener);
@@ -174,7 +177,7 @@ Result<> Host::open_shards() {
     };
     const auto tell_watch = [this, number](const WatchTold& told) { LinkWatches::deliver(*this, number, told); };
     around.roles_read = [this, number, life = lifetime_.watch()](roles::KnownRoles roles) {
-      at_home(number, life, [this, roles = std::move(roles)]() mutable { set_roles(std::move(roles)); });
+      at_home(number, life, [this, roles = std::move(roles)]() mutable { role_keeper_->on_report(std::move(roles)); });
     };
     around.member_runs = [this, number, life = lifetime_.watch()](const std::string& group, KeyFinder keys) {
       at_home(number, life, [this, group, keys] {
@@ -184,13 +187,7 @@ Result<> Host::open_shards() {
     auto opened = Shard::open(seams_[number], around, random_.fork(), failed, turned_away, tell_watch);
     if (!opened) return fail(opened);
     shards_.push_back(std::move(*opened));
-    // Until the member has read the roles, clients are refused.
-    if (shards_.back()->has(roles::roles_group)) {
-      roles_ = {.state = roles::KnownRoles::State::unknown, .hosts = {options_.name}};
-      is_roles_member_awaited_ = true;
-    }
   }
-  update_allows_all_keys();
   for (std::size_t number = 0; number < shards_.size(); ++number) {
     for (const directories::CatalogueEntry& entry : shards_[number]->catalogue()) {
       places_.try_emplace(entry.group, Place{.shard = number, .ids = {}}).first->second.ids.insert(entry.group_id);
@@ -209,12 +206,7 @@ void Host::on_shard_loaded(const Result<>& loaded) {
   }
   if (--loading_ > 0) return;
   say(LogLevel::info, options_.name + " has loaded its groups");
-  // If the member of `_roles` cannot run, the certificate of any node must be able to repair it (roles::rights_of).
-  if (is_roles_member_awaited_) {
-    loop().wake_at(loop().now() + time_for_roles_member, [this, life = lifetime_.watch()] {
-      if (!life.is_over() && is_roles_member_awaited_) set_roles({.state = roles::KnownRoles::State::unknown});
-    });
-  }
+  role_keeper_->on_loaded();
   if (options_.on_loaded) options_.on_loaded({});
 }
 
@@ -318,6 +310,7 @@ void Host::route(net::PeerFrame frame, std::uint64_t link, const Shard::Sender& 
 // First asks the shards, from `number` on, whether one of their groups continues that of the sender.
 void Host::turn_away(std::uint64_t link, net::TurnedAway told, std::size_t number) {
   if (number == shards_.size()) {
+    role_keeper_->on_stranger();
     if (const auto found = inbound_.find(link); found != inbound_.end()) found->second->turn_away(told);
     return;
   }
@@ -348,6 +341,7 @@ void Host::read_load(const std::string& group, TakeLoad then) {
 }
 
 void Host::heard_at(const Shard::Sender& sender) {
+  role_keeper_->on_stranger();
   for (std::size_t number = 0; number < shards_.size(); ++number) {
     at(number, [sender](Shard& shard) { shard.heard_at(sender); });
   }
@@ -416,6 +410,11 @@ void Host::settle(const std::string& group, std::set<raft::GroupId> there) {
 
 void Host::serve(net::Request&& request, Answer answer) {
   if (is_loading() && is_of_creation(request.body)) return answer(still_loading());
+  if (role_keeper_->must_ask_before(request.body)) {
+    return role_keeper_->after_look([this, later = std::move(request), answer = std::move(answer)]() mutable {
+      serve(std::move(later), std::move(answer));
+    });
+  }
   if (const auto* asked = std::get_if<net::GetStatus>(&request.body)) {
     answer = [this, life = lifetime_.watch(), of = asked->group, answer = std::move(answer)](net::Reply reply) mutable {
       if (!life.is_over()) add_forming(of, reply);
@@ -441,6 +440,12 @@ void Host::serve(net::Request&& request, Answer answer) {
     if (body->is_incomplete && formations_->has_destroyed(*body)) {
       return answer(reply_of({Code::conflict, "the member " + body->peer + " was destroyed on purpose"}));
     }
+    const std::size_t strangers = roles::members_without_roles(roles_, body->membership).size();
+    const bool joins = body->membership.find(body->self) == nullptr && group != roles::roles_group;
+    if (joins && strangers != 0 && strangers == body->membership.members.size()) {
+      return answer(reply_of({Code::busy, "no node of " + group + " is in the group _roles of node " + options_.name +
+                                              ", so they may have other roles; see zraft health"}));
+    }
     const std::size_t shard = claim(body->group, body->group_id);
     return serve_change(shard, group, std::move(request), std::move(answer));
   }
@@ -456,18 +461,24 @@ void Host::serve(net::Request&& request, Answer answer) {
   }
   if (std::holds_alternative<net::DestroyPeer>(request.body)) return destroy(std::move(request), std::move(answer));
   const std::size_t shard = shard_of(group);
-  if (auto* body = std::get_if<net::ChangeMembers>(&request.body); body != nullptr && group != roles::roles_group) {
-    // Only the shard knows which members are new.
-    std::vector<raft::Member> without = roles::members_without_roles(roles_, body->wanted);
-    if (!without.empty()) {
-      return at(shard, [request = std::move(request), without = std::move(without),
-                        answer = to_here(shard, std::move(answer))](Shard& there) mutable {
-        there.change_members(std::move(request), without, std::move(answer));
-      });
-    }
+  if (std::holds_alternative<net::ChangeMembers>(request.body) && group != roles::roles_group) {
+    return change_members(shard, std::move(request), std::move(answer));
   }
   if (shard == 0) return shards_.front()->serve(std::move(request), std::move(answer));
   serve_at(shard, std::move(request), std::move(answer));
+}
+
+// The node of a new member first joins the group `_roles`. Only the shard knows which members are new.
+void Host::change_members(std::size_t shard, net::Request request, Answer answer) {
+  const auto without = roles::members_without_roles(roles_, std::get<net::ChangeMembers>(request.body).wanted);
+  Answer told = [this, life = lifetime_.watch(), without, answer = std::move(answer)](net::Reply reply) mutable {
+    const auto refused = std::ranges::find(without, reply.error, roles::has_no_roles);
+    if (refused != without.end() && !life.is_over()) reply.error = role_keeper_->enrol(*refused);
+    answer(std::move(reply));
+  };
+  at(shard, [request = std::move(request), without, told = to_here(shard, std::move(told))](Shard& there) mutable {
+    there.change_members(std::move(request), without, std::move(told));
+  });
 }
 
 // Clients look for the host of an address in the certificate. It has at least the name of the node.
@@ -492,6 +503,7 @@ void Host::add_ports(net::Reply& reply) const {
     if (!peer.problem.empty() || peer.is(net::MemberRole::removed)) continue;
     if (const auto known = problems_.find(peer.group); known != problems_.end()) peer.problem = known->second;
     if (peer.problem.empty() && ports_) peer.problem = ports_->problem;
+    if (peer.problem.empty() && peer.group != roles::roles_group) peer.problem = role_keeper_->problem();
   }
 }
 

@@ -26,6 +26,8 @@
 #include "zraft/client/settings.h"
 #include "zraft/host/audit.h"
 #include "zraft/host/shard.h"
+#include "zraft/roles/rights_table.h"
+#include "zraft/roles/role_followers.h"
 
 namespace zraft::client {
 class AsyncClient;
@@ -62,6 +64,15 @@ class Host {
   // client. `from`: the address of the client, for the audit log. The caller reports the outcome. Errors: see access.h.
   [[nodiscard]] Result<Audited> authorise(const node::Principal& client, const std::string& from,
                                           net::RequestBody& request);
+  // The same for a route or a call; see roles::check_right(). With an empty `from`, a refusal is not logged.
+  [[nodiscard]] Result<> permit(const node::Principal& client, const std::string& from, const roles::Right& right,
+                                const std::string& group);
+  // Runs the task at once, unless the host has just started and is asking the other nodes whether there are roles.
+  void when_roles_asked(node::Task task);
+  // The listener is called after each change of the roles, until it returns false.
+  void listen_to_roles(std::function<bool(const roles::HasLost&)> listener) {
+    role_listeners_.push_back(std::move(listener));
+  }
   // True while authorise() would allow every read and write outside the group `_roles`, and log none of them. Any
   // thread may read the flag.
   [[nodiscard]] std::shared_ptr<const std::atomic<bool>> allows_all_keys() const { return allows_all_keys_; }
@@ -120,6 +131,7 @@ class Host {
   class Inbound;
   class LinkWatches;
   class MovedLink;
+  class RoleKeeper;
   class Spares;
   // The shard of a group, by the name of the group.
   struct Place {
@@ -172,7 +184,7 @@ class Host {
   [[nodiscard]] Result<KeyFinder> keys_of(const net::RequestBody& request) const;
   [[nodiscard]] std::size_t shard_of(raft::GroupId group) const;
   [[nodiscard]] Answer to_here(std::size_t shard, Answer answer);
-  void update_allows_all_keys();
+  void change_members(std::size_t shard, net::Request request, Answer answer);
   void serve_of_all(net::Request request, Answer answer);
   void serve_at(std::size_t shard, net::Request request, Answer answer);
   void destroy(net::Request request, Answer answer);
@@ -217,7 +229,8 @@ class Host {
   std::optional<CallOfEtcd> call_of_etcd_;  // the last one
   roles::KnownRoles roles_;
   const std::shared_ptr<std::atomic<bool>> allows_all_keys_ = std::make_shared<std::atomic<bool>>(false);
-  bool is_roles_member_awaited_ = false;  // it has not reported since the start
+  std::unique_ptr<RoleKeeper> role_keeper_;  // sets roles_
+  std::vector<std::function<bool(const roles::HasLost&)>> role_listeners_;
   AuditLog audit_;
   snapshots::RateLimiter bulk_rate_;
   struct Told {

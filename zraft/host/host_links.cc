@@ -7,10 +7,19 @@
 #include "zraft/host/formations.h"
 #include "zraft/host/host.h"
 #include "zraft/host/inbound.h"
+#include "zraft/host/role_keeper.h"
 #include "zraft/net/connection_memory.h"
 #include "zraft/roles/access.h"
 
 namespace zraft::host {
+namespace {
+
+// A front end sends the requests of its clients with the rights of a node.
+roles::Rights rights_at_front_end(const roles::KnownRoles& known, const node::Principal& client) {
+  return known.has_left ? roles::Rights{.kind = roles::Rights::Kind::unknown} : roles::rights_of(known, &client);
+}
+
+}  // namespace
 
 void Host::accept(std::unique_ptr<node::Link> link) {
   const std::uint64_t id = ++last_inbound_;
@@ -72,17 +81,22 @@ Result<> Host::check(const roles::Rights& rights, const node::Principal* client,
 }
 
 Result<Audited> Host::authorise(const node::Principal& client, const std::string& from, net::RequestBody& request) {
-  const roles::Rights rights = roles::rights_of(roles_, &client);
+  const roles::Rights rights = rights_at_front_end(roles_, client);
   if (const Result<> allowed = check(rights, &client, from, request); !allowed) return fail(allowed);
   Audited audited = audit_.includes(&client, request) ? this->audited(client, from, request) : nullptr;
   roles::sign(rights, &client, request);
   return audited;
 }
 
-void Host::update_allows_all_keys() {
-  const node::Principal anybody;
-  const bool has_roles = roles_.state != roles::KnownRoles::State::off;
-  *allows_all_keys_ = !has_roles && !audit_.includes(&anybody, net::Propose{});
+Result<> Host::permit(const node::Principal& client, const std::string& from, const roles::Right& right,
+                      const std::string& group) {
+  Result<> allowed = roles::check_right(rights_at_front_end(roles_, client), &client, right, group);
+  if (!allowed && !from.empty()) audit_.add_refusal(from, allowed.error());
+  return allowed;
+}
+
+void Host::when_roles_asked(node::Task task) {
+  role_keeper_->is_starting() ? role_keeper_->after_look(std::move(task)) : task();
 }
 
 Audited Host::audited(const node::Principal& client, const std::string& from, const net::RequestBody& request) {
@@ -93,12 +107,16 @@ Audited Host::audited(const node::Principal& client, const std::string& from, co
 }
 
 void Host::set_roles(roles::KnownRoles roles) {
-  using State = roles::KnownRoles::State;
-  if (roles.state == State::unknown && roles_.state == State::known) return;  // a second member has started
-  is_roles_member_awaited_ = false;
+  if (roles == roles_) return;
+  const auto both = std::make_shared<std::pair<roles::KnownRoles, roles::KnownRoles>>(roles_, roles);
   roles_ = std::move(roles);
-  update_allows_all_keys();
+  const node::Principal anybody;
+  *allows_all_keys_ = roles_.state == roles::KnownRoles::State::off && !audit_.includes(&anybody, net::Propose{});
   for (const auto& [id, inbound] : inbound_) inbound->update_rights();
+  const roles::HasLost has_lost = [both](const node::Principal& client) {
+    return !roles::includes(rights_at_front_end(both->second, client), rights_at_front_end(both->first, client));
+  };
+  std::erase_if(role_listeners_, [&has_lost](const auto& listener) { return !listener(has_lost); });
 }
 
 // With several shards, the answer is posted back to this loop, which owns the connection.

@@ -9,6 +9,7 @@
 
 #include "zraft/host/account_door.h"
 #include "zraft/host/moved_link.h"
+#include "zraft/host/role_keeper.h"
 #include "zraft/net/address.h"
 #include "zraft/net/frame.h"
 #include "zraft/roles/access.h"
@@ -173,7 +174,7 @@ Result<> Host::Inbound::greet(const SharedBytes& body) {
   return {};
 }
 
-void Host::Inbound::serve(net::Request&& request) {
+void Host::Inbound::serve(net::Request&& request, bool may_wait) {
   const std::uint64_t id = request.id;
   if (load_->requests >= host_.options_.requests_per_link_max) {
     answer(
@@ -188,6 +189,7 @@ void Host::Inbound::serve(net::Request&& request) {
     cancel_watch(cancel->watch, id);
     return;
   }
+  if (may_wait && needs_look(request.body)) return serve_after_look(std::move(request));
   Result<> allowed = is_open_to_all(request.body) ? Result<>() : check_peers_only();
   if (allowed) allowed = host_.check(rights_, link_->principal(), remote_, request.body);
   const bool is_audited = host_.audit_.includes(link_->principal(), request.body) && !is_front_end();
@@ -201,6 +203,9 @@ void Host::Inbound::serve(net::Request&& request) {
   auto memory = is_in_budget() ? take_memory(host_.options_, request.body, load_->requests) : nullptr;
   if (!memory) return answer({.id = id, .error = memory.error(), .leader = {}, .body = {}});
   roles::sign(rights_, link_->principal(), request.body);
+  // The client may have been an admin only in the past. The roles then end when all their members are destroyed.
+  auto* const destruction = std::get_if<net::DestroyPeer>(&request.body);
+  if (destruction != nullptr && rights_.kind == roles::Rights::Kind::repairs) destruction->ends_group = false;
   request.outsider = outsider_;
   tie_to_link(request.body, load_);
   const bool is_watch = std::holds_alternative<net::Watch>(request.body);
@@ -228,6 +233,21 @@ void Host::Inbound::serve(net::Request&& request) {
   } else {
     host_.serve(std::move(request), std::move(done));
   }
+}
+
+// True if the rights of the client depend on what the other nodes answer. A client repeats only reads and writes.
+bool Host::Inbound::needs_look(const net::RequestBody& request) const {
+  if (!host_.role_keeper_->can_look() || !roles::is_checked_by_port(roles::right_of(request).need)) return false;
+  return rights_.kind == roles::Rights::Kind::unknown || host_.role_keeper_->must_ask_before(request);
+}
+
+void Host::Inbound::serve_after_look(net::Request request) {
+  ++load_->requests;
+  host_.role_keeper_->after_look([this, life = lifetime_.watch(), request = std::move(request)]() mutable {
+    if (life.is_over() || link_ == nullptr) return;
+    --load_->requests;
+    serve(std::move(request), /*may_wait=*/false);
+  });
 }
 
 // The front ends of nodes limit the requests of their clients themselves.
@@ -330,7 +350,9 @@ Result<> Host::Inbound::serve_bulk(const SharedBytes& body) {
   if (snapshots_ == nullptr) {
     const auto lookup = [this](const net::FetchSnapshot& asked, snapshots::SnapshotSender::Found found) {
       Result<> allowed = check_peers_only();
-      if (allowed) allowed = roles::check_snapshot_access(rights_, link_->principal());
+      // Otherwise a group could not repair itself while the roles are unknown.
+      const bool is_exempt = rights_.kind == roles::Rights::Kind::unknown && theirs_->role == net::Hello::Role::host;
+      if (allowed && !is_exempt) allowed = roles::check_snapshot_access(rights_, link_->principal());
       if (allowed) return host_.open_snapshot(asked, outsider_, std::move(found));
       host_.audit_.add_refusal(remote_, allowed.error());
       found(fail(allowed));

@@ -52,7 +52,9 @@ class Host::Inbound final : private node::LinkHandler, private LinkWatches::Conn
   [[nodiscard]] Result<> take(node::FrameKind kind, const SharedBytes& body);
   [[nodiscard]] Result<> route(Result<net::PeerFrame> frame);
   [[nodiscard]] Result<> greet(const SharedBytes& body);
-  void serve(net::Request&& request);
+  void serve(net::Request&& request, bool may_wait = true);
+  [[nodiscard]] bool needs_look(const net::RequestBody& request) const;
+  void serve_after_look(net::Request request);
   [[nodiscard]] Result<> serve_bulk(const SharedBytes& body);
   // Whether the other side runs in a node, and logs the requests of its clients itself.
   [[nodiscard]] bool is_front_end() const;

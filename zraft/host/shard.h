@@ -68,6 +68,7 @@ class Shard {
     // Gets the view of a group whenever it may have changed. May be null.
     std::function<void(const std::string& group, GroupView view)> on_view = nullptr;
     std::uint64_t snapshot_overhead = 0;  // see node::Node::Options; for the simulator, whose states are small
+    bool names_nodes = false;             // each link of the network has a node::Principal, so roles have an effect
   };
   // Supplied by the host. Everything here outlives the shard.
   struct Surroundings {
@@ -78,7 +79,8 @@ class Shard {
     std::uint64_t run = 0;       // a random number that identifies this run of the process
     std::size_t shards = 1;      // the number of shards of this host
     StoreRoom room = nullptr;    // shared by all shards
-    std::function<void(roles::KnownRoles)> roles_read = nullptr;  // called if this shard has the group `_roles`
+    // What the member of `_roles` on this shard knows. Unknown without hosts: it has stopped. Off: it was deleted.
+    std::function<void(roles::KnownRoles)> roles_read = nullptr;
     std::function<void(const std::string& group, KeyFinder keys)> member_runs = nullptr;
   };
   using Answer = MoveOnlyFunction<void(net::Reply)>;
@@ -270,6 +272,7 @@ class Shard {
   [[nodiscard]] const raft::Membership* membership_of(directories::PeerKey key) const;
   [[nodiscard]] const directories::CatalogueEntry* entry_of(directories::PeerKey key) const;
   void start_again_later(directories::PeerKey key, const Error& why);
+  void forget_roles(const std::string& group);
   void set_aside(directories::PeerKey key, const Error& why, raft::Recovered state);
   void retire(directories::PeerKey key);
   void remember_left(const directories::CatalogueEntry& entry, const raft::Membership& membership);

@@ -97,9 +97,9 @@ std::unique_ptr<snapshots::PeerSnapshots> Shard::snapshots_of(const directories:
 }
 
 void Shard::await_root(Group* group, const node::Principal* outsider, MoveOnlyFunction<void(Result<>)> then) {
-  const bool is_free = group == nullptr || outsider == nullptr || group->store().account_changes == 0 ||
-                       group->trusts(*outsider, options_.name);
-  if (is_free) return then({});
+  if (group == nullptr || outsider == nullptr || group->trusts(*outsider, options_.name)) return then({});
+  if (!group->knows_users() && outsider->common_name != kv::root_name) return then(std::unexpected(unknown_users()));
+  if (group->store().account_changes == 0) return then({});
   ask_store(group->node(), *outsider, {.rank = kv::Needs::Rank::root}, seams_.loop.now() + options_.request_timeout,
             [life = lifetime_.watch(), then = std::move(then)](Result<> may) mutable {
               if (!life.is_over()) then(std::move(may));
@@ -171,7 +171,7 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
   node::Node::Options options = node_options(entry);
   options.half_fetched = prepared.half_fetched;
   const auto [peer, is_new] = peers_.emplace(
-      key, std::make_unique<Group>(entry, std::move(parts), seams_.loop, seams_.worker, std::move(options),
+      key, std::make_unique<Group>(entry, std::move(parts), seams_.loop, seams_.worker, options,
                                    std::move(prepared.recovered), std::move(callbacks), options_.watch_history_bytes));
   CHECK(is_new, "a peer runs once");
   by_key_.emplace(std::ranges::lower_bound(by_key_, key, {}, &Keyed::first), key, peer->second.get());
@@ -199,7 +199,14 @@ Shard::EndedPeer Shard::end_peer(directories::PeerKey key) {
   Succession::Machine machine = found->second->shared_machine();
   peers_.erase(found);
   succession_.end(group, std::move(machine));
+  forget_roles(group);
   return ended;
+}
+
+// A member that has stopped no longer hears of changes of the roles.
+void Shard::forget_roles(const std::string& group) {
+  if (group != roles::roles_group || (find(group) != nullptr && !find(group)->node().stopped())) return;
+  around_.roles_read({.state = roles::KnownRoles::State::unknown});
 }
 
 // Removes a member's files as soon as neither its state machine nor a task of its snapshots uses them. If the process
@@ -320,6 +327,7 @@ void Shard::start_again_later(directories::PeerKey key, const Error& why) {
     if (life.is_over() || has_failed_) return;
     const auto found = peers_.find(key);
     if (found == peers_.end()) return;
+    forget_roles(found->second->entry().group);
     const bool may_pass = Quarantine::may_pass(why.code);
     tell_failure(key, {.group = found->second->entry().group, .why = why, .was_running = true, .is_retried = may_pass});
     if (!may_pass) return found->second->snapshots().drop_fetch();

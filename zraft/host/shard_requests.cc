@@ -124,8 +124,18 @@ void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
       asked && outsider != nullptr && !outsider->may_be_host) {
     asked->doomed = {};
   }
-  Group* const group = outsider == nullptr ? nullptr : member_for(request.body);
-  if (group != nullptr && !group->trusts(*outsider, options_.name)) {
+  const bool is_local = is_local_read(request.body);
+  Group* const group = outsider == nullptr && !is_local ? nullptr : member_for(request.body);
+  const bool is_trusted = group == nullptr || outsider == nullptr || group->trusts(*outsider, options_.name);
+  // The store checks the reads that a node sends for its clients too. While authentication is on, root always exists.
+  if (group != nullptr && (outsider == nullptr || outsider->common_name != kv::root_name)) {
+    const bool needs_users = is_local || (!is_trusted && !is_open_to_all(request.body));
+    const bool has_certificate = !is_trusted && !(outsider->names.empty() && outsider->common_name.empty());
+    if ((needs_users && !group->knows_users()) || (is_local && has_certificate && group->is_joining())) {
+      return answer(reply_of(unknown_users()));
+    }
+  }
+  if (!is_trusted) {
     const auto needs = sign_for_store(group->store(), *outsider, request.body);
     if (!needs) return answer(reply_of(needs.error()));
     if (*needs) {

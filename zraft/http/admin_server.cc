@@ -76,9 +76,10 @@ struct AdminServer::State {
 
   // The requests of HTTP clients reach the groups with the certificate of this node, so their roles are checked here.
   void authorise(const CallPtr& call, net::RequestBody wanted, MoveOnlyFunction<void(Result<net::RequestBody>)> then);
+  void permit(const CallPtr& call, const roles::Right& right, node::Task pass);
   Result<> listen();
   void add_pages();
-  void refuse_other_sites(const std::string& own_host);
+  void guard_routes(const std::string& own_host);
   // Adds a page that shows the present status of the node. `size`: of the work, besides that for each member.
   void add(const char* path, Show show, std::size_t size = 0);
   // Answers with the status of a group, or of all.
@@ -166,7 +167,7 @@ void AdminServer::State::add_pages() {
       [this](const net::Status& status) {
         std::string text =
             metrics_text(status, load_of(host), process_usage(), space_of(options.directories), log.counts());
-        if (host.tls() != nullptr) text += metrics_text(host.tls()->expiries());
+        text += certificate_metrics(host.tls().get(), options.etcd_tls.get());
         return content_of(std::move(text), metrics_type);
       },
       much_work);
@@ -199,26 +200,40 @@ void AdminServer::State::add_pages() {
   member_changes.add_to(*server);
 }
 
-void AdminServer::State::refuse_other_sites(const std::string& own_host) {
+void AdminServer::State::guard_routes(const std::string& own_host) {
   std::array<char, 256> machine{};
   ::gethostname(machine.data(), machine.size() - 1);
   const auto node = net::parse_address(host.address());
   const std::vector<std::string> names{own_host, machine.data(), node ? node->host : own_host};
-  server->set_guard([names](const Request& request) -> std::optional<Response> {
-    if (is_same_site(request.origin, request.host, names)) return std::nullopt;
+  server->set_guard([this, names](const CallPtr& call, const roles::Right& right, node::Task pass) {
+    const Request& request = call->request();
+    // A browser omits Origin in a GET to the page's own site. With TLS, it would refuse the node under a foreign name.
+    const bool may_be_rebound = request.origin.empty() && request.may_be_of_page() && host.tls() == nullptr &&
+                                right.need != roles::Need::nothing;
+    if (is_same_site(may_be_rebound ? "http://" + request.host : request.origin, request.host, names)) {
+      return permit(call, right, std::move(pass));
+    }
     const std::string why = "refused: the request comes from a web page that is not the dashboard of this node";
     Response refused = content_of(
         why + "; open the dashboard by the address of the node, and not as " + request.host + "\n", "text/plain");
     refused.status = 403;
-    return refused;
+    call->answer(std::move(refused));
   });
+  access.listen([this](const roles::HasLost& has_lost) { keys.followers().tell(has_lost); });
+}
+
+void AdminServer::State::permit(const CallPtr& call, const roles::Right& right, node::Task pass) {
+  if (call->client() == nullptr || !roles::is_checked_by_port(right.need)) return pass();
+  access.permit(
+      *call->client(), call->client_address(), right, group_in(call->request()),
+      [call, pass = std::move(pass)](const Result<>& may) mutable { may ? pass() : call->refuse(may.error()); });
 }
 
 Result<> AdminServer::State::listen() {
   const auto parts = net::parse_address(options.listen);
   if (!parts) return fail(parts);
+  guard_routes(parts->host);
   add_pages();
-  refuse_other_sites(parts->host);
   return server->start({.name = "admin port", .listen = options.listen, .tls = host.tls(), .log = options.log});
 }
 

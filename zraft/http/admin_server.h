@@ -32,6 +32,7 @@ class AdminServer {
     LogSink log = {};                      // for problems of the port; may be null
     AdminLimits limits = {};
     Duration election_timeout = {};  // of the host; a long one gives requests more time
+    std::shared_ptr<net::TlsContext> etcd_tls = {};  // of the etcd port, for the metrics; null: it has none of its own
   };
 
   // Serves until it is destroyed. Requires: `host` and `log` outlive it. Errors: bad_request (`listen` is not

@@ -60,6 +60,14 @@ struct HttpRequest {
   bool requires_leader = false;        // the header Grpc-Metadata-hasleader
   std::string token = {};              // Grpc-Metadata-token, or else Authorization
   node::Allowance::Share memory = {};  // of the body, from Application::admission(); may be null
+  // These three only for HTTP/1.
+  bool names_browser = false;   // by User-Agent or Referer
+  bool has_language = false;    // Accept-Language
+  bool has_fetch_mode = false;  // Sec-Fetch-Mode
+
+  // For a request without TLS. A page can hide its browser, but cannot drop the language, or add the mode, which
+  // browsers send only with TLS or to localhost. The fetch() of Node.js sends both.
+  [[nodiscard]] bool may_be_of_page() const { return names_browser || (has_language && !has_fetch_mode); }
 };
 
 // The reason for refusing a request that cannot be parsed.

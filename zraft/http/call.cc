@@ -81,9 +81,8 @@ bool Call::may_wait() {
 
 // --- events ---
 
-void Call::begin_events(std::function<void()> check, std::function<void()> end) {
+void Call::begin_events(std::function<void()> end) {
   presence_.reset();
-  check_events_ = std::move(check);
   end_events_ = std::move(end);
 }
 
@@ -106,7 +105,6 @@ void Call::end_events() {
 void Call::check(Instant /*now*/) {
   if (end_events_ == nullptr) return;
   if (std::exchange(is_quiet_, true)) back_->write_part(":\n\n");
-  check_events_();
 }
 
 }  // namespace zraft::http

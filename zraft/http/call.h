@@ -49,8 +49,8 @@ class Call final : public Exchange, public std::enable_shared_from_this<Call> {
 
   // --- or server-sent events, until the client goes or end_events() is called ---
 
-  // `check` is called every second, and `end` once at the end.
-  void begin_events(std::function<void()> check, std::function<void()> end);
+  // `end` is called once at the end.
+  void begin_events(std::function<void()> end);
   void send_event(const client::Json& event);
   void end_events();
 
@@ -72,7 +72,6 @@ class Call final : public Exchange, public std::enable_shared_from_this<Call> {
   std::vector<std::shared_ptr<void>> kept_;
   bool is_input_over_ = false;
   bool is_quiet_ = false;  // no event since the last check
-  std::function<void()> check_events_;
   std::function<void()> end_events_;
 };
 using CallPtr = std::shared_ptr<Call>;

@@ -188,6 +188,9 @@ Http1Reader::Taken Http1Reader::parse_field(std::string_view name, std::string_v
   if (is_same(name, "grpc-metadata-token") || (is_same(name, "authorization") && request_.token.empty())) {
     request_.token = value;
   }
+  request_.names_browser |= is_same(name, "referer") || (is_same(name, "user-agent") && value.starts_with("Mozilla/"));
+  request_.has_language |= is_same(name, "accept-language");
+  request_.has_fetch_mode |= is_same(name, "sec-fetch-mode");
   if (is_same(name, "origin")) return set_once(request_.origin);
   if (is_same(name, "grpc-timeout")) return set_once(request_.timeout);
   if (is_same(name, "content-length")) return !value.empty() && value == length_ ? Taken() : set_once(length_);

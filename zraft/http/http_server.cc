@@ -173,10 +173,18 @@ std::shared_ptr<void> HttpServer::place_to_wait() const {
 
 // --- requests ---
 
-void HttpServer::serve(const CallPtr& call) {
+void HttpServer::add(Route route) {
   if (guard_) {
-    if (auto refused = guard_(call->request())) return call->answer(std::move(*refused));
+    const roles::Right right =
+        roles::right_of(roles::Port::admin, std::string(route.method) + " " + std::string(route.path));
+    route.handler = [this, right, guarded = route](const CallPtr& call) {
+      guard_(call, right, [&guarded, call] { run(guarded, call); });
+    };
   }
+  router_.add(std::move(route));
+}
+
+void HttpServer::serve(const CallPtr& call) {
   const auto route = router_.find(call->request());
   if (!route) return call->refuse(route.error());
   if (const std::size_t size = call->request().body.size(); size > small_body_bytes) {

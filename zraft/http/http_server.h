@@ -17,13 +17,15 @@
 #include "zraft/http/router.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/worker_pool.h"
+#include "zraft/roles/rights_table.h"
 
 namespace zraft::http {
 
 class HttpServer {
  public:
   // Returns an answer if the request is refused.
-  using Guard = std::function<std::optional<Response>(const Request&)>;
+  // Calls `pass`, or answers the call.
+  using Guard = std::function<void(const CallPtr& call, const roles::Right& right, node::Task pass)>;
 
   // Errors: io.
   static Result<std::unique_ptr<HttpServer>> open(AdminLimits limits = {});
@@ -32,8 +34,9 @@ class HttpServer {
   HttpServer& operator=(const HttpServer&) = delete;
 
   // Requires: these are called before start().
-  void add(Route route) { router_.add(std::move(route)); }
+  // Guards the routes that are added later. Each of them must have a row in roles/rights_table.h.
   void set_guard(Guard guard) { guard_ = std::move(guard); }
+  void add(Route route);
 
   // Errors: those of Port::open().
   Result<> start(const PortOptions& options);

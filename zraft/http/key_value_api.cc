@@ -137,15 +137,17 @@ void KeyValueApi::watch(const CallPtr& call) {
   groups_.open(call, name, wanted, [this, call, wanted](GroupRequests& group, const net::RequestBody&) {
     const auto number = std::make_shared<client::WatchNumber>();
     // The roles of the client can change.
-    const auto check = [this, weak = std::weak_ptr(call), wanted] {
+    const auto check = [this, weak = std::weak_ptr(call), wanted](const roles::HasLost& has_lost) {
       const CallPtr here = weak.lock();
+      if (here == nullptr || here->client() == nullptr || !has_lost(*here->client())) return;
       groups_.authorise(here, wanted, [here](const Result<net::RequestBody>& may) {
         if (may) return;
         here->send_event(ending_of(may.error()));
         here->end_events();
       });
     };
-    call->begin_events(check, [&group, number] { group.watches().cancel(*number); });
+    call->keep(watches_.add(check));
+    call->begin_events([&group, number] { group.watches().cancel(*number); });
     const auto tell = [call](const client::KeyEvent& event) {
       call->send_event(json_of(event));
       if (event.what == client::KeyEvent::What::ended) call->end_events();

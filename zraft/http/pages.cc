@@ -104,4 +104,13 @@ std::string metrics_text(const std::vector<net::TlsContext::Expiry>& expiries) {
   return metrics.take();
 }
 
+std::string certificate_metrics(const net::TlsContext* of_host, const net::TlsContext* of_etcd) {
+  std::vector<net::TlsContext::Expiry> all;
+  if (of_host != nullptr) all = of_host->expiries();
+  if (of_etcd != nullptr) {
+    for (const auto& [setting, at] : of_etcd->expiries()) all.push_back({"etcd_" + setting, at});
+  }
+  return all.empty() ? "" : metrics_text(all);
+}
+
 }  // namespace zraft::http

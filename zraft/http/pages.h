@@ -39,5 +39,7 @@ struct DiskSpace {
                                        const ProcessUsage& process, const std::vector<DiskSpace>& disks,
                                        const std::array<std::uint64_t, 4>& log_lines);
 [[nodiscard]] std::string metrics_text(const std::vector<net::TlsContext::Expiry>& expiries);
+// Of the certificates of the node, and of those that its etcd port has instead. Each may be null.
+[[nodiscard]] std::string certificate_metrics(const net::TlsContext* of_host, const net::TlsContext* of_etcd);
 
 }  // namespace zraft::http

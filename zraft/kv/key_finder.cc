@@ -8,14 +8,13 @@
 namespace zraft::kv {
 namespace {
 
-// A lease can own any key, so revoking a lease counts as a write to the whole store.
-bool is_of_all_keys(const RevisionCommand& command, const Needs& needs) {
-  return needs.rank == Needs::Rank::root || std::holds_alternative<RevokeLease>(command);
+// A lease can own any key, so its use counts for the whole store. The etcd port looks its keys up instead.
+bool is_of_all_keys(const RevisionCommand& /*command*/, const Needs& needs) {
+  return needs.rank == Needs::Rank::root || !needs.leases.empty();
 }
 bool is_of_all_keys(const RevisionQuery& query, const Needs& needs) {
-  const auto* accounts = std::get_if<ReadAccounts>(&query);
-  if (accounts == nullptr) return !needs.leases.empty() || std::holds_alternative<Hold>(query);
-  return accounts->part == ReadAccounts::Part::all || accounts->part == ReadAccounts::Part::password;
+  return !needs.leases.empty() || std::holds_alternative<Hold>(query) || std::holds_alternative<ReadLeases>(query) ||
+         std::holds_alternative<ReadAccounts>(query);
 }
 bool is_of_all_keys(const Command&, const Needs&) { return false; }
 bool is_of_all_keys(const Query&, const Needs&) { return false; }
@@ -44,7 +43,8 @@ std::vector<KeyAccess> keys_of_query(BytesView bytes) {
 
 KeyFinder key_finder() {
   return {.of_command = [](BytesView bytes) { return keys_of_command(split_signed(bytes).message); },
-          .of_query = [](BytesView bytes) { return keys_of_query(split_signed(bytes).message); }};
+          .of_query = [](BytesView bytes) { return keys_of_query(split_signed(bytes).message); },
+          .needs_admin = [](BytesView bytes) { return is_account_command(split_signed(bytes).message); }};
 }
 
 }  // namespace zraft::kv

@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <ctime>
 #include <filesystem>
 #include <fstream>
@@ -24,6 +25,7 @@
 #include "zraft/net/tls_go_certificate.h"
 #include "zraft/net/tls_loading.h"
 #include "zraft/net/tls_rules.h"
+#include "zraft/node/loop.h"
 
 namespace zraft::net {
 namespace {
@@ -54,21 +56,39 @@ std::int64_t first_expiry(const std::vector<X509*>& certificates) {
   return first;
 }
 
-// Connects a node to itself in memory, which shows whether other nodes with the same CA accept its certificate.
-Result<> check_handshake(SSL_CTX* context, const TlsFiles& files) {
-  if (Result<> current = check_dates(context, files); !current) return current;
-  const Owned<SSL> connecting(SSL_new(context));
-  const Owned<SSL> accepting(SSL_new(context));
+// Connects a node to itself in memory, which shows whether other nodes with the same settings accept its certificates.
+// Nodes without names often trust other CAs than their own, so there only the list and the allowed names count.
+Result<> check_handshake(const LoadedFiles& loaded, const TlsFiles& files, const TlsRules& rules,
+                         bool has_filter = true) {
+  if (Result<> current = check_dates(loaded.context.get(), files); !current) return current;
+  Handshake of_client{.is_connecting = true, .server = std::nullopt};
+  Handshake of_server;
+  const Owned<SSL> connecting = new_connection(loaded, files, rules, of_client);
+  const Owned<SSL> accepting = new_connection(loaded, files, rules, of_server);
+  if (!has_filter) of_client.filter = of_server.filter = std::make_shared<const CertificateFilter>();
   const auto failed = shake_hands_in_memory(connecting.get(), accepting.get());
   if (!failed) return fail(failed);
   if (*failed == nullptr) return {};
-  return fail(Code::bad_request, "tls_cert: " + files.cert + " " + problem_of_own(*failed, files.ca));
+  const long verdict = SSL_get_verify_result(*failed);
+  if (rules.identity != TlsIdentity::node && verdict != X509_V_ERR_CERT_REVOKED && verdict != X509_V_ERR_CERT_REJECTED)
+    return {};
+  const bool is_for_connecting = *failed == accepting.get() && loaded.for_connecting != nullptr;
+  return fail(Code::bad_request,
+              (is_for_connecting ? "tls_connect_cert: " + rules.connect_cert : "tls_cert: " + files.cert) + " " +
+                  problem_of_own(*failed, files.ca));
 }
 
+// What a context tells its open connections.
+struct Revocations {
+  std::atomic<std::uint64_t> changes = 0;
+  std::mutex mutex;  // guards the filter
+  std::shared_ptr<const CertificateFilter> filter;
+};
+
 // Changes with the content. The time of a file may stay the same: `cp -p`, rsync and images of containers set it.
-std::size_t digest_of(const TlsFiles& files, const TlsRules& rules) {
+std::size_t digest_of(std::initializer_list<std::string> paths) {
   std::ostringstream all;
-  for (const std::string& path : {files.cert, files.key, files.ca, rules.connect_cert, rules.connect_key, rules.crl}) {
+  for (const std::string& path : paths) {
     std::error_code missing;
     if (std::filesystem::is_regular_file(path, missing)) all << std::ifstream(path).rdbuf();  // a pipe has one reader
     all.clear();
@@ -90,7 +110,25 @@ struct TlsStream::Impl {
   std::size_t removed = 0;  // from the front of `output`
   std::optional<node::Principal> principal;
   std::uint64_t records = 0;  // written with the current key
+  std::shared_ptr<Revocations> revocations;
+  std::uint64_t changes_seen = 0;  // of the revocations
+
+  [[nodiscard]] Result<> check_revocations();
 };
+
+// The same certificates count as in the handshake (CertificateFilter).
+Result<> TlsStream::Impl::check_revocations() {
+  const bool names_nodes = handshake.identity == TlsIdentity::node;
+  if (!is_ready || changes_seen == revocations->changes || (handshake.is_connecting && !names_nodes)) return {};
+  const std::lock_guard lock(revocations->mutex);
+  const X509* const leaf = SSL_get0_peer_certificate(ssl.get());
+  const STACK_OF(X509)* const chain = (names_nodes ? SSL_get0_verified_chain : SSL_get_peer_cert_chain)(ssl.get());
+  bool is_revoked = leaf != nullptr && revocations->filter->is_revoked(leaf);
+  for (int i = 0; i < sk_X509_num(chain); ++i) is_revoked |= revocations->filter->is_revoked(sk_X509_value(chain, i));
+  if (is_revoked) return fail(Code::wrong_owner, refused_here(X509_V_ERR_CERT_REVOKED));
+  changes_seen = revocations->changes;
+  return {};
+}
 
 namespace {
 
@@ -159,11 +197,13 @@ Result<std::size_t> TlsStream::read(BytesView& input, std::span<char, record_max
       impl_->principal->may_be_host = impl_->principal->may_be_host && names_nodes;
     }
   }
+  if (const Result<> valid = impl_->check_revocations(); !valid) return fail(valid);
   return static_cast<std::size_t>(std::max(size, 0));
 }
 
 Result<> TlsStream::write(BytesView plain) {
   CHECK(is_ready() && !plain.empty() && plain.size() <= record_max, "the handshake must be complete");
+  if (Result<> valid = impl_->check_revocations(); !valid) return valid;
   ERR_clear_error();
   // OpenSSL never does this by itself. The other side need not change its key now; it counts its own records.
   if (++impl_->records > records_per_key && SSL_key_update(impl_->ssl.get(), SSL_KEY_UPDATE_NOT_REQUESTED) == 1) {
@@ -208,9 +248,14 @@ struct TlsContext::Impl {
   Impl(TlsFiles its_files, std::string its_name, LogSink its_log_sink, TlsRules its_rules)
       : files(std::move(its_files)),
         rules(std::move(its_rules)),
+        is_of_node(!its_name.empty()),
         name(rules.identity == TlsIdentity::node ? std::move(its_name) : ""),
         log_sink(std::move(its_log_sink)) {}
   void refresh(Instant now);
+  void refresh_revocations();
+  [[nodiscard]] std::size_t digest_of_certificates() const {
+    return digest_of({files.cert, files.key, files.ca, rules.connect_cert, rules.connect_key});
+  }
   void use(LoadedFiles loaded);
   void warn_of_expiry();
   [[nodiscard]] Result<LoadedFiles> load_changed() const;
@@ -220,6 +265,7 @@ struct TlsContext::Impl {
 
   const TlsFiles files;
   const TlsRules rules;
+  const bool is_of_node;   // other nodes see the certificate
   const std::string name;  // empty: the certificate need not name a node
   const LogSink log_sink;
   std::mutex mutex;  // guards the members below
@@ -227,6 +273,8 @@ struct TlsContext::Impl {
   std::size_t digest = 0;  // of the files in use
   std::string refusal;     // why the present files are not in use, as logged
   LoadedFiles in_use;
+  std::size_t digest_of_list = 0;  // as it was read last
+  const std::shared_ptr<Revocations> revocations = std::make_shared<Revocations>();
   std::vector<Expiry> expiries;
   std::int64_t warned_at = 0;  // seconds since 1970
 };
@@ -236,6 +284,9 @@ void TlsContext::Impl::use(LoadedFiles loaded) {
   SSL_CTX* const context = in_use.context.get();
   expiries = {{"tls_cert", first_expiry(certificates_of_cert(context))}};
   if (has_file_of_ca(files, rules)) expiries.push_back({"tls_ca", first_expiry(certificates_of_ca(context))});
+  if (in_use.for_connecting != nullptr) {
+    expiries.push_back({"tls_connect_cert", first_expiry(certificates_of_cert(in_use.for_connecting.get()))});
+  }
   warned_at = 0;
 }
 
@@ -249,7 +300,8 @@ void TlsContext::Impl::warn_of_expiry() {
     std::tm parts{};
     std::array<char, 32> date{};
     std::strftime(date.data(), date.size(), "%Y-%m-%dT%H:%M:%SZ", ::gmtime_r(&end, &parts));
-    say(LogLevel::warning, setting + ": a certificate in " + (setting == "tls_ca" ? files.ca : files.cert) +
+    const std::string& file = setting == "tls_ca" ? files.ca : setting == "tls_cert" ? files.cert : rules.connect_cert;
+    say(LogLevel::warning, setting + ": a certificate in " + file +
                                (at < now ? " expired at " : " expires at ") + date.data() +
                                "; renew it, because connections that need it fail from then on");
   }
@@ -261,16 +313,35 @@ Result<LoadedFiles> TlsContext::Impl::load_changed() const {
   auto changed = load_all(files, name, rules);
   if (!changed) return changed;
   if (const Result<> current = check_dates(changed->context.get(), files); !current) return fail(current);
-  if (name.empty()) return changed;
-  const Result<> accepted = check_handshake(changed->context.get(), files);
-  if (!accepted && check_handshake(in_use.context.get(), files)) return fail(accepted);
+  if (!is_of_node) return changed;
+  // The filter may refuse the present certificate too, for example because it allows only the other nodes.
+  for (const bool has_filter : {false, true}) {
+    const Result<> accepted = check_handshake(*changed, files, rules, has_filter);
+    if (!accepted && check_handshake(in_use, files, rules, has_filter)) return fail(accepted);
+  }
   return changed;
 }
 
+void TlsContext::Impl::refresh_revocations() {
+  const std::size_t found = digest_of({rules.crl});
+  const bool was_in_doubt = in_use.filter->is_in_doubt();
+  if (std::exchange(digest_of_list, found) == found && !was_in_doubt) return;
+  auto filter = CertificateFilter::load(rules);
+  if (!filter && was_in_doubt) return;
+  filter ? say(LogLevel::info, "tls_crl: " + rules.crl + " has changed, and is in force")
+         : say(LogLevel::error, "new connections are refused until this is mended: " + filter.error().text);
+  in_use.filter = std::make_shared<const CertificateFilter>(filter ? std::move(*filter) : in_use.filter->in_doubt());
+  const std::lock_guard lock(revocations->mutex);
+  revocations->filter = in_use.filter;
+  ++revocations->changes;
+}
+
 void TlsContext::Impl::refresh(Instant now) {
-  if (checked_at != Instant{} && now - checked_at < check_interval) return;
+  const bool is_due = checked_at == Instant{} || now - checked_at >= check_interval;
+  if (is_due || in_use.filter->is_in_doubt()) refresh_revocations();  // it may only have been half written
+  if (!is_due) return;
   checked_at = now;
-  const std::size_t found = digest_of(files, rules);
+  const std::size_t found = digest_of_certificates();
   if (found == digest) return refusal.clear();
   // Refused files are tried again, because a certificate may only be too early for this clock.
   auto changed = load_changed();
@@ -291,11 +362,12 @@ Result<std::shared_ptr<TlsContext>> TlsContext::load(TlsFiles files, std::string
                                                      TlsRules rules) {
   if (!files.is_on()) return nullptr;
   auto impl = std::make_unique<Impl>(std::move(files), std::move(name), std::move(log_sink), std::move(rules));
-  impl->digest = digest_of(impl->files, impl->rules);
+  impl->digest = impl->digest_of_certificates();
+  impl->digest_of_list = digest_of({impl->rules.crl});
   auto loaded = load_all(impl->files, impl->name, impl->rules);
   if (!loaded) return fail(loaded);
   impl->use(std::move(*loaded));
-  const Result<> accepted = impl->name.empty() ? Result<>() : check_handshake(impl->in_use.context.get(), impl->files);
+  const Result<> accepted = impl->name.empty() ? Result<>() : check_handshake(impl->in_use, impl->files, impl->rules);
   if (!accepted) impl->say(LogLevel::error, "other nodes will refuse this one: " + accepted.error().text);
   return std::shared_ptr<TlsContext>(new TlsContext(std::move(impl)));
 }
@@ -305,7 +377,7 @@ Result<> TlsContext::check(const TlsFiles& files, const std::string& name, const
   const bool names_nodes = rules.identity == TlsIdentity::node;
   const auto loaded = load_all(files, names_nodes ? name : "", rules);
   if (!loaded) return fail(loaded);
-  return names_nodes ? check_handshake(loaded->context.get(), files) : check_dates(loaded->context.get(), files);
+  return names_nodes ? check_handshake(*loaded, files, rules) : check_dates(loaded->context.get(), files);
 }
 
 bool TlsContext::names_nodes() const { return impl_->rules.identity == TlsIdentity::node; }
@@ -333,6 +405,8 @@ Result<std::unique_ptr<TlsStream>> TlsContext::begin(bool is_connecting, Instant
   {
     const std::lock_guard lock(impl_->mutex);
     impl_->refresh(now);
+    stream->revocations = impl_->revocations;
+    stream->changes_seen = impl_->revocations->changes;
     stream->handshake = {.is_connecting = is_connecting, .is_http = is_http, .server = server};
     stream->ssl = new_connection(impl_->in_use, impl_->files, impl_->rules, stream->handshake);
   }
@@ -347,6 +421,11 @@ Result<std::unique_ptr<TlsStream>> TlsContext::begin(bool is_connecting, Instant
     SSL_set_accept_state(ssl);
   }
   return std::make_unique<TlsStream>(std::move(stream));
+}
+
+void watch_files(node::Loop& loop, std::shared_ptr<TlsContext> tls) {
+  tls->look_at_files(loop.now());
+  loop.wake_at(loop.now() + check_interval, [&loop, tls = std::move(tls)] { watch_files(loop, tls); });
 }
 
 }  // namespace zraft::net

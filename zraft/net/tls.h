@@ -69,8 +69,9 @@ class TlsStream {
 };
 
 // The certificates of this process. Files that have changed are loaded again, at most once a second. If they cannot be
-// used, this is logged, and the previous ones stay in use. All networks and servers of a node share one object, so that
-// they use the same certificates at any time. Thread-safe.
+// used, this is logged, and the previous ones stay in use. The list of revoked certificates is loaded on its own, and
+// also ends open connections. While it cannot be read, new ones are refused. All networks and servers of a node share
+// one object, so that they use the same certificates at any time. Thread-safe.
 class TlsContext {
  public:
   // Loads the files. `name`: of this node, for which the certificate must be; empty: a client. Returns null without
@@ -94,7 +95,7 @@ class TlsContext {
   void look_at_files(Instant now);
 
   struct Expiry {
-    std::string setting;  // tls_cert or tls_ca
+    std::string setting;  // tls_cert, tls_ca or tls_connect_cert
     std::int64_t at = 0;  // of the first certificate of this file to expire, in seconds since 1970
   };
   [[nodiscard]] std::vector<Expiry> expiries() const;  // of the files in use
@@ -107,5 +108,8 @@ class TlsContext {
   explicit TlsContext(std::unique_ptr<Impl> impl);
   std::unique_ptr<Impl> impl_;
 };
+
+// Calls look_at_files() now, and then regularly while the loop runs. Call it on the loop.
+void watch_files(node::Loop& loop, std::shared_ptr<TlsContext> tls);
 
 }  // namespace zraft::net

@@ -33,6 +33,7 @@ std::string refused_here(long reason) {
     case X509_V_ERR_CERT_HAS_EXPIRED: return "has a certificate that has expired; replace it there";
     case X509_V_ERR_CERT_NOT_YET_VALID: return "has a certificate that is not valid yet; check the clocks";
     case X509_V_ERR_INVALID_PURPOSE: return "has a certificate for another purpose, for example a client's";
+    case X509_V_ERR_UNABLE_TO_GET_CRL: return "may be revoked, because that list cannot be read here; mend its file";
     case X509_V_ERR_CERT_REVOKED: return "has a certificate that is revoked; replace it there";
     case X509_V_ERR_CERT_REJECTED:
       return "has a name that is not allowed here (client certificate authentication failed); allow it, or replace "

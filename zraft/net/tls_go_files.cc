@@ -5,13 +5,13 @@
 
 #include <openssl/err.h>
 #include <openssl/evp.h>
+#include <openssl/pem.h>
 
 #include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <memory>
-#include <optional>
 #include <ranges>
 #include <set>
 #include <span>
@@ -19,41 +19,10 @@
 #include <vector>
 
 #include "zraft/net/tls_go_certificate.h"
+#include "zraft/net/tls_pem.h"
 
 namespace zraft::net {
 namespace {
-
-struct PemBlock {
-  std::string type;
-  std::vector<unsigned char> der;  // may end with zeros, for the padding of base64
-};
-
-// Unlike OpenSSL's reader, this one takes blank lines within a block, and goes on after a damaged block.
-std::vector<PemBlock> pem_blocks_in(const std::string& path) {
-  constexpr std::string_view begin = "-----BEGIN ";
-  constexpr std::string_view dashes = "-----";
-  constexpr std::string_view byte_order_mark = "\xef\xbb\xbf";
-  std::vector<PemBlock> blocks;
-  std::optional<std::string> type;
-  std::vector<unsigned char> base64;
-  std::ifstream file(path);
-  for (std::string line; std::getline(file, line);) {
-    line.erase(line.find_last_not_of(" \t\r") + 1);
-    if (line.starts_with(byte_order_mark)) line.erase(0, byte_order_mark.size());
-    if (line.starts_with(begin) && line.ends_with(dashes)) {
-      type = line.substr(begin.size(), line.size() - begin.size() - dashes.size());
-      base64.clear();
-    } else if (type && line == "-----END " + *type + "-----") {
-      PemBlock block{.type = *std::exchange(type, std::nullopt), .der = std::vector<unsigned char>(base64.size())};
-      const int size = EVP_DecodeBlock(block.der.data(), base64.data(), static_cast<int>(base64.size()));
-      block.der.resize(static_cast<std::size_t>(std::max(size, 0)));
-      if (size > 0) blocks.push_back(std::move(block));
-    } else if (type && !line.contains(':')) {  // a line with a colon is a header
-      std::ranges::copy_if(line, std::back_inserter(base64), [](char c) { return c != ' ' && c != '\t'; });
-    }
-  }
-  return blocks;
-}
 
 using OwnedCertificate = std::unique_ptr<X509, decltype(&X509_free)>;
 
@@ -70,16 +39,14 @@ Result<> check_as_go(X509* certificate, const std::string& subject) {
   return {};
 }
 
-// The type of the block says nothing about the format of the key.
-bool use_first_key(SSL_CTX* context, const std::string& path) {
-  for (const PemBlock& block : pem_blocks_in(path)) {
-    if (!(" " + block.type).ends_with(" PRIVATE KEY")) continue;
-    const unsigned char* bytes = block.der.data();
-    const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(
-        d2i_AutoPrivateKey(nullptr, &bytes, static_cast<long>(block.der.size())), EVP_PKEY_free);
-    return key != nullptr && SSL_CTX_use_PrivateKey(context, key.get()) == 1 && SSL_CTX_check_private_key(context) == 1;
-  }
-  return false;
+// The type of the block says nothing about the format of a plain key. Some tools encrypt one with an empty password.
+EVP_PKEY* decode_key(const PemBlock& block) {
+  const unsigned char* bytes = block.der.data();
+  const int size = static_cast<int>(block.der.size());
+  if (EVP_PKEY* const plain = d2i_AutoPrivateKey(nullptr, &bytes, size)) return plain;
+  const std::unique_ptr<BIO, decltype(&BIO_free)> source(BIO_new_mem_buf(block.der.data(), size), BIO_free);
+  const auto no_password = [](char*, int, int, void*) { return 0; };
+  return source == nullptr ? nullptr : d2i_PKCS8PrivateKey_bio(source.get(), nullptr, no_password, nullptr);
 }
 
 // A handshake has room for 64 KiB of names. A client must not get only some of them, and takes none to mean any.
@@ -132,9 +99,31 @@ void use_algorithms_of_go(SSL_CTX* context) {
   SSL_CTX_set_max_cert_list(context, chain_bytes_max);
 }
 
+Result<> load_key(SSL_CTX* context, const std::string& cert_file, const std::string& key_file) {
+  const auto blocks = read_pem("tls_key", key_file);
+  if (!blocks) return fail(blocks);
+  const auto block =
+      std::ranges::find_if(*blocks, [](auto& one) { return (" " + one.type).ends_with(" PRIVATE KEY"); });
+  const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(block == blocks->end() ? nullptr : decode_key(*block),
+                                                                EVP_PKEY_free);
+  const auto is_its = [&key](const X509* one) { return key != nullptr && X509_check_private_key(one, key.get()) == 1; };
+  if (is_its(SSL_CTX_get0_certificate(context)) && SSL_CTX_use_PrivateKey(context, key.get()) == 1) return {};
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(context, static_cast<void*>(&chain));
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    if (!is_its(sk_X509_value(chain, i))) continue;
+    return fail(Code::bad_request, "tls_cert: " + cert_file + " has its certificates in the wrong order; put that of " +
+                                       key_file + " first, and those of the CAs after it");
+  }
+  return fail(Code::bad_request, "tls_key: " + key_file + " must have the private key of the certificate in " +
+                                     cert_file + ", in PEM format and without a password");
+}
+
 Result<> load_pair_as_go(SSL_CTX* context, const std::string& cert_file, const std::string& key_file) {
   const std::string subject = "tls_cert: " + cert_file;
-  std::vector<PemBlock> blocks = pem_blocks_in(cert_file);
+  auto read = read_pem("tls_cert", cert_file);
+  if (!read) return fail(read);
+  std::vector<PemBlock>& blocks = *read;
   std::erase_if(blocks, [](const PemBlock& block) { return block.type != "CERTIFICATE"; });
   if (blocks.empty()) return fail(Code::bad_request, subject + " has no certificate in PEM format");
   const OwnedCertificate leaf = decode_certificate(blocks.front());
@@ -149,14 +138,14 @@ Result<> load_pair_as_go(SSL_CTX* context, const std::string& cert_file, const s
       return fail(Code::bad_request, subject + " is damaged; replace the file");
     }
   }
-  if (use_first_key(context, key_file)) return {};
-  return fail(Code::bad_request, "tls_key: " + key_file + " must have the private key of the certificate in " +
-                                     cert_file + ", in PEM format and without a password");
+  return load_key(context, cert_file, key_file);
 }
 
 Result<> load_authorities_as_go(SSL_CTX* context, const std::string& file) {
   std::vector<OwnedCertificate> trusted;
-  for (const PemBlock& block : pem_blocks_in(file)) {
+  const auto blocks = read_pem("tls_ca", file);
+  if (!blocks) return fail(blocks);
+  for (const PemBlock& block : *blocks) {
     OwnedCertificate authority = decode_certificate(block);
     if (authority == nullptr && block.type != "CERTIFICATE") continue;
     if (Result<> good = check_as_go(authority.get(), "tls_ca: a certificate in " + file); !good) return good;
@@ -172,7 +161,7 @@ Result<> load_authorities_as_go(SSL_CTX* context, const std::string& file) {
 void load_system_authorities_as_go(SSL_CTX* context) {
   std::set<std::vector<unsigned char>> seen;
   for (const std::string& file : files_of_system_authorities()) {
-    for (const PemBlock& block : pem_blocks_in(file)) {
+    for (const PemBlock& block : parse_pem(read_tls_file({}, file).value_or("")).blocks) {
       if (block.type != "CERTIFICATE" || !seen.insert(block.der).second) continue;
       const OwnedCertificate authority = decode_certificate(block);
       if (authority != nullptr) X509_STORE_add_cert(SSL_CTX_get_cert_store(context), authority.get());

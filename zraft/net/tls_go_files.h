@@ -15,7 +15,9 @@ namespace zraft::net {
 // Gives the context the signature algorithms of Go, in place of OpenSSL's security level.
 void use_algorithms_of_go(SSL_CTX* context);
 
-// Both require that the files are readable. Errors: bad_request; the text begins with the setting.
+// Errors of these three: bad_request; the text begins with the setting. load_key() is for all identities, and requires
+// that the context has the certificates.
+[[nodiscard]] Result<> load_key(SSL_CTX* context, const std::string& cert_file, const std::string& key_file);
 [[nodiscard]] Result<> load_pair_as_go(SSL_CTX* context, const std::string& cert_file, const std::string& key_file);
 // As a server, the context then names these CAs, so that a client with several certificates can choose.
 [[nodiscard]] Result<> load_authorities_as_go(SSL_CTX* context, const std::string& file);

@@ -7,26 +7,23 @@
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
-#include <cstring>
-#include <fstream>
 #include <string_view>
 #include <utility>
 
 #include "zraft/net/tls_go_chain.h"
 #include "zraft/net/tls_go_files.h"
+#include "zraft/net/tls_pem.h"
 
 namespace zraft::net {
 namespace {
 
-// Null: the node connects to itself.
 const Handshake* handshake_of(const SSL* ssl) { return static_cast<const Handshake*>(SSL_get_app_data(ssl)); }
 
 // OpenSSL calls this for each certificate of the chain.
 int apply_filter(int is_trusted, X509_STORE_CTX* chain) {
   const Handshake* const handshake =
       handshake_of(static_cast<SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx())));
-  if (is_trusted != 1 || handshake == nullptr) return is_trusted;
+  if (is_trusted != 1) return is_trusted;
   const int verdict =
       handshake->filter->judge(X509_STORE_CTX_get_current_cert(chain), X509_STORE_CTX_get_error_depth(chain) == 0);
   if (verdict != X509_V_OK) X509_STORE_CTX_set_error(chain, verdict);
@@ -49,7 +46,7 @@ constexpr std::string_view http_protocols = "\x02h2\x08http/1.1";
 // Chooses the first of our protocols that the client offers. A stream of frames has none, and ignores the offer.
 int choose_protocol(SSL* ssl, const unsigned char** chosen, unsigned char* chosen_size, const unsigned char* offered,
                     unsigned int offered_size, void* /*unused*/) {
-  if (handshake_of(ssl) == nullptr || !handshake_of(ssl)->is_http) return SSL_TLSEXT_ERR_NOACK;
+  if (!handshake_of(ssl)->is_http) return SSL_TLSEXT_ERR_NOACK;
   unsigned char* found = nullptr;
   const int result =
       SSL_select_next_proto(&found, chosen_size, reinterpret_cast<const unsigned char*>(http_protocols.data()),
@@ -58,10 +55,21 @@ int choose_protocol(SSL* ssl, const unsigned char** chosen, unsigned char* chose
   return result == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
 
-Result<> check_readable(const std::string& setting, const std::string& path) {
-  if (path.empty()) return fail(Code::bad_request, setting + " is missing; TLS needs tls_cert, tls_key and tls_ca");
-  if (std::ifstream(path).good()) return {};
-  return fail(Code::bad_request, setting + ": cannot read " + path + ": " + std::strerror(errno));
+// Skips blocks of other types, such as a key in the same file.
+Result<std::vector<Owned<X509>>> certificates_in(const std::string& setting, const std::string& path) {
+  const auto blocks = read_pem(setting, path);
+  if (!blocks) return fail(blocks);
+  std::vector<Owned<X509>> all;
+  for (const PemBlock& block : *blocks) {
+    if (!block.type.ends_with("CERTIFICATE")) continue;
+    const unsigned char* bytes = block.der.data();
+    const auto decode = block.type.starts_with("TRUSTED") ? d2i_X509_AUX : d2i_X509;
+    if (all.emplace_back(decode(nullptr, &bytes, static_cast<long>(block.der.size()))) != nullptr) continue;
+    return fail(Code::bad_request,
+                setting + ": certificate " + std::to_string(all.size()) + " in " + path + " is damaged; copy it again");
+  }
+  if (all.empty()) return fail(Code::bad_request, setting + ": " + path + " has no certificate in PEM format");
+  return all;
 }
 
 Result<> check_name(SSL_CTX* context, const std::string& file, const std::string& name) {
@@ -88,40 +96,30 @@ Result<> load_authorities(SSL_CTX* context, const TlsFiles& files, const TlsRule
     load_system_authorities_as_go(context);
     return {};
   }
-  if (Result<> readable = check_readable("tls_ca", files.ca); !readable) return readable;
   if (rules.identity != TlsIdentity::node) return load_authorities_as_go(context, files.ca);
-  if (SSL_CTX_load_verify_file(context, files.ca.c_str()) != 1) {
-    return fail(Code::bad_request, "tls_ca: " + files.ca + " has no certificate in PEM format");
-  }
+  const auto authorities = certificates_in("tls_ca", files.ca);
+  if (!authorities) return fail(authorities);
+  for (const Owned<X509>& one : *authorities) X509_STORE_add_cert(SSL_CTX_get_cert_store(context), one.get());
   if (can_verify(context)) return {};
   return fail(Code::bad_request, "tls_ca: " + files.ca + " is not the certificate of a CA; use that of the CA, ca.crt");
 }
 
 Result<> load_pair(SSL_CTX* context, const TlsFiles& files) {
-  if (SSL_CTX_use_certificate_chain_file(context, files.cert.c_str()) != 1) {
-    const unsigned long error = ERR_peek_last_error();
-    const char* const reason = ERR_reason_error_string(error);
-    if (const int code = ERR_GET_REASON(error);
-        reason != nullptr && ERR_GET_LIB(error) == ERR_LIB_SSL &&
-        (code == SSL_R_EE_KEY_TOO_SMALL || code == SSL_R_CA_KEY_TOO_SMALL || code == SSL_R_CA_MD_TOO_WEAK)) {
-      return fail(Code::bad_request, "tls_cert: " + files.cert + " is too weak (" + reason +
-                                         "); use RSA with 2048 bits or more, or P-256, and SHA-256");
-    }
-    return fail(Code::bad_request, "tls_cert: " + files.cert + " has no certificate in PEM format");
+  const auto chain = certificates_in("tls_cert", files.cert);
+  if (!chain) return fail(chain);
+  for (const Owned<X509>& one : *chain) {
+    const bool is_first = one == chain->front();
+    if ((is_first ? SSL_CTX_use_certificate(context, one.get()) : SSL_CTX_add1_chain_cert(context, one.get())) == 1)
+      continue;
+    const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
+    return fail(Code::bad_request, "tls_cert: " + files.cert + " is too weak (" +
+                                       (reason == nullptr ? "or unusual" : reason) +
+                                       "); use RSA with 2048 bits or more, or P-256, and SHA-256");
   }
-  // OpenSSL keeps a pair for each type of key. So it takes a key of another type, which then has no certificate.
-  if (SSL_CTX_use_PrivateKey_file(context, files.key.c_str(), SSL_FILETYPE_PEM) != 1 ||
-      SSL_CTX_check_private_key(context) != 1) {
-    return fail(Code::bad_request, "tls_key: " + files.key + " must have the private key of the certificate in " +
-                                       files.cert + ", in PEM format and without a password");
-  }
-  return {};
+  return load_key(context, files.cert, files.key);
 }
 
 Result<Owned<SSL_CTX>> load_files(const TlsFiles& files, const std::string& name, const TlsRules& rules) {
-  for (const auto& [setting, path] : {std::pair("tls_cert", files.cert), {"tls_key", files.key}}) {
-    if (const Result<> readable = check_readable(setting, path); !readable) return fail(readable);
-  }
   auto context = new_context(rules);
   if (!context) return context;
   SSL_CTX* const raw = context->get();
@@ -148,8 +146,6 @@ Result<Owned<SSL_CTX>> new_context(const TlsRules& rules) {
   SSL_CTX_set_session_cache_mode(raw, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(raw, 0);
   SSL_CTX_set_alpn_select_cb(raw, choose_protocol, nullptr);
-  // Without this, OpenSSL would ask for the password on the terminal.
-  SSL_CTX_set_default_passwd_cb(raw, [](char*, int, int, void*) { return 0; });
   if (rules.identity == TlsIdentity::node) return context;
   use_algorithms_of_go(raw);
   if (!rules.completes_chain) SSL_CTX_set_mode(raw, SSL_MODE_NO_AUTO_CHAIN);

@@ -24,6 +24,7 @@ namespace zraft::net {
 struct FreeOpenSsl {
   void operator()(SSL* ssl) const { SSL_free(ssl); }
   void operator()(SSL_CTX* context) const { SSL_CTX_free(context); }
+  void operator()(X509* certificate) const { X509_free(certificate); }
   void operator()(GENERAL_NAMES* names) const { GENERAL_NAMES_free(names); }
   void operator()(X509_STORE_CTX* chain) const { X509_STORE_CTX_free(chain); }
   void operator()(STACK_OF(X509) * all) const { sk_X509_pop_free(all, X509_free); }

@@ -3,7 +3,6 @@
 // See tls_rules.h.
 #include "zraft/net/tls_rules.h"
 
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include <algorithm>
@@ -11,6 +10,7 @@
 #include <string_view>
 
 #include "zraft/net/tcp_socket.h"
+#include "zraft/net/tls_pem.h"
 
 namespace zraft::net {
 namespace {
@@ -101,21 +101,40 @@ Result<CertificateFilter> CertificateFilter::load(const TlsRules& rules) {
   filter.names_ = rules.allowed_names;
   filter.hosts_ = rules.allowed_hosts;
   if (rules.crl.empty()) return filter;
-  const std::unique_ptr<BIO, decltype(&BIO_free)> file(BIO_new_file(rules.crl.c_str(), "rb"), BIO_free);
-  bool has_list = false;
-  if (file != nullptr) {
-    while (add_serials(PEM_read_bio_X509_CRL(file.get(), nullptr, nullptr, nullptr), filter.revoked_)) has_list = true;
-    if (!has_list && BIO_ctrl(file.get(), BIO_CTRL_RESET, 0, nullptr) == 0) {
-      has_list = add_serials(d2i_X509_CRL_bio(file.get(), nullptr), filter.revoked_);
-    }
+  const Result<Bytes> text = read_tls_file("tls_crl", rules.crl);
+  if (!text) return fail(text);
+  const auto refuse = [&rules](const std::string& why) {
+    return fail(Code::bad_request, "tls_crl: " + rules.crl + " " + why);
+  };
+  const PemFile pem = parse_pem(*text);
+  if (!pem.problem.empty()) return refuse(pem.problem);
+  std::vector<unsigned char> lists;
+  if (pem.blocks.empty()) lists.assign(text->begin(), text->end());
+  for (const PemBlock& block : pem.blocks) {
+    if (block.type == "X509 CRL") lists.insert(lists.end(), block.der.begin(), block.der.end());
   }
-  if (has_list) return filter;
-  return fail(Code::bad_request,
-              "tls_crl: " + rules.crl + " must be a list of revoked certificates, in DER or PEM format");
+  if (!pem.blocks.empty() && text->contains('\x06')) return refuse("mixes DER and PEM; use one format");  // an OID
+  const unsigned char* const end = lists.data() + lists.size();
+  for (const unsigned char* at = lists.data();
+       at != end && add_serials(d2i_X509_CRL(nullptr, &at, end - at), filter.revoked_);) {
+    if (std::all_of(at, end, [](unsigned char c) { return c == '\n' || c == '\r'; })) return filter;
+  }
+  return refuse("must be a list of revoked certificates, in DER or PEM format, and whole");
+}
+
+CertificateFilter CertificateFilter::in_doubt() const {
+  CertificateFilter copy = *this;
+  copy.is_in_doubt_ = true;
+  return copy;
+}
+
+bool CertificateFilter::is_revoked(const X509* certificate) const {
+  return revoked_.contains(serial_of(X509_get0_serialNumber(certificate)));
 }
 
 int CertificateFilter::judge(X509* certificate, bool is_leaf) const {
-  if (revoked_.contains(serial_of(X509_get0_serialNumber(certificate)))) return X509_V_ERR_CERT_REVOKED;
+  if (is_in_doubt_) return X509_V_ERR_UNABLE_TO_GET_CRL;
+  if (is_revoked(certificate)) return X509_V_ERR_CERT_REVOKED;
   if (!is_leaf) return X509_V_OK;
   const auto is_its = [certificate](const std::string& host) { return is_certificate_for(certificate, host); };
   const bool has_name = names_.empty() || std::ranges::find(names_, common_name_of(certificate)) != names_.end();
@@ -124,10 +143,9 @@ int CertificateFilter::judge(X509* certificate, bool is_leaf) const {
 
 // A revoked node cannot send messages, because each node sends them over the connections that it has opened.
 int CertificateFilter::judge_as_etcd(std::span<const GoCertificate> sent, CertificateRole role) const {
-  const auto is_revoked = [this](const GoCertificate& one) {
-    return revoked_.contains(serial_of(X509_get0_serialNumber(one.x509)));
-  };
-  if (role == CertificateRole::client && std::ranges::any_of(sent, is_revoked)) return X509_V_ERR_CERT_REVOKED;
+  const auto is_listed = [this](const GoCertificate& one) { return is_revoked(one.x509); };
+  if (role == CertificateRole::client && is_in_doubt_) return X509_V_ERR_UNABLE_TO_GET_CRL;
+  if (role == CertificateRole::client && std::ranges::any_of(sent, is_listed)) return X509_V_ERR_CERT_REVOKED;
   const GoCertificate& leaf = sent.front();
   const auto is_its = [&leaf](const std::string& host) { return has_host(leaf.names, host); };
   const bool has_name = names_.empty() || std::ranges::find(names_, common_name_of(leaf.x509)) != names_.end();

@@ -36,6 +36,10 @@ class CertificateFilter {
   // Reads the list of revoked certificates. It is trusted like the file of the CA, so neither its signature nor its
   // dates are checked. Errors: bad_request.
   static Result<CertificateFilter> load(const TlsRules& rules);
+  // A copy for the time in which the list cannot be read. Any certificate may be in it, so the judges refuse all.
+  [[nodiscard]] CertificateFilter in_doubt() const;
+  [[nodiscard]] bool is_in_doubt() const { return is_in_doubt_; }
+  [[nodiscard]] bool is_revoked(const X509* certificate) const;  // by the last list that could be read
 
   // Returns X509_V_OK, or the reason for a refusal. `is_leaf`: the certificate is the peer's own, not an authority's.
   [[nodiscard]] int judge(X509* certificate, bool is_leaf) const;
@@ -47,6 +51,7 @@ class CertificateFilter {
   std::set<std::string> revoked_;  // serial numbers
   std::vector<std::string> names_;
   std::vector<std::string> hosts_;
+  bool is_in_doubt_ = false;
 };
 
 }  // namespace zraft::net

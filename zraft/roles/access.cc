@@ -4,6 +4,7 @@
 #include "zraft/roles/access.h"
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <type_traits>
 #include <utility>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "zraft/kv/messages.h"
+#include "zraft/net/peer_name.h"
 #include "zraft/node/guarded.h"
 
 namespace zraft::roles {
@@ -20,19 +22,44 @@ constexpr std::size_t key_bytes_shown = 100;
 
 using Parts = std::vector<KeyAccess>;
 
-Role role_for(const net::RequestBody& request) {
-  return std::visit(
-      []<class Body>(const Body&) {
-        constexpr bool is_free = std::is_same_v<Body, net::GetStatus> || std::is_same_v<Body, net::AwaitStatus> ||
-                                 std::is_same_v<Body, net::CancelWatch>;
-        constexpr bool is_read = std::is_same_v<Body, net::Query> || std::is_same_v<Body, net::Watch> ||
-                                 std::is_same_v<Body, net::QueryChanges> || std::is_same_v<Body, net::SaveSnapshot>;
-        constexpr bool is_write = std::is_same_v<Body, net::Propose> || std::is_same_v<Body, net::SessionWrite> ||
-                                  std::is_same_v<Body, net::OpenSession> || std::is_same_v<Body, net::KeepAlive> ||
-                                  std::is_same_v<Body, net::CloseSession> || std::is_same_v<Body, net::SessionWrites>;
-        return is_free ? Role::none : is_read ? Role::read : is_write ? Role::write : Role::admin;
-      },
-      static_cast<const net::AnyRequest&>(request));
+// In the order of their numbers on the wire, which never change.
+constexpr auto rights_of_messages = [] {
+  constexpr std::array names{"Propose",       "Query",        "GetStatus",     "CheckPeer",
+                             "StartPeer",     "UndoPeer",     "ChangeMembers", "TransferLeadership",
+                             "DestroyPeer",   "SaveSnapshot", "OpenSession",   "SessionWrite",
+                             "KeepAlive",     "CloseSession", "Watch",         "CancelWatch",
+                             "RestorePeer",   "UpgradeGroup", "QueryChanges",  "AwaitStatus",
+                             "SessionWrites", "EnsureGroup"};
+  static_assert(names.size() == std::variant_size_v<net::AnyRequest>, "add the message here and to rights_table.h");
+  std::array<Right, names.size()> rows{};
+  std::ranges::transform(names, rows.begin(), [](const char* name) { return right_of(Port::listen, name); });
+  return rows;
+}();
+
+Role role_for(Need need) {
+  switch (need) {
+    case Need::nothing: return Role::none;
+    case Need::read_keys:
+    case Need::read_group:
+    case Need::read_all: return Role::read;
+    case Need::write_keys:
+    case Need::write_part:
+    case Need::write_group: return Role::write;
+    case Need::repair:
+    case Need::admin: return Role::admin;
+  }
+  UNREACHABLE("unknown need");
+}
+
+// A group that does not run here may be a store.
+bool needs_admin(const net::RequestBody& request, const Result<KeyFinder>& keys) {
+  const auto holds = [find = keys.value_or(kv::key_finder()).needs_admin](BytesView command) {
+    return find != nullptr && node::guarded([&] { return Result<bool>(find(command)); }).value_or(true);
+  };
+  if (const auto* propose = std::get_if<net::Propose>(&request)) return holds(propose->data);
+  if (const auto* write = std::get_if<net::SessionWrite>(&request)) return holds(write->data.bytes);
+  const auto* writes = std::get_if<net::SessionWrites>(&request);
+  return writes != nullptr && std::ranges::any_of(writes->commands.list, holds);
 }
 
 Result<Parts> parts_of_message(BytesView message, bool is_command, const Result<KeyFinder>& keys) {
@@ -60,7 +87,6 @@ Result<Parts> parts_of(const net::RequestBody& request, const Result<KeyFinder>&
   if (const auto* writes = std::get_if<net::SessionWrites>(&request)) return parts_of_commands(writes->commands, keys);
   if (const auto* query = std::get_if<net::Query>(&request)) return parts_of_message(query->data, false, keys);
   if (const auto* query = std::get_if<net::QueryChanges>(&request)) return parts_of_message(query->data, false, keys);
-  if (std::holds_alternative<net::SaveSnapshot>(request)) return Parts{KeyAccess{}};
   const auto* watch = std::get_if<net::Watch>(&request);
   if (watch == nullptr) return {};  // of a session
   if (!watch->after || !keys || keys->of_query == nullptr) return parts_of_message(watch->query, false, keys);
@@ -96,29 +122,38 @@ Error unknown_roles() {
                              "node"};
 }
 
-Result<> check_hosts(const KnownRoles& known, const net::RequestBody& request) {
-  raft::Membership wanted;
-  if (const auto* start = std::get_if<net::StartPeer>(&request)) {
-    wanted = start->membership;
-    // It joins a group, whose other members are not new.
-    if (wanted.find(start->self) == nullptr) wanted.members = {{start->self, start->peer}};
+// Decides what does not depend on keys. False: the client has rules, but none for the whole of this need.
+Result<bool> has_whole(const Rights& rights, const node::Principal* client, Need need, const std::string& group) {
+  using Kind = Rights::Kind;
+  if (need == Need::nothing || rights.kind == Kind::everything) return true;
+  if (rights.kind == Kind::repairs && need == Need::repair) return true;
+  if (rights.kind == Kind::other_node) {
+    if (need == Need::read_all || (need == Need::read_keys && group == roles_group)) return true;
+    return fail(Code::denied, "the node " + text_of(*client) + " has no member of the group " + roles_group +
+                                  ", so it may not send requests; use another node, or see zraft health");
   }
-  if (const auto* restore = std::get_if<net::RestorePeer>(&request)) wanted = restore->membership;
-  if (const auto* ensure = std::get_if<net::EnsureGroup>(&request)) wanted = ensure->first;
+  if (rights.kind != Kind::by_rules) return std::unexpected(unknown_roles());
+  return std::ranges::any_of(rights.rules, [&](const Rule& rule) {
+    return covers(rule, role_for(need), group) && (need == Need::read_all ? rule.group : rule.prefix).empty();
+  });
+}
+
+Result<> check_hosts(const KnownRoles& known, const net::RequestBody& request) {
+  if (membership_in(request).members.empty()) return {};
+  raft::Membership wanted = membership_in(request);
+  const auto* start = std::get_if<net::StartPeer>(&request);
+  // It joins a group, whose other members are not new. The leader adds this host to `_roles` before it adds the member.
+  if (start != nullptr && wanted.find(start->self) == nullptr) {
+    if (net::name_in(start->peer) == known.self) return {};
+    wanted.members = {{start->self, start->peer}};
+  }
   const std::vector<raft::Member> without = members_without_roles(known, wanted);
   if (without.empty()) return {};
   return std::unexpected(has_no_roles(without.front()));
 }
 
 Result<> check_new_roles(const KnownRoles& known, const node::Principal* client, BytesView bytes) {
-  const auto command = kv::decode_command(bytes);
-  const auto* transaction = command ? std::get_if<kv::Transaction>(&*command) : nullptr;
-  if (transaction == nullptr || transaction->writes.size() != 1 || transaction->writes.front().key != roles_key ||
-      !transaction->writes.front().value) {
-    return fail(Code::bad_request, std::string("the group ") + roles_group +
-                                       " contains only the roles of clients; change them with `zraft role`");
-  }
-  auto roles = parse_roles(*transaction->writes.front().value);
+  auto roles = roles_in_command(bytes);
   if (!roles) return fail(roles);
   if (roles->empty()) {
     return fail(Code::bad_request,
@@ -183,20 +218,42 @@ const std::string& group_of(const net::RequestBody& request) {
       static_cast<const net::AnyRequest&>(request));
 }
 
+const Right& right_of(const net::RequestBody& request) { return rights_of_messages.at(request.index()); }
+
+const raft::Membership& membership_in(const net::RequestBody& request) {
+  static const raft::Membership none;
+  if (const auto* start = std::get_if<net::StartPeer>(&request)) return start->membership;
+  if (const auto* restore = std::get_if<net::RestorePeer>(&request)) return restore->membership;
+  const auto* ensure = std::get_if<net::EnsureGroup>(&request);
+  return ensure == nullptr ? none : ensure->first;
+}
+
+Result<Roles> roles_in_command(BytesView bytes) {
+  const auto command = kv::decode_command(bytes);
+  const auto* transaction = command ? std::get_if<kv::Transaction>(&*command) : nullptr;
+  if (transaction == nullptr || transaction->writes.size() != 1 || transaction->writes.front().key != roles_key ||
+      !transaction->writes.front().value) {
+    return fail(Code::bad_request, std::string("the group ") + roles_group +
+                                       " contains only the roles of clients; change them with `zraft role`");
+  }
+  return parse_roles(*transaction->writes.front().value);
+}
+
 Result<> check_access(const Rights& rights, const node::Principal* client, const net::RequestBody& request,
                       const Result<KeyFinder>& keys) {
   if (rights.kind == Rights::Kind::everything) return {};
-  const Role role = role_for(request);
-  if (role == Role::none) return {};
-  if (rights.kind == Rights::Kind::unknown) return std::unexpected(unknown_roles());
+  const Need need = needs_admin(request, keys) ? Need::admin : right_of(request).need;
   const std::string& group = group_of(request);
+  const Result<bool> is_allowed = has_whole(rights, client, need, group);
+  if (!is_allowed) return fail(is_allowed);
+  if (*is_allowed) return {};
+  const Role role = role_for(need);
   const auto has = [&](Role needed, BytesView start) {
     return std::ranges::any_of(
         rights.rules, [&](const Rule& rule) { return covers(rule, needed, group) && start.starts_with(rule.prefix); });
   };
-  if (has(role, {})) return {};
   const bool has_some = std::ranges::any_of(rights.rules, [&](const Rule& rule) { return covers(rule, role, group); });
-  if (!has_some) return std::unexpected(denial(rights, client, describe(request, keys)));
+  if (!has_some || is_checked_by_port(need)) return std::unexpected(denial(rights, client, describe(request, keys)));
   const Result<Parts> parts = parts_of(request, keys);
   if (!parts) return fail(parts);
   for (const KeyAccess& part : *parts) {
@@ -206,12 +263,20 @@ Result<> check_access(const Rights& rights, const node::Principal* client, const
   return {};
 }
 
+Result<> check_right(const Rights& rights, const node::Principal* client, const Right& right,
+                     const std::string& group) {
+  const Result<bool> is_allowed = has_whole(rights, client, right.need, group);
+  if (!is_allowed) return fail(is_allowed);
+  if (*is_allowed) return {};
+  const Role role = role_for(right.need);
+  const std::vector<Rule> needed{{role, role == Role::admin || right.need == Need::read_all ? "" : group}};
+  return std::unexpected(denial(rights, client,
+                                "use " + std::string(right.name) + ", which needs the role " + text_of(needed) +
+                                    (right.need == Need::read_all ? " for all groups" : "")));
+}
+
 Result<> check_snapshot_access(const Rights& rights, const node::Principal* client) {
-  if (rights.kind == Rights::Kind::everything) return {};
-  if (rights.kind == Rights::Kind::unknown) return std::unexpected(unknown_roles());
-  const auto reads_all = [](const Rule& rule) { return rule.role >= Role::read && rule.group.empty(); };
-  if (std::ranges::any_of(rights.rules, reads_all)) return {};
-  return std::unexpected(denial(rights, client, "read snapshots, which needs the role read for all groups"));
+  return check_right(rights, client, right_of(Port::listen, "FetchSnapshot"), {});
 }
 
 Result<> check_effect_on_roles(const KnownRoles& known, const node::Principal* client,
@@ -234,7 +299,7 @@ std::vector<raft::Member> members_without_roles(const KnownRoles& known, const r
 }
 
 Error has_no_roles(const raft::Member& member) {
-  return {Code::bad_request, "the node " + member.peer.substr(0, member.peer.find('@')) +
+  return {Code::bad_request, "the node " + net::name_in(member.peer) +
                                  " does not know the roles of clients; first run: zraft add " + roles_group + " " +
                                  member.peer};
 }
@@ -277,7 +342,7 @@ Error only_single_writes() {
 
 bool is_administrative(const net::RequestBody& request) {
   if (is_write(request)) return group_of(request) == roles_group;
-  return role_for(request) == Role::admin && !std::holds_alternative<net::CheckPeer>(request);
+  return role_for(right_of(request).need) == Role::admin && !std::holds_alternative<net::CheckPeer>(request);
 }
 
 }  // namespace zraft::roles

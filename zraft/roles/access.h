@@ -1,15 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Decides whether a client may send a request. All requests of clients pass these checks, over connections and over
-// HTTP. A request needs:
-//
-//   nothing                            status, the end of a watch
-//   read, for its keys                 queries and watches
-//   write, for its keys                commands; `read` for the conditions of a transaction
-//   write, for any part of the group   the session itself: open, keep alive, close
-//   read, for the group                write a snapshot, as the first step of a backup
-//   read, for all groups               fetch a snapshot
-//   admin                              everything else, and all changes of the group `_roles`
+// HTTP. rights_table.h says what each needs. Changes of the group `_roles` and of etcd's users need the role `admin`.
 //
 // The group's state machine names the keys. If it does not, a request needs the role for the whole group.
 #pragma once
@@ -20,6 +12,7 @@
 #include "zraft/base/result.h"
 #include "zraft/kv/key_finder.h"
 #include "zraft/net/wire.h"
+#include "zraft/roles/rights_table.h"
 #include "zraft/roles/roles.h"
 
 namespace zraft::roles {
@@ -29,6 +22,10 @@ namespace zraft::roles {
 [[nodiscard]] Result<> check_access(const Rights& rights, const node::Principal* client,
                                     const net::RequestBody& request, const Result<KeyFinder>& keys = kv::key_finder());
 [[nodiscard]] Result<> check_snapshot_access(const Rights& rights, const node::Principal* client);
+// The same for a route or a call. If its need depends on keys, it passes only with a role for the whole group.
+[[nodiscard]] Result<> check_right(const Rights& rights, const node::Principal* client, const Right& right,
+                                   const std::string& group);
+[[nodiscard]] const Right& right_of(const net::RequestBody& request);
 
 // Checks that apply to everyone:
 // - A write to the group `_roles` must be valid roles. The client that writes them must remain an admin. So there is
@@ -42,6 +39,10 @@ namespace zraft::roles {
 // The members whose hosts have no member of the group `_roles`. The leader refuses those that are new in its group.
 [[nodiscard]] std::vector<raft::Member> members_without_roles(const KnownRoles& known, const raft::Membership& wanted);
 [[nodiscard]] Error has_no_roles(const raft::Member& member);
+// Of the group in which the request starts a member. It is empty for other requests.
+[[nodiscard]] const raft::Membership& membership_in(const net::RequestBody& request);
+// The roles that a command for the group `_roles` writes. Errors: bad_request.
+[[nodiscard]] Result<Roles> roles_in_command(BytesView bytes);
 
 // Limits the request to the sessions of this client, unless it is an admin. Opened sessions belong to the client. A
 // host may have set another client, for which it sends the request. `client` null: there is no TLS.

@@ -3,11 +3,12 @@
 // Reads the roles of clients from the member of the group `_roles` on this host, after its start and after each change.
 // If the group loses its majority, the roles that were read last stay in force.
 //
-// After a restart, this member may not have applied the newest roles yet. Until it has reached the commit index of the
-// leader, nothing is reported, and the host refuses clients.
+// A member that restarts or joins may not have applied the newest roles yet. Until it has reached the commit index of
+// the leader, it reports them as unknown.
 #pragma once
 
 #include <functional>
+#include <optional>
 
 #include "zraft/base/log_sink.h"
 #include "zraft/node/loop.h"
@@ -16,12 +17,18 @@
 
 namespace zraft::roles {
 
+[[nodiscard]] Bytes query_of_roles();
+[[nodiscard]] Result<Roles> roles_in_answer(BytesView answer);
+// All that the members of the group show.
+[[nodiscard]] KnownRoles unknown_roles_of(raft::GroupId group, const raft::Membership& membership);
+
 class RoleReader {
  public:
   using Report = std::function<void(KnownRoles)>;
 
-  // All references must outlive this object.
-  RoleReader(node::Loop& loop, node::Node& node, const LogSink& log_sink, Report report);
+  // All references must outlive this object. `unapplied`: newer roles in the log than the state has.
+  RoleReader(node::Loop& loop, node::Node& node, const LogSink& log_sink, Report report,
+             std::optional<Roles> unapplied);
   ~RoleReader() { loop_.cancel(timer_); }
   RoleReader(const RoleReader&) = delete;
   RoleReader& operator=(const RoleReader&) = delete;
@@ -32,7 +39,7 @@ class RoleReader {
  private:
   void read();
   void on_answer(const node::Reply& reply);
-  [[nodiscard]] Result<Roles> roles_in(const node::Reply& reply) const;
+  void report(KnownRoles::State state, Roles roles) const;
 
   node::Loop& loop_;
   node::Node& node_;

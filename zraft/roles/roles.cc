@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 #include <sstream>
 #include <utility>
 
@@ -23,6 +24,20 @@ std::string text_of(const Rule& rule) {
 // The text separates words by spaces and lines.
 bool is_word(const std::string& text) {
   return !text.empty() && std::ranges::none_of(text, [](unsigned char c) { return c <= ' ' || c == 0x7f; });
+}
+
+// Nothing: none of its names has roles of its own.
+std::optional<std::vector<Rule>> own_rules_of(const Roles& roles, const node::Principal& client) {
+  std::optional<std::vector<Rule>> rules;
+  std::vector<std::string> names = client.names;
+  if (!client.has(client.common_name)) names.push_back(client.common_name);
+  for (const std::string& name : names) {
+    const auto found = roles.find(name);
+    if (found == roles.end() || name == any_client) continue;
+    if (!rules) rules.emplace();
+    rules->insert(rules->end(), found->second.begin(), found->second.end());
+  }
+  return rules;
 }
 
 }  // namespace
@@ -84,32 +99,32 @@ bool is_admin(const Rights& rights) {
          std::ranges::find(rights.rules, Role::admin, &Rule::role) != rights.rules.end();
 }
 
+bool includes(const Rights& now, const Rights& before) {
+  if (is_admin(now) || is_admin(before)) return is_admin(now);
+  return std::ranges::all_of(before.rules, [&now](const Rule& old) {
+    return old.role == Role::none || std::ranges::any_of(now.rules, [&old](const Rule& rule) {
+      return rule.role >= old.role && (rule.group.empty() || rule.group == old.group) &&
+             old.prefix.starts_with(rule.prefix);
+    });
+  });
+}
+
 Rights rights_of(const KnownRoles& known, const node::Principal* principal, bool speaks_as_host) {
   if (principal == nullptr || known.state == KnownRoles::State::off) return {};
   const auto is_its = [principal](const std::string& host) { return principal->has(host); };
-  if (principal->may_be_host && std::ranges::any_of(known.hosts, is_its)) return {};
-  const bool is_host = principal->may_be_host && speaks_as_host;
-  if (known.state == KnownRoles::State::unknown) {
-    // Without the hosts, this member of `_roles` does not run. The certificate of a node must be able to repair it.
-    if (is_host || (principal->may_be_host && known.hosts.empty())) return {};
-    return {.kind = Rights::Kind::unknown};
+  if (principal->may_be_host && (is_its(known.self) || std::ranges::any_of(known.hosts, is_its))) return {};
+  const bool is_known = known.state == KnownRoles::State::known;
+  if (is_known && known.roles.empty()) return {};
+  std::optional<std::vector<Rule>> rules = own_rules_of(known.roles, *principal);
+  if (!rules && principal->may_be_host && speaks_as_host) {
+    return {.kind = is_known ? Rights::Kind::other_node : Rights::Kind::unknown};
   }
-  if (known.roles.empty()) return {};
-  Rights rights{.kind = Rights::Kind::by_rules};
-  bool is_named = false;
-  std::vector<std::string> names = principal->names;
-  if (!principal->has(principal->common_name)) names.push_back(principal->common_name);
-  for (const std::string& name : names) {
-    const auto found = known.roles.find(name);
-    if (found == known.roles.end() || name == any_client) continue;
-    is_named = true;
-    rights.rules.insert(rights.rules.end(), found->second.begin(), found->second.end());
-  }
-  if (is_named) return rights;
-  const auto others = known.roles.find(any_client);
-  if (is_host || (principal->may_be_host && others == known.roles.end())) return {};
-  if (others != known.roles.end()) rights.rules = others->second;
-  return rights;
+  if (!rules && known.roles.contains(any_client)) rules = known.roles.at(any_client);
+  Rights rights{.kind = Rights::Kind::by_rules, .rules = rules.value_or(std::vector<Rule>())};
+  if (is_known) return !rules && principal->may_be_host ? Rights() : rights;
+  // If not even the hosts are known, the certificate of any node must be able to repair this one.
+  const bool may_repair = is_admin(rights) || (principal->may_be_host && known.hosts.empty());
+  return {.kind = known.has_no_leader && may_repair ? Rights::Kind::repairs : Rights::Kind::unknown};
 }
 
 }  // namespace zraft::roles

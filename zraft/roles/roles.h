@@ -14,12 +14,14 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "zraft/base/bytes.h"
 #include "zraft/base/result.h"
 #include "zraft/node/network.h"
+#include "zraft/raft/numbers.h"
 
 namespace zraft::roles {
 
@@ -50,33 +52,48 @@ using Roles = std::map<std::string, std::vector<Rule>>;
 // Errors: bad_request, if the name cannot be stored.
 [[nodiscard]] Result<> check_client_name(const std::string& name);
 
-// What this host knows about the roles.
+// What this host knows about the roles (host/role_keeper.h).
 struct KnownRoles {
   enum class State : std::uint8_t {
-    off,      // this host has no member of the group `_roles`
-    unknown,  // it has one, which has not read the roles since its start
+    off,      // it has no reason to think that there is a group `_roles`
+    unknown,  // there may be one, and this host could not read its present roles
     known,
   };
   State state = State::off;
-  Roles roles = {};
-  std::vector<std::string> hosts = {};  // names of the hosts that have a member of the group
+  Roles roles = {};                      // while they are unknown: the newest ones on this host's disk
+  std::vector<std::string> hosts = {};   // names of the hosts that have a member of the group
+  std::set<std::string> addresses = {};  // of these hosts
+  raft::GroupId group = {};
+  std::string self = {};       // the name of this host
+  bool has_left = false;       // the group has roles, and its leader lists no member of this host
+  bool has_no_leader = false;  // this host has asked the others, so it may need a repair
+  friend bool operator==(const KnownRoles&, const KnownRoles&) = default;
 };
 
 // What one client may do.
 struct Rights {
-  enum class Kind : std::uint8_t { everything, unknown, by_rules };
+  enum class Kind : std::uint8_t {
+    everything,
+    unknown,
+    by_rules,
+    repairs,     // unknown, but it may do what needs Need::repair (rights_table.h)
+    other_node,  // a node that is not in the group `_roles`: it may read that group, and fetch snapshots
+  };
   Kind kind = Kind::everything;
   std::vector<Rule> rules = {};
   friend bool operator==(const Rights&, const Rights&) = default;
 };
+
+// True if `now` allows all that `before` did.
+[[nodiscard]] bool includes(const Rights& now, const Rights& before);
 
 // True if the client may do everything.
 [[nodiscard]] bool is_admin(const Rights& rights);
 
 // `principal` null: there is no TLS. Many certificates of clients are valid for servers too. So unless such a
 // certificate names a host of the group `_roles`, the roles of its names are in force, or else those of `*`. Without
-// any, it may do everything. `speaks_as_host`: the other side says that it is a host or its front end, as a host does
-// that has yet to join this group; `*` does not limit it.
+// any, it may do everything. `speaks_as_host`: the other side says that it is a host or its front end. If it has
+// neither a member of the group nor roles of its own, it is an `other_node`.
 [[nodiscard]] Rights rights_of(const KnownRoles& known, const node::Principal* principal, bool speaks_as_host = false);
 
 }  // namespace zraft::roles

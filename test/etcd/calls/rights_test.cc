@@ -2,6 +2,8 @@
 //
 // Calls of clients of etcd whose roles are limited.
 #include "test/etcd/calls/one_node.h"
+#include "zraft/etcd/calls/gates.h"
+#include "zraft/etcd/calls/key_value_calls.h"
 #include "zraft/etcd/calls/lease_calls.h"
 #include "zraft/etcd/calls/range_stream.h"
 #include "zraft/etcd/calls/snapshot_calls.h"
@@ -24,7 +26,11 @@ class RightsTest : public test::OneNode {
       const Result<> may = roles::check_access(roles::rights_of(roles_, &client), &client, request);
       loop_.post([may, then = std::move(then)]() mutable { may ? then(nullptr) : then(fail(may)); });
     };
-    serve_group({.group = {.authorise = authorise}, .whole_lists = 1});
+    const auto permit = [this](const node::Principal& client, const auto& /*from*/, const auto& right, auto then) {
+      then(roles::check_right(roles::rights_of(roles_, &client), &client, right, "kv"));
+    };
+    serve_group({.group = {.authorise = authorise, .permit = permit}, .whole_lists = 1});
+    add_key_value_calls(methods_, *group_);
     add_watch_calls(methods_, *group_);
     add_lease_calls(methods_, *group_);
     add_snapshot_calls(methods_, *group_);
@@ -179,6 +185,35 @@ TEST_F(RightsTest, RevocationsTakeTurnsToListTheirKeys) {
   }
   serve_for(1'000);
   for (const auto& one : told) EXPECT_EQ(one->end.value().code, Status::Code::ok);
+}
+
+TEST_F(RightsTest, ALeaseIsUsedByThoseWhoMayWriteItsKeys) {
+  apply(kv::KeepHistory{});
+  own(7, "app/lock");
+  own(8, "lock");
+  for (const std::int64_t lease : {7, 8}) {
+    pb::PutRequest put;
+    put.set_key("app/pin");
+    put.set_lease(lease);
+    EXPECT_EQ(call("/etcdserverpb.KV/Put", put)->answers.empty(), lease == 8);
+    pb::LeaseKeepAliveRequest renewal;
+    renewal.set_id(lease);
+    EXPECT_EQ(call("/etcdserverpb.Lease/LeaseKeepAlive", renewal)->answers.empty(), lease == 8);
+  }
+  EXPECT_EQ(call("/etcdserverpb.Lease/LeaseLeases", pb::LeaseLeasesRequest())->end->code,
+            Status::Code::permission_denied);
+}
+
+TEST_F(RightsTest, AStreamEndsAsSoonAsItsClientLosesARight) {
+  add_gates(methods_, *group_);
+  pb::WatchRequest request;
+  request.mutable_create_request()->set_key("app/a");
+  const auto told = call("/etcdserverpb.Watch/Watch", request);
+  for (const std::string loser : {"bob", "alice"}) {
+    EXPECT_FALSE(told->end.has_value());
+    group_->client.callers().on_roles_changed([&loser](const node::Principal& client) { return client.has(loser); });
+  }
+  EXPECT_EQ(told->end.value().code, Status::Code::unavailable);
 }
 
 TEST_F(RightsTest, ASnapshotIsForThoseWhoMayReadAllKeys) {

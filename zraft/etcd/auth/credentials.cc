@@ -11,6 +11,7 @@
 
 #include "zraft/base/base64.h"
 #include "zraft/etcd/files/sha256.h"
+#include "zraft/etcd/group/statuses.h"
 
 namespace zraft::etcd {
 namespace {
@@ -25,6 +26,11 @@ Bytes digest_of_token(BytesView token) {
   Sha256 sum;
   sum.add(token);
   return sum.end();
+}
+
+std::string claim_of_password(BytesView hash) {
+  constexpr std::size_t claim_bytes = 12;
+  return url_base64(digest_of_token(hash).substr(0, claim_bytes));
 }
 
 Result<Bytes> read_key_file(const std::string& path) {
@@ -86,10 +92,27 @@ kv::Caller Credentials::caller_of_jwt(const std::string& token) {
   return {.kind = kv::Caller::Kind::user, .name = claims.user, .revision = claims.revision};
 }
 
-Jwt::Claims Credentials::claims_for(const kv::Admitted& login) const {
+Jwt::Claims Credentials::claims_for(const kv::Admitted& login, BytesView hash) const {
   return {.user = login.user,
           .revision = login.rights_revision,
-          .expires = calendar_() + static_cast<std::int64_t>(settings_.token_seconds)};
+          .expires = calendar_() + static_cast<std::int64_t>(settings_.token_seconds),
+          .password = claim_of_password(hash)};
+}
+
+void Credentials::check_password_of_jwt(const Answers& call, bool asks_leader, Then<void> then) {
+  if (!jwt_ || !caller_of(call).revision) return then({});
+  const Jwt::Claims claims = verified_.at(call.token());
+  auto judge = [this, claims, then = std::move(then)](const StoreAnswer& read) mutable {
+    if (!read && !group_.callers().lacks_accounts(read.error())) return then(std::unexpected(read.error()));
+    const auto* const found = read ? std::get_if<kv::AccountsRead>(&*read) : nullptr;
+    const kv::Accounts now = found == nullptr ? kv::Accounts() : found->accounts;
+    // The store refuses a user who does not exist.
+    if (!now.is_on || now.revision <= claims.revision || now.users.empty()) return then({});
+    if (claims.password == claim_of_password(now.users.front().hash.value_or(""))) return then({});
+    then(std::unexpected(status_of(kv::Denial::old_revision)));
+  };
+  group_.read_allowed(nullptr, kv::ReadAccounts{kv::ReadAccounts::Part::password, claims.user}, std::move(judge),
+                      asks_leader ? &MemberReads::ask_newest : &MemberReads::ask_here);
 }
 
 // --- simple tokens ---

@@ -37,7 +37,10 @@ class Credentials {
 
   // Returns a new simple token, and puts its digest into `login`. Returns nothing if the system has no random numbers.
   [[nodiscard]] std::optional<std::string> draw_token(kv::LogIn& login) const;
-  [[nodiscard]] Jwt::Claims claims_for(const kv::Admitted& login) const;
+  [[nodiscard]] Jwt::Claims claims_for(const kv::Admitted& login, BytesView hash) const;
+  // As in etcd, the store takes an outdated JWT for all that needs no key, so one login can make several changes of
+  // users. This refuses a JWT whose password has changed since.
+  void check_password_of_jwt(const Answers& call, bool asks_leader, Then<void> then);
 
  private:
   [[nodiscard]] kv::Caller caller_of_jwt(const std::string& token);

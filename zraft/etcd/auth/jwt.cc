@@ -164,7 +164,8 @@ Result<Jwt> Jwt::with_keys(std::string_view algorithm, BytesView private_key, By
 std::optional<std::string> Jwt::sign(const Claims& claims) const {
   if (!key_->is_private) return std::nullopt;
   const nlohmann::json head{{"alg", key_->algorithm.name}, {"typ", "JWT"}};
-  const nlohmann::json body{{"username", claims.user}, {"revision", claims.revision}, {"exp", claims.expires}};
+  nlohmann::json body{{"username", claims.user}, {"revision", claims.revision}, {"exp", claims.expires}};
+  if (!claims.password.empty()) body["login"] = claims.password;
   std::string body_text;
   try {
     body_text = body.dump();
@@ -190,6 +191,7 @@ std::optional<Jwt::Claims> Jwt::verify(std::string_view token) const {
   constexpr double revision_max = 9e18;
   Claims claims{.user = body["username"].get<std::string>(),
                 .revision = static_cast<std::uint64_t>(std::clamp(body["revision"].get<double>(), 0.0, revision_max))};
+  if (body["login"].is_string()) claims.password = body["login"].get<std::string>();
   if (!read_time(body, "exp", claims.expires) || !read_time(body, "nbf", claims.not_before)) return std::nullopt;
   return claims;
 }

@@ -88,7 +88,9 @@ void write_change(const Desk& desk, const kv::ChangeAccounts& change, const Repl
       return reply.refuse(in_older_group(change, outcome.error()));
     const auto* done = result_or_end<kv::Admitted>(*reply.answers(), outcome);
     if (done == nullptr) return;
-    if (desk.log) desk.log(LogLevel::info, log_line_of(change) + ", for a client at " + reply.caller()->remote());
+    const node::Principal* const client = reply.caller()->client();
+    const std::string who = reply.caller()->remote() + (client == nullptr ? "" : ", " + quote_json(text_of(*client)));
+    if (desk.log) desk.log(LogLevel::info, log_line_of(change) + ", for a client at " + who);
     reply(answer_at<Answer>(group, done->revision));
   });
 }
@@ -225,11 +227,11 @@ void give_token(const Desk& desk, const kv::Admitted& login, const std::string& 
   reply(answer);
 }
 
-void give_jwt(const Desk& desk, const kv::Admitted& login, const LoginReply& reply) {
+void give_jwt(const Desk& desk, const kv::Admitted& login, BytesView hash, const LoginReply& reply) {
   const auto token = std::make_shared<std::optional<std::string>>();
   desk.hashes.run(
       reply.answers(), login.user,
-      [token, jwt = *desk.credentials.jwt(), claims = desk.credentials.claims_for(login)] {
+      [token, jwt = *desk.credentials.jwt(), claims = desk.credentials.claims_for(login, hash)] {
         *token = jwt.sign(claims);
       },
       [desk, login, token, reply] { *token ? give_token(desk, login, **token, reply) : reply.refuse(cannot_sign); });
@@ -241,9 +243,9 @@ void log_in(const Desk& desk, kv::LogIn login, const LoginReply& reply) {
     if (desk.credentials.settings().tokens == "simple") token = desk.credentials.draw_token(login);
     if (!token) return reply.refuse(status_of(kv::Denial::wrong_password));
   }
-  desk.group.write(nullptr, std::move(login), [desk, token, reply](const auto& outcome) {
+  desk.group.write(nullptr, login, [desk, token, hash = login.hash, reply](const auto& outcome) {
     const auto* done = result_or_end<kv::Admitted>(*reply.answers(), outcome);
-    if (done != nullptr) token ? give_token(desk, *done, *token, reply) : give_jwt(desk, *done, reply);
+    if (done != nullptr) token ? give_token(desk, *done, *token, reply) : give_jwt(desk, *done, hash, reply);
   });
 }
 

@@ -1,72 +1,112 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See gates.h. The ranks are those of etcd 3.7.
+// See gates.h.
 #include "zraft/etcd/calls/gates.h"
 
-#include <array>
 #include <memory>
 #include <string_view>
 #include <utility>
 
+#include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/rpc.pb.h"
 
 namespace zraft::etcd {
 namespace {
 
-// These methods have a gate, as do all methods of the services Cluster and Maintenance.
-constexpr std::array<std::string_view, 2> hashing_methods{"/etcdserverpb.Auth/UserAdd",
-                                                          "/etcdserverpb.Auth/UserChangePassword"};
+// A client retries a stream that ends with this code, and is then checked anew.
+const Status roles_changed{Status::Code::unavailable, "etcdserver: permission denied: the client's roles have changed"};
 
-bool has_gate(std::string_view method) {
-  return method.starts_with("/etcdserverpb.Cluster/") || method.starts_with("/etcdserverpb.Maintenance/") ||
-         std::ranges::find(hashing_methods, method) != hashing_methods.end();
+// The others reach the store before they do any work. For AuthDisable, see host/logged_rights.cc.
+bool needs_store_first(const roles::Right& right) {
+  return right.name.starts_with("Cluster/") || right.name.starts_with("Maintenance/") || right.name == "Auth/UserAdd" ||
+         right.name == "Auth/UserChangePassword" || right.name == "Auth/AuthDisable";
 }
 
-// True for the status requests, which any user may send. All other gated requests need the role `root`.
-bool is_about_status(const google::protobuf::Message& request) {
-  const google::protobuf::Descriptor* type = request.GetDescriptor();
-  if (type == etcdserverpb::AlarmRequest::descriptor()) {
-    return static_cast<const etcdserverpb::AlarmRequest&>(request).action() == etcdserverpb::AlarmRequest::GET;
-  }
-  return type == etcdserverpb::StatusRequest::descriptor() || type == etcdserverpb::MemberListRequest::descriptor();
+bool lists_alarms(const google::protobuf::Message& request) {
+  return request.GetDescriptor() == etcdserverpb::AlarmRequest::descriptor() &&
+         static_cast<const etcdserverpb::AlarmRequest&>(request).action() == etcdserverpb::AlarmRequest::GET;
 }
 
-// Passes a request on once the store admits its caller. Takes at most one request, and ignores the end of the input.
+// Passes a request on once its caller has passed all checks. Takes at most one request, and ignores the end of the
+// input.
 class GatedCall final : public Call {
  public:
-  GatedCall(GroupClient& group, std::shared_ptr<Answers> answers, std::unique_ptr<Call> behind)
-      : group_(group), answers_(std::move(answers)), behind_(std::move(behind)) {}
+  GatedCall(ServedGroup& group, const roles::Right& right, std::shared_ptr<Answers> answers,
+            std::unique_ptr<Call> behind)
+      : group_(group), right_(right), answers_(std::move(answers)), behind_(std::move(behind)) {}
 
   void on_message(const google::protobuf::Message& message) override {
-    if (std::exchange(has_request_, true)) {
+    if (request_ != nullptr) {
       return answers_->finish({Status::Code::unimplemented, "this method takes one request, not several"});
     }
-    std::unique_ptr<google::protobuf::Message> request(message.New());
-    request->CopyFrom(message);
-    auto pass = [this, life = lifetime_.watch(), request = std::move(request)](const auto& admitted) {
-      if (life.is_over()) return;
-      admitted ? behind_->on_message(*request) : answers_->finish(admitted.error());
-    };
-    is_about_status(message) ? group_.callers().admit_to_status(*answers_, std::move(pass))
-                             : group_.callers().admit(*answers_, {.rank = kv::Needs::Rank::root}, std::move(pass));
+    request_.reset(message.New());
+    request_->CopyFrom(message);
+    if (lists_alarms(message)) right_ = roles::right_of(roles::Port::etcd, "Maintenance/Alarm GET");
+    group_.client.callers().permit(*answers_, right_, then<void>(&GatedCall::check_token));
   }
   void on_drained() override { behind_->on_drained(); }
 
  private:
-  GroupClient& group_;
+  template <class Value>
+  Then<Value> then(void (GatedCall::*next)()) {
+    return [this, life = lifetime_.watch(), next](const std::expected<Value, Status>& passed) {
+      if (!life.is_over()) passed ? (this->*next)() : answers_->finish(passed.error());
+    };
+  }
+  // A snapshot must be possible without a leader.
+  void check_token() {
+    if (right_.user == roles::User::any) return ask_store();
+    group_.credentials.check_password_of_jwt(*answers_, /*asks_leader=*/right_.need == roles::Need::admin,
+                                             then<void>(&GatedCall::ask_store));
+  }
+  void ask_store() {
+    if (!needs_store_first(right_)) return pass();
+    Callers& callers = group_.client.callers();
+    if (right_.user == roles::User::any)
+      return callers.admit_to_status(*answers_, then<kv::Admitted>(&GatedCall::pass));
+    callers.admit(*answers_, {.rank = kv::Needs::Rank::root}, then<kv::Admitted>(&GatedCall::pass));
+  }
+  void pass() { behind_->on_message(*request_); }
+
+  ServedGroup& group_;
+  roles::Right right_;
   const std::shared_ptr<Answers> answers_;
+  std::unique_ptr<google::protobuf::Message> request_;
   const std::unique_ptr<Call> behind_;
-  bool has_request_ = false;
   node::Lifetime lifetime_;
+};
+
+// Ends when its client loses a right.
+class LastingCall final : public Call {
+ public:
+  LastingCall(Callers& callers, const std::shared_ptr<Answers>& answers, std::unique_ptr<Call> behind)
+      : behind_(std::move(behind)), follower_(callers.followers().add([this, answers](const roles::HasLost& has_lost) {
+          if (answers->client() != nullptr && has_lost(*answers->client())) behind_->abort(*answers, roles_changed);
+        })) {}
+
+  void on_message(const google::protobuf::Message& request) override { behind_->on_message(request); }
+  void on_last_message() override { behind_->on_last_message(); }
+  void on_drained() override { behind_->on_drained(); }
+
+ private:
+  const std::unique_ptr<Call> behind_;
+  const std::shared_ptr<void> follower_;
 };
 
 }  // namespace
 
 void add_gates(Methods& methods, ServedGroups groups) {
   for (auto& [name, method] : methods) {
-    if (!has_gate(name)) continue;
-    method.begin = [groups, begin = std::move(method.begin)](const std::shared_ptr<Answers>& answers) {
-      return std::make_unique<GatedCall>(groups.of(*answers).client, answers, begin(answers));
+    const roles::Right right = roles::right_of(roles::Port::etcd, std::string_view(name).substr(name.rfind('.') + 1));
+    const bool has_gate = roles::is_checked_by_port(right.need) || needs_store_first(right);
+    const bool lasts = method.is_stream && right.need != roles::Need::nothing;
+    if (!has_gate && !lasts) continue;
+    method.begin = [=, begin = std::move(method.begin)](const std::shared_ptr<Answers>& answers) {
+      ServedGroup& group = groups.of(*answers);
+      std::unique_ptr<Call> call = begin(answers);
+      if (has_gate) call = std::make_unique<GatedCall>(group, right, answers, std::move(call));
+      if (!lasts || answers->client() == nullptr) return call;
+      return std::unique_ptr<Call>(std::make_unique<LastingCall>(group.client.callers(), answers, std::move(call)));
     };
   }
 }

@@ -7,7 +7,6 @@
 #include <memory>
 #include <ranges>
 #include <set>
-#include <span>
 #include <string>
 #include <utility>
 #include <variant>
@@ -27,7 +26,7 @@ namespace {
 namespace pb = ::etcdserverpb;
 
 constexpr std::int64_t seconds_max = 9'000'000'000;
-constexpr std::ptrdiff_t checked_at_once = 10'000;  // renewals or keys in one permission check
+constexpr std::ptrdiff_t checked_at_once = 10'000;  // renewals in one permission check
 const Status reserved_id{Status::Code::invalid_argument,
                          "the lease ids from 0xda40000000000000 to 0xda5fffffffffffff are reserved: choose another "
                          "one, or 0 to let the server choose"};
@@ -44,30 +43,6 @@ void grant(GroupClient& group, const pb::LeaseGrantRequest& request, const Reply
     answer.set_ttl(granted->seconds);
     reply(answer);
   });
-}
-
-net::RequestBody request_for(const std::string& group, std::span<const Bytes> keys, bool deletes) {
-  kv::Txn all;
-  for (const Bytes& key : keys) {
-    auto& what = all.then.emplace_back().what;
-    (deletes ? what.emplace<kv::DeleteOperation>().keys : what.emplace<kv::RangeOperation>().keys).key = key;
-  }
-  if (deletes) return net::Propose{group, encode(kv::RevisionCommand(std::move(all)))};
-  return net::Query{.group = group, .data = encode(kv::RevisionQuery(std::move(all)))};
-}
-
-// Checks the client's rights to the keys of a lease, some at a time, because an operation is much larger than its key.
-// NOLINTNEXTLINE(misc-no-recursion): once for each portion
-void check_keys(GroupClient& group, const std::shared_ptr<Answers>& caller, std::span<const Bytes> keys, bool deletes,
-                MoveOnlyFunction<void(Result<Audited>)> then) {
-  if (!group.callers().needs_check(caller.get())) return then(nullptr);
-  const std::span some = keys.first(std::min<std::size_t>(keys.size(), checked_at_once));
-  const std::span rest = keys.subspan(some.size());
-  group.callers().check(caller.get(), request_for(group.options().name, some, deletes),
-                        [&group, caller, rest, deletes, then = std::move(then)](Result<Audited> may) mutable {
-                          if (!may || rest.empty()) return then(std::move(may));
-                          check_keys(group, caller, rest, deletes, std::move(then));
-                        });
 }
 
 // Returns the keys in an answer to ReadLease. Null: the call has ended.
@@ -99,9 +74,10 @@ void revoke(ServedGroup& served, const pb::LeaseRevokeRequest& request, const Re
     group.read(nullptr, kv::ReadLease{.lease = id, .wants_keys = true}, [&group, id, reply, turn](auto read) {
       const auto keys = keys_or_end(*reply.answers(), read);
       if (keys == nullptr) return;
-      check_keys(group, turn.answers(), *keys, /*deletes=*/true, [&group, id, keys, reply](Result<Audited> may) {
-        may ? revoke_allowed(group, id, std::move(*may), reply) : reply.refuse(status_of(may.error()));
-      });
+      group.callers().check_keys(
+          *turn.answers(), *keys, /*deletes=*/true, [&group, id, keys, reply, turn](Result<Audited> may) {
+            may ? revoke_allowed(group, id, std::move(*may), reply) : reply.refuse(status_of(may.error()));
+          });
     });
   });
 }
@@ -110,12 +86,12 @@ void revoke(ServedGroup& served, const pb::LeaseRevokeRequest& request, const Re
 void tell_time_to_live(GroupClient& group, pb::LeaseTimeToLiveResponse answer,
                        const std::shared_ptr<std::vector<Bytes>>& keys,
                        const Reply<pb::LeaseTimeToLiveResponse>& reply) {
-  check_keys(group, reply.answers(), *keys, /*deletes=*/false,
-             [answer = std::move(answer), keys, reply](const Result<Audited>& may) mutable {
-               if (!may) return reply.refuse(status_of(may.error()));
-               for (Bytes& key : std::exchange(*keys, {})) answer.add_keys(std::move(key));
-               reply(answer);
-             });
+  group.callers().check_keys(*reply.answers(), *keys, /*deletes=*/false,
+                             [answer = std::move(answer), keys, reply](const Result<Audited>& may) mutable {
+                               if (!may) return reply.refuse(status_of(may.error()));
+                               for (Bytes& key : std::exchange(*keys, {})) answer.add_keys(std::move(key));
+                               reply(answer);
+                             });
 }
 
 // The lease and its time are read together. If only the first read finds the lease, it has begun or ended in between.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "zraft/etcd/calls/cluster_calls.h"
+#include "zraft/http/pages.h"
 #include "zraft/net/address.h"
 #include "zraft/net/wire.h"
 
@@ -18,9 +19,13 @@ constexpr Duration round_trip_max = Duration::seconds(5);
 
 }  // namespace
 
-void NodeMetrics::serve_in(ServiceOptions& service) {
+void NodeMetrics::serve_in(ServiceOptions& service, std::shared_ptr<net::TlsContext> of_host,
+                           std::shared_ptr<net::TlsContext> of_port) {
   memory_ = service.limits.memory_bytes.account();
-  service.metrics = [this](Then then) { collect(std::move(then)); };
+  service.metrics = [this, of_host = std::move(of_host), of_port = std::move(of_port)](Then then) {
+    collect([more = http::certificate_metrics(of_host.get(), of_port.get()),
+             then = std::move(then)](const std::string& page) mutable { then(page + more); });
+  };
   service.refresh_health = [this](auto then) { health_.refresh(std::move(then)); };
   service.confirm_health = [this](auto then) { health_.confirm(std::move(then)); };
   service.health_counts = health_counts_;

@@ -28,8 +28,10 @@ class NodeMetrics {
 
   // Calls `then` within seconds, also if the loop of the member is stalled.
   void collect(Then then);
-  // Adds the metrics page to a port's options, and makes the port confirm and count its health probes.
-  void serve_in(ServiceOptions& service);
+  // Adds the metrics page to a port's options, and makes the port confirm and count its health probes. The certificates
+  // may be null.
+  void serve_in(ServiceOptions& service, std::shared_ptr<net::TlsContext> of_host,
+                std::shared_ptr<net::TlsContext> of_port);
 
  private:
   void finish(const monitoring::MemberLoad* load);

@@ -28,7 +28,6 @@ constexpr std::size_t unread_pages_max = 4;                       // a stream's 
 constexpr std::size_t unread_bytes_few = std::size_t{64} << 10;   // that limit while the hub is short of memory
 constexpr std::size_t fragment_bytes_max = std::size_t{1} << 20;  // response size if the client wants fragments
 constexpr Duration stall_time = Duration::seconds(10);
-constexpr Duration check_interval = Duration::seconds(5);
 constexpr Duration progress_pause = Duration::milliseconds(5);  // polling interval while a watch lags the leader
 constexpr std::size_t watch_overhead = 800;                     // bytes of a watch, besides its keys
 constexpr std::size_t copies_of_keys = 4;                       // per watch, here and in the hub
@@ -110,7 +109,6 @@ class WatchCall final : public Call, private AccountCopy::Reader {
       : group_(group), hub_(hub), allowances_(std::move(allowances)), answers_(std::move(answers)) {
     arm_progress();
     hub_.accounts().add_reader(*this);
-    if (answers_->client() != nullptr) arm_check();
   }
   ~WatchCall() override {
     hub_.accounts().remove_reader(*this);
@@ -128,6 +126,7 @@ class WatchCall final : public Call, private AccountCopy::Reader {
     waiting_.push_back({static_cast<const pb::WatchRequest&>(request), std::move(share)});
     if (batch_.empty()) serve_waiting();
   }
+  void abort(Answers& /*answers*/, const Status& why) override { finish(why); }
   void on_drained() override {
     outbox_.pass_on();
     if (batch_.empty()) serve_waiting();
@@ -200,7 +199,6 @@ class WatchCall final : public Call, private AccountCopy::Reader {
   void tell_progress(kv::Revision revision);
   void arm_progress();
   void check(const kv::KeyRange& keys, MoveOnlyFunction<void(const Result<>&)> then);
-  void arm_check();
 
   GroupClient& group_;
   WatchHub& hub_;
@@ -330,22 +328,6 @@ void WatchCall::check(const kv::KeyRange& keys, MoveOnlyFunction<void(const Resu
                          [life = lifetime_.watch(), then = std::move(then)](const Result<Audited>& may) mutable {
                            if (!life.is_over()) then(may ? Result<>() : fail(may));
                          });
-}
-
-// The roles of the client can change while it watches.
-void WatchCall::arm_check() {
-  group_.loop().wake_at(group_.loop().now() + check_interval, [this, life = lifetime_.watch()] {
-    if (life.is_over()) return;
-    for (const auto& [id, watch] : watches_) {
-      check(watch->keys(), [this, id, number = watch->number](const Result<>& may) {
-        const auto found = watches_.find(id);
-        if (may || may.error().code != Code::denied || found == watches_.end() || found->second->number != number)
-          return;
-        finish(lost_right);
-      });
-    }
-    arm_check();
-  });
 }
 
 void WatchCall::create(const pb::WatchCreateRequest& request, kv::Revision revision) {

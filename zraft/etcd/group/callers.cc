@@ -3,17 +3,125 @@
 // See callers.h.
 #include "zraft/etcd/group/callers.h"
 
+#include <algorithm>
 #include <variant>
 
 #include "zraft/base/versions.h"
+#include "zraft/etcd/group/statuses.h"
 
 namespace zraft::etcd {
+namespace {
 
-void Callers::check(const Answers* caller, net::RequestBody request,
-                    MoveOnlyFunction<void(Result<Audited>)> then) const {
+constexpr std::size_t keys_checked_at_once = 10'000;  // because an operation is much larger than its key
+constexpr std::size_t large_lease_keys = 100;
+constexpr Duration large_lease_pause = Duration::seconds(1);  // between two checks
+
+net::RequestBody request_for(const std::string& group, std::span<const Bytes> keys, bool deletes) {
+  kv::Txn all;
+  for (const Bytes& key : keys) {
+    auto& what = all.then.emplace_back().what;
+    (deletes ? what.emplace<kv::DeleteOperation>().keys : what.emplace<kv::RangeOperation>().keys).key = key;
+  }
+  if (deletes) return net::Propose{group, encode(kv::RevisionCommand(std::move(all)))};
+  return net::Query{.group = group, .data = encode(kv::RevisionQuery(std::move(all)))};
+}
+
+void move_leases(kv::Txn& from, std::vector<std::int64_t>& to) {  // NOLINT(misc-no-recursion): the decoder limits it
+  for (auto* branch : {&from.then, &from.otherwise}) {
+    for (kv::Operation& one : *branch) {
+      if (auto* inner = std::get_if<kv::Txn>(&one.what)) move_leases(*inner, to);
+      auto* const put = std::get_if<kv::PutOperation>(&one.what);
+      if (put != nullptr && put->lease != 0) to.push_back(std::exchange(put->lease, 0));
+    }
+  }
+}
+
+// Returns the leases that a write names, and leaves the rest of what the host checks.
+std::vector<std::int64_t> take_leases(net::RequestBody& request) {
+  auto* const write = std::get_if<net::Propose>(&request);
+  if (write == nullptr) return {};
+  auto command = kv::decode_revision_command_without_values(write->data);
+  if (!command) return {};
+  std::vector<std::int64_t> leases;
+  if (auto* operations = std::get_if<kv::Txn>(&*command)) move_leases(*operations, leases);
+  if (auto* renewals = std::get_if<kv::RenewLeases>(&*command)) leases.swap(renewals->leases);
+  if (!leases.empty()) write->data = encode(*command);
+  std::ranges::sort(leases);
+  leases.erase(std::ranges::unique(leases).begin(), leases.end());
+  return leases;
+}
+
+}  // namespace
+
+void Callers::check(const Answers* caller, net::RequestBody request, Checked then) {
   const node::Principal* client = caller == nullptr ? nullptr : caller->client();
   if (client == nullptr || options_.authorise == nullptr) return then(nullptr);
-  options_.authorise(*client, caller->remote(), std::move(request), std::move(then));
+  std::vector<std::int64_t> leases = needs_check(caller) ? take_leases(request) : std::vector<std::int64_t>();
+  if (leases.empty()) return options_.authorise(*client, caller->remote(), std::move(request), std::move(then));
+  const Sender sender{*client, caller->remote()};
+  Checked check_rest = [this, sender, request = std::move(request),
+                        then = std::move(then)](Result<Audited> may) mutable {
+    may ? options_.authorise(sender.client, sender.from, std::move(request), std::move(then)) : then(std::move(may));
+  };
+  constexpr roles::Right of_all_keys = roles::right_of(roles::Port::etcd, "KV/Put");
+  options_.permit(*client, {}, of_all_keys,
+                  [this, sender, leases = std::move(leases), next = std::move(check_rest)](Result<> whole) mutable {
+                    if (whole) return next(nullptr);
+                    if (whole.error().code != Code::denied) return next(fail(whole));
+                    check_leases(sender, std::move(leases), std::move(next));
+                  });
+}
+
+// NOLINTBEGIN(misc-no-recursion): through callbacks
+void Callers::check_leases(const Sender& sender, std::vector<std::int64_t> leases, Checked then) {
+  std::erase_if(large_leases_, [now = loop_.now()](const auto& one) { return one.second < now; });
+  const std::string name = text_of(sender.client) + '\0' + sender.client.common_name;
+  while (!leases.empty() && large_leases_.contains({name, leases.back()})) leases.pop_back();
+  if (leases.empty()) return then(nullptr);
+  const kv::ReadLease query{.lease = leases.back(), .wants_keys = true};
+  auto take = [this, sender, name, leases = std::move(leases), then = std::move(then)](StoreAnswer read) mutable {
+    if (!read) return then(fail(Code::loading, "cannot read the keys of a lease: " + read.error().text));
+    auto* const found = std::get_if<kv::Leases>(&*read);
+    const auto keys = std::make_shared<std::vector<Bytes>>();
+    if (found != nullptr) keys->swap(found->keys);
+    auto go_on = [this, sender, name, keys, leases = std::move(leases), then = std::move(then)](auto may) mutable {
+      if (!may) return then(std::move(may));
+      if (keys->size() >= large_lease_keys) large_leases_[{name, leases.back()}] = loop_.now() + large_lease_pause;
+      leases.pop_back();
+      check_leases(sender, std::move(leases), std::move(then));
+    };
+    check_portions(sender, *keys, /*deletes=*/true, std::move(go_on));
+  };
+  ask_as(identify(nullptr), encode(kv::RevisionQuery(query)), loop_.now() + options_.request_time(),
+         &MemberReads::ask_here, std::move(take));
+}
+
+void Callers::check_portions(const Sender& sender, std::span<const Bytes> keys, bool deletes, Checked then) const {
+  const std::span some = keys.first(std::min(keys.size(), keys_checked_at_once));
+  const std::span rest = keys.subspan(some.size());
+  options_.authorise(sender.client, sender.from, request_for(options_.name, some, deletes),
+                     [this, sender, rest, deletes, then = std::move(then)](Result<Audited> may) mutable {
+                       if (!may || rest.empty()) return then(std::move(may));
+                       check_portions(sender, rest, deletes, std::move(then));
+                     });
+}
+// NOLINTEND(misc-no-recursion)
+
+void Callers::check_keys(const Answers& caller, std::span<const Bytes> keys, bool deletes, Checked then) const {
+  if (!needs_check(&caller)) return then(nullptr);
+  check_portions({*caller.client(), caller.remote()}, keys, deletes, std::move(then));
+}
+
+void Callers::permit(const Answers& caller, const roles::Right& right, Then<void> then) const {
+  if (right.need == roles::Need::nothing || !needs_check(&caller)) return then({});
+  options_.permit(*caller.client(), caller.remote(), right, [then = std::move(then)](const Result<>& may) mutable {
+    may ? then({}) : then(std::unexpected(status_of(may.error())));
+  });
+}
+
+void Callers::on_roles_changed(const roles::HasLost& has_lost) {
+  large_leases_.clear();
+  followers_.tell(has_lost);
 }
 
 bool Callers::needs_check(const Answers* caller) const {

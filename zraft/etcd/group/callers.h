@@ -5,10 +5,14 @@
 // denial becomes the status of the request. A null caller is this node itself.
 #pragma once
 
+#include <map>
+#include <span>
 #include <utility>
+#include <vector>
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/etcd/group/member_reads.h"
+#include "zraft/roles/role_followers.h"
 
 namespace zraft::etcd {
 
@@ -20,9 +24,16 @@ class Callers {
 
   // --- roles ---
 
-  // Checks whether the client may send this request.
-  void check(const Answers* caller, net::RequestBody request, MoveOnlyFunction<void(Result<Audited>)> then) const;
+  using Checked = MoveOnlyFunction<void(Result<Audited>)>;
+  // Checks whether the client may send this request. As in etcd, a write that names a lease needs the right for the
+  // keys of the lease. They are those that this node's member has now.
+  void check(const Answers* caller, net::RequestBody request, Checked then);
+  // Checks whether the client may read or delete all these keys, which must outlive the check.
+  void check_keys(const Answers& caller, std::span<const Bytes> keys, bool deletes, Checked then) const;
+  void permit(const Answers& caller, const roles::Right& right, Then<void> then) const;
   [[nodiscard]] bool needs_check(const Answers* caller) const;  // for a read or write of keys
+  [[nodiscard]] roles::RoleFollowers& followers() { return followers_; }
+  void on_roles_changed(const roles::HasLost& has_lost);
 
   // --- etcd's users ---
 
@@ -51,12 +62,21 @@ class Callers {
               Then<kv::RevisionAnswer> then);
 
  private:
+  struct Sender {
+    node::Principal client;
+    std::string from;
+  };
+  void check_portions(const Sender& sender, std::span<const Bytes> keys, bool deletes, Checked then) const;
+  void check_leases(const Sender& sender, std::vector<std::int64_t> leases, Checked then);
   [[nodiscard]] bool has_accounts() const;
 
   node::Loop& loop_;
   const GroupOptions& options_;
   const MemberStatus& status_;
   MemberReads& reads_;
+  roles::RoleFollowers followers_;
+  // Leases with many keys that a client may use, and until when. Otherwise each of its puts would list them all.
+  std::map<std::pair<std::string, std::int64_t>, Instant> large_leases_;
 };
 
 }  // namespace zraft::etcd

@@ -13,6 +13,7 @@
 #include "zraft/etcd/group/answers.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/net/wire.h"
+#include "zraft/roles/rights_table.h"
 
 namespace zraft::etcd {
 
@@ -35,6 +36,10 @@ struct GroupOptions {
   std::function<void(const node::Principal& client, std::string from, net::RequestBody request,
                      MoveOnlyFunction<void(Result<Audited>)> then)>
       authorise = {};
+  // The same for a row of the table, and the whole group. With an empty `from`, a refusal is not logged.
+  std::function<void(const node::Principal& client, std::string from, const roles::Right& right,
+                     MoveOnlyFunction<void(Result<>)> then)>
+      permit = {};
   // Returns true while reads and writes may skip `authorise`. Null: they never may.
   std::function<bool()> allows_all_keys = {};
   std::function<kv::Caller(const Answers&)> identify = {};  // null: every client is nobody

@@ -35,6 +35,8 @@ class Call {
   virtual void on_message(const google::protobuf::Message& request) = 0;
   virtual void on_last_message() {}  // called when the client has closed its side
   virtual void on_drained() {}       // called when queued_bytes() has become 0
+  // Ends the call from outside. A call that holds back parts of an answer ends after them.
+  virtual void abort(Answers& answers, const Status& why) { answers.finish(why); }
 };
 
 struct Method {

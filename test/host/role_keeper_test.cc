@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A node keeps a client without rights out while its member of the group `_roles` is lost, removed or destroyed.
+#include "test/host/caller.h"
+#include "test/host/five_hosts.h"
+#include "zraft/kv/messages.h"
+#include "zraft/kv/revisions.h"
+#include "zraft/roles/roles.h"
+
+namespace zraft::host::test {
+namespace {
+
+class GuardedHosts : public FiveHosts {
+ protected:
+  GuardedHosts() {
+    for (HostWorld& host : hosts_) {
+      host.fabric.set_principal(host.id, {.names = {host.options.name}, .may_be_host = true});
+      host.names_nodes = true;
+      host.restart();
+    }
+    create("kv");
+  }
+
+  void create(const std::string& group) {
+    EXPECT_TRUE(at(0, [&](auto& loop, auto& client, Instant deadline, auto done) {
+      client::create_group(loop, client, {group, wanted_.peers}, deadline, Random(++changes_), done);
+    }));
+    run_seconds(2);
+  }
+  void write(const std::string& group, const Bytes& command) {
+    EXPECT_TRUE(std::ranges::any_of(
+        hosts_, [&](HostWorld& host) { return host.told(net::Propose{group, command}).error.code == Code::ok; }));
+    run_seconds(1);
+  }
+  void guard() {
+    create(roles::roles_group);
+    write(roles::roles_group, kv::encode(kv::Command(kv::Transaction().put(roles::roles_key, "ops admin\n"))));
+  }
+  void remove_roles(std::size_t n) {
+    EXPECT_TRUE(at(0, [&](auto& loop, auto& client, Instant deadline, auto done) {
+      client::change_members(loop, client, {.group = roles::roles_group, .gone = {peer(n)}}, deadline, Random(1),
+                             nullptr, done);
+    }));
+    run_seconds(5);
+  }
+  Result<> destroy_roles(const std::optional<std::string>& only) {
+    return at(0, [&](auto& loop, auto& client, Instant deadline, auto done) {
+      client::destroy(loop, client, {roles::roles_group, only}, deadline,
+                      [done](const auto& gone) { done(gone ? Result<>() : fail(gone)); });
+    });
+  }
+  void restart_alone(std::size_t n) {
+    for (HostWorld& host : hosts_) host.end();
+    hosts_[n].must_start();
+    run_seconds(3);
+  }
+
+  static net::Query stale_get() { return {"kv", net::Consistency::stale, kv::encode(kv::Query(kv::Get{"x"}))}; }
+  Code at_front_end(std::size_t n, const std::string& name) {
+    net::RequestBody request = stale_get();
+    const auto may = hosts_[n].host().authorise({.names = {name}}, "test", request);
+    return may ? Code::ok : may.error().code;
+  }
+  Code over_link(std::size_t n, const std::string& name, net::RequestBody request) {
+    const sim::HostId machine = hosts_[n].world.add_host("c" + std::to_string(++changes_));
+    hosts_[n].fabric.set_principal(machine, {.common_name = name});
+    Caller caller(hosts_[n], machine);
+    caller.greet();
+    caller.request(1, std::move(request));
+    run_seconds(2);
+    return caller.reply_to(1).error.code;
+  }
+  bool has_roles(std::size_t n) { return hosts_[n].told(net::GetStatus{roles::roles_group}).error.code == Code::ok; }
+};
+
+TEST_F(GuardedHosts, ANodeThatHasLostItsDiskFetchesTheRolesByItself) {
+  guard();
+  wipe(2);
+  run_seconds(5);
+  EXPECT_TRUE(has_roles(2));
+  EXPECT_EQ(at_front_end(2, "lost"), Code::denied);
+  EXPECT_EQ(at_front_end(2, "ops"), Code::ok);
+}
+
+TEST_F(GuardedHosts, ANewNodeGetsTheRolesWithItsFirstMember) {
+  guard();
+  ASSERT_TRUE(change({.voters = {peer(3)}}));
+  EXPECT_TRUE(has_roles(3));
+  EXPECT_EQ(at_front_end(3, "lost"), Code::denied);
+}
+
+TEST_F(GuardedHosts, AnEmptyNodeAsksBeforeItStartsAMemberForAClient) {
+  guard();
+  net::StartPeer start{"kv", status(1).group_id, "memory", {99}, peer(0), raft::membership_of({{{98}, peer(1)}})};
+  ASSERT_TRUE(change({.gone = {peer(0)}}));
+  remove_roles(0);
+  wipe(0);
+  EXPECT_EQ(over_link(0, "lost", start), Code::denied);
+  EXPECT_EQ(over_link(0, "ops", start), Code::ok);
+}
+
+TEST_F(GuardedHosts, ANodeThatHasLeftServesNobodyAndIsRefused) {
+  guard();
+  remove_roles(2);
+  EXPECT_EQ(at_front_end(2, "ops"), Code::loading);
+  EXPECT_TRUE(status(2).problem.contains("refuses clients"));
+  ASSERT_TRUE(destroy_roles(peer(2)));
+  run_seconds(2);
+  EXPECT_EQ(at_front_end(2, "lost"), Code::loading);
+  {
+    client::AsyncClient front_end(hosts_[2].loop(), hosts_[2].network(),
+                                  {.hosts = {"n1:1"}, .origin = net::Origin::node}, Random(1));
+    Code told = Code::ok;
+    front_end.ask("n1:1", stale_get(), hosts_[2].loop().now() + Duration::seconds(1),
+                  [&told](const net::Reply& reply) { told = reply.error.code; });
+    run_seconds(2);
+    EXPECT_EQ(told, Code::denied);
+  }
+  restart_alone(2);
+  EXPECT_EQ(at_front_end(2, "lost"), Code::loading);
+}
+
+TEST_F(GuardedHosts, TheRolesEndOnlyIfTheyAreDestroyed) {
+  guard();
+  ASSERT_TRUE(destroy_roles(peer(2)));
+  wipe(0);
+  wipe(1);
+  run_seconds(5);
+  EXPECT_EQ(at_front_end(2, "lost"), Code::loading) << "their disks are lost";
+}
+
+TEST_F(GuardedHosts, DestroyedRolesStayOffAlthoughANodeHasMissedIt) {
+  guard();
+  hosts_[2].end();
+  EXPECT_FALSE(destroy_roles({}));
+  hosts_[2].must_start();
+  run_seconds(5);
+  EXPECT_EQ(at_front_end(0, "lost"), Code::ok);
+  restart_alone(1);
+  EXPECT_EQ(at_front_end(1, "lost"), Code::ok);
+}
+
+TEST_F(GuardedHosts, WithoutAMajorityAnAdminMayRepairButNotRead) {
+  guard();
+  const net::DestroyPeer destruction{"kv", status(0).group_id, status(0).self};
+  restart_alone(0);
+  EXPECT_EQ(over_link(0, "ops", stale_get()), Code::loading);
+  EXPECT_EQ(over_link(0, "lost", destruction), Code::loading);
+  EXPECT_EQ(over_link(0, "ops", destruction), Code::ok);
+}
+
+TEST_F(GuardedHosts, ADestructionThatMissesTheMajorityOpensNoNodeForLong) {
+  guard();
+  const auto end_at = [this](std::size_t n) {
+    const net::PeerStatus own =
+        std::get<net::Status>(hosts_[n].told(net::GetStatus{roles::roles_group}).body).peers.at(0);
+    const net::DestroyPeer body{.group = own.group, .group_id = own.group_id, .self = own.self, .ends_group = true};
+    EXPECT_EQ(over_link(n, "ops", body), Code::ok);
+    run_seconds(3);
+  };
+  end_at(2);
+  EXPECT_EQ(at_front_end(2, "lost"), Code::denied);
+  restart_alone(0);
+  end_at(0);
+  EXPECT_EQ(at_front_end(0, "lost"), Code::loading) << "the others may know that this client is no admin any more";
+}
+
+TEST_F(GuardedHosts, ANodeWithRolesOfItsOwnJoinsNoGroup) {
+  guard();
+  wanted_.peers = {peer(3)};
+  create(roles::roles_group);
+  const net::StartPeer start{"kv", status(0).group_id, "memory", {99}, peer(3), status(0).membership};
+  EXPECT_TRUE(hosts_[3].told(start).error.text.contains("they may have other roles"));
+}
+
+TEST_F(GuardedHosts, ARestartedMemberKnowsThatItsLogHasUsers) {
+  for (const kv::ChangeAccounts& change :
+       {kv::ChangeAccounts{kv::AddUser{"root", "r"}}, {kv::GrantRole{"root", "root"}}, {kv::SetAuthentication{true}}}) {
+    write("kv", encode(kv::RevisionCommand(change)));
+  }
+  const net::DestroyPeer destruction{"kv", status(0).group_id, status(0).self};
+  restart_alone(0);
+  EXPECT_EQ(over_link(0, "guest", stale_get()), Code::loading);
+  EXPECT_EQ(over_link(0, "guest", destruction), Code::loading);
+  EXPECT_EQ(over_link(0, "root", destruction), Code::ok);
+}
+
+TEST_F(GuardedHosts, WithoutRolesAndUsersANodeServesAlone) {
+  restart_alone(0);
+  EXPECT_EQ(over_link(0, "guest", stale_get()), Code::ok);
+}
+
+}  // namespace
+}  // namespace zraft::host::test

@@ -1,0 +1,308 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See role_keeper.h.
+#include "zraft/host/role_keeper.h"
+
+#include <algorithm>
+#include <sstream>
+#include <utility>
+
+#include "zraft/client/async_admin.h"
+#include "zraft/host/formations.h"
+#include "zraft/net/address.h"
+#include "zraft/net/peer_name.h"
+#include "zraft/raft/lineage.h"
+#include "zraft/roles/access.h"
+#include "zraft/roles/role_reader.h"
+
+namespace zraft::host {
+namespace {
+
+constexpr const char* guarded_file = "zraft.guarded";  // one address in each line
+constexpr std::size_t guarded_bytes_max = std::size_t{1} << 20;
+constexpr std::size_t met_max = 1'024;
+constexpr Duration roles_pause = Duration::milliseconds(250);  // between two looks
+constexpr Duration answers_last = Duration::seconds(2);        // so that many new groups share one look
+constexpr std::int64_t attempts_to_enrol = 10;
+
+}  // namespace
+
+Host::RoleKeeper::RoleKeeper(Host& host) : host_(host), saves_(host.seams_.front().worker) {}
+
+Result<> Host::RoleKeeper::open() {
+  if (host_.places_.contains(roles::roles_group)) own_.state = State::unknown;
+  if (may_ask_) {
+    const Result<Bytes> saved = storage::read_file(host_.seams_.front().files, guarded_file, guarded_bytes_max);
+    if (!saved && saved.error().code != Code::not_found) return fail(saved);
+    std::istringstream lines(saved.value_or(""));
+    for (std::string address; lines >> address;) keepers_.insert(address);
+    is_starting_ = !host_.places_.empty() || !keepers_.empty();
+  }
+  publish();
+  return {};
+}
+
+// Its disk may be a copy from the time before the roles.
+void Host::RoleKeeper::on_loaded() {
+  if (!is_starting_) return;
+  is_looking_ = true;
+  host_.serve({.body = net::GetStatus{}}, [this, life = lifetime_.watch()](const net::Reply& reply) {
+    if (life.is_over()) return;
+    meet(net::address_in(reply.leader));
+    for (const net::PeerStatus& row : std::get<net::Status>(reply.body).peers) {
+      for (const raft::Member& member : row.membership.members) {
+        if (member.id != row.self) meet(net::address_in(member.peer));
+      }
+    }
+    is_looking_ = false;
+    look_soon({});
+  });
+}
+
+void Host::RoleKeeper::on_report(roles::KnownRoles own) {
+  const bool has_started = own.state == State::unknown && !own.hosts.empty();
+  if (has_started && own_.state == State::known) return;  // a second member
+  if (own_.state == State::known) told_ = {.hosts = own_.hosts};
+  own_ = std::move(own);
+  for (const std::string& address : own_.addresses) meet(address);
+  if (may_ask_ && !own_.roles.empty()) set_guarded(own_.addresses);
+  const bool is_over = own_.state == State::off && is_destroyed(own_.group);
+  if (is_over) {
+    set_open();
+    looked_at_ = loop_.now();  // the other members need a moment to follow
+  }
+  publish();
+  if (own_.state != State::known) look_soon(is_over ? roles_pause : Duration{});
+}
+
+void Host::RoleKeeper::on_stranger() {
+  if (own_.state != State::known && timer_ == node::TimerId{}) {
+    look_soon(std::max(looked_at_ + roles_pause - loop_.now(), Duration{}));
+  }
+}
+
+bool Host::RoleKeeper::must_ask_before(const net::RequestBody& request) {
+  if (!can_look() || host_.roles_.state != State::off) return false;
+  bool must_ask = false;
+  for (const raft::Member& member : roles::membership_in(request).members) {
+    const std::string address = net::address_in(member.peer);
+    if (net::name_in(member.peer) == host_.options_.name || !net::parse_address(address)) continue;
+    meet(address);
+    must_ask = must_ask || !asked_.contains(address) || looked_at_ + answers_last < loop_.now();
+  }
+  return must_ask;
+}
+
+void Host::RoleKeeper::after_look(node::Task task) {
+  (is_starting_ ? served_ : waiting_).push_back(std::move(task));
+  if (!is_starting_) look_soon({});
+}
+
+void Host::RoleKeeper::meet(const std::string& address) {
+  if (met_.size() >= met_max) met_.clear();
+  if (net::parse_address(address)) met_.insert(address);
+}
+
+client::AsyncClient& Host::RoleKeeper::client() {
+  if (client_ == nullptr) {
+    client_ = std::make_unique<client::AsyncClient>(loop_, host_.seams_.front().network, host_.client_settings(),
+                                                    host_.random_.fork());
+  }
+  return *client_;
+}
+
+// --- a look at the other nodes ---
+
+void Host::RoleKeeper::look_soon(Duration pause) {
+  if (!can_look()) return;
+  is_due_ = is_looking_;
+  if (is_looking_) return;
+  loop_.cancel(timer_);
+  timer_ = loop_.wake_at(loop_.now() + pause, [this] { look(); });
+}
+
+void Host::RoleKeeper::look() {
+  timer_ = {};
+  is_looking_ = true;
+  std::ranges::move(std::exchange(waiting_, {}), std::back_inserter(served_));
+  if (own_.state == State::known) return end_look();
+  std::set<std::string> addresses = met_;
+  addresses.insert(keepers_.begin(), keepers_.end());
+  for (std::string& caller : host_.callers().hosts) addresses.insert(std::move(caller));
+  if (addresses.empty()) return take({});
+  client::gather_status(
+      loop_, client(), {addresses.begin(), addresses.end()}, roles::roles_group,
+      loop_.now() + client().attempt_timeout(),
+      [this, addresses, before = own_.state](const Rows& rows) {
+        asked_ = addresses;
+        const bool is_outdated = own_.state == State::off && before != State::off && keepers_.empty();
+        is_outdated ? end_look() : take(rows);
+      },
+      client::Former::leads_on);
+}
+
+bool Host::RoleKeeper::is_destroyed(raft::GroupId group) const {
+  return host_.formations_->destroyed(roles::roles_group) == directories::PeerKey{group, {}};
+}
+
+// Somebody may have created a second group with this name on empty nodes.
+bool Host::RoleKeeper::is_own_group(const net::PeerStatus& row) const {
+  return own_.roles.empty() || row.group_id == own_.group || raft::continues(row.membership, own_.group);
+}
+
+// For answers without a copy of the group. Nodes that have lost their disks have none either. A client before version
+// 13 destroys a group member by member, so each of them must remember that.
+bool Host::RoleKeeper::has_ended(const Rows& rows) const {
+  bool is_gone = false;
+  bool are_all_destroyed = true;
+  for (const client::MemberStatus& row : rows) {
+    if (!keepers_.contains(row.address)) continue;
+    is_gone = is_gone || (row.is_group_gone && client_->node_at(row.address) != host_.options_.name);
+    are_all_destroyed = are_all_destroyed && row.was_destroyed;
+  }
+  return is_gone || are_all_destroyed;
+}
+
+void Host::RoleKeeper::take(const Rows& rows) {
+  if (own_.state == State::known) return end_look();
+  std::vector<net::PeerStatus> copies;
+  const client::MemberStatus* best = nullptr;
+  const auto rank = [](const net::PeerStatus& row) { return std::tuple(row.is(net::MemberRole::leader), row.term); };
+  for (const client::MemberStatus& row : rows) {
+    const net::PeerStatus& copy = row.status;
+    if (row.error.code != Code::ok || is_candidate(copy) || copy.is(net::MemberRole::removed)) continue;
+    // A minority may have missed the destruction. If the group still has a leader, the destruction has failed.
+    const bool is_left_over = is_destroyed(copy.group_id) && keepers_.empty() && !copy.is(net::MemberRole::leader);
+    if (is_left_over || !is_own_group(copy)) continue;
+    copies.push_back(copy);
+    if (best == nullptr || rank(best->status) < rank(copy)) best = &row;
+  }
+  if (best == nullptr) {
+    told_ = {.has_no_leader = true};
+    if (own_.state == State::off && has_ended(rows)) set_open();
+    return end_look();
+  }
+  const net::PeerStatus& group = best->status;
+  // Its creator has yet to start the other members, or undoes it.
+  const bool is_new = std::ranges::all_of(copies, [](const net::PeerStatus& copy) {
+    return !copy.membership.members.empty() && !copy.is(net::MemberRole::incomplete) && !has_seen_election({}, copy);
+  });
+  roles::KnownRoles found = roles::unknown_roles_of(group.group_id, group.membership);
+  if (found.addresses.empty()) found.addresses.insert(best->address);
+  if (!is_new) set_guarded(found.addresses);
+  if (group.is(net::MemberRole::leader)) {
+    if (own_.state == State::off) join(copies);
+    return read_at(*best);
+  }
+  told_ = std::move(found);
+  told_.has_no_leader = true;
+  end_look();
+}
+
+void Host::RoleKeeper::join(const std::vector<net::PeerStatus>& copies) {
+  const Wish wish{.group = roles::roles_group, .node = host_.options_.name, .address = host_.address()};
+  const Step step = next_step(wish, {.others = copies, .destroyed = host_.formations_->destroyed(wish.group)});
+  if (const auto* joining = std::get_if<Join>(&step)) {
+    publish();
+    host_.serve({.body = joining->start}, [](const net::Reply& /*reply*/) {});  // the next look repeats it
+  }
+}
+
+void Host::RoleKeeper::read_at(const client::MemberStatus& leader) {
+  publish();
+  const auto then = [this, group = leader.status](const net::Reply& reply) {
+    if (is_destroyed(group.group_id) && keepers_.empty()) return end_look();
+    told_ = roles::unknown_roles_of(group.group_id, group.membership);
+    const auto* const answer = reply.error.code == Code::ok ? std::get_if<net::Data>(&reply.body) : nullptr;
+    if (auto read = roles::roles_in_answer(answer == nullptr ? BytesView() : answer->data)) {
+      told_.state = State::known;
+      told_.roles = std::move(*read);
+      told_.has_left = !told_.roles.empty() && std::ranges::count(told_.hosts, host_.options_.name) == 0;
+    }
+    end_look();
+  };
+  client().ask(leader.address, net::Query{.group = roles::roles_group, .data = roles::query_of_roles()},
+               loop_.now() + client().attempt_timeout(), then);
+}
+
+void Host::RoleKeeper::end_look() {
+  is_starting_ = is_looking_ = false;
+  looked_at_ = loop_.now();
+  publish();
+  const bool is_settled = own_.state == State::known || host_.roles_.state == State::off;
+  if (is_settled && waiting_.empty()) met_.clear();
+  if (!is_settled || is_due_) look_soon(waiting_.empty() ? roles_pause : Duration{});
+  // Posted, because the client is the caller. A node that has its answer keeps no connections for the question.
+  loop_.post([this, life = lifetime_.watch(), served = std::exchange(served_, {})]() mutable {
+    if (life.is_over()) return;
+    if (!is_looking_ && timer_ == node::TimerId{} && enrolling_.empty()) client_.reset();
+    for (node::Task& task : served) task();
+  });
+}
+
+// --- what follows from it ---
+
+void Host::RoleKeeper::publish() {
+  roles::KnownRoles now = own_.state != State::known && told_.state == State::known ? told_ : own_;
+  if (now.state != State::known) {
+    if (is_starting_ || !keepers_.empty()) now.state = State::unknown;
+    if (!told_.hosts.empty()) now.hosts = told_.hosts;
+    now.has_no_leader = told_.has_no_leader;
+  }
+  if (now.state == State::off) now = {};
+  now.self = host_.options_.name;
+  host_.set_roles(std::move(now));
+}
+
+void Host::RoleKeeper::set_guarded(std::set<std::string> keepers) {
+  if (keepers == keepers_) return;
+  keepers_ = std::move(keepers);
+  std::string text;
+  for (const std::string& address : keepers_) text += address + "\n";
+  saves_.compute<Result<>>(
+      [&files = host_.seams_.front().files, text] { return std::optional(replace_file(files, guarded_file, text)); },
+      lifetime_.watch(),
+      [this](const Result<>& saved) {
+        if (!saved) host_.say(LogLevel::error, "cannot note whether this node has roles: " + saved.error().text);
+      });
+}
+
+void Host::RoleKeeper::set_open() {
+  told_ = {};
+  if (!keepers_.empty()) host_.say(LogLevel::warning, "the roles were destroyed: every client may do everything");
+  set_guarded({});
+}
+
+std::string Host::RoleKeeper::problem() const {
+  const bool refuses = host_.roles_.state == State::unknown || host_.roles_.has_left;
+  if (!refuses || is_starting_ || !own_.hosts.empty()) return {};
+  if (told_.has_no_leader && told_.hosts.empty()) {
+    return "its node finds no copy of the group _roles, and refuses clients. Start the nodes that have one. If all are "
+           "lost, restore it or run zraft role set, with the certificate of a node";
+  }
+  return "its node has no working member of the group _roles, and refuses clients; see zraft health";
+}
+
+// A learner cannot cost the group its majority. The node may still have a member that was removed.
+Error Host::RoleKeeper::enrol(const raft::Member& member) {
+  if (!may_ask_) return roles::has_no_roles(member);
+  const std::string peer = member.peer;
+  if (enrolling_.size() < met_max && enrolling_.insert(peer).second) {
+    client::change_members(loop_, client(),
+                           {.group = roles::roles_group,
+                            .learners = {peer},
+                            .gone = {peer},
+                            .keeps_kinds = true,
+                            .is_only_if_needed = true},
+                           loop_.now() + (client().attempt_timeout() * attempts_to_enrol), host_.random_.fork(),
+                           nullptr, [this, peer](const Result<>& added) {
+                             enrolling_.erase(peer);
+                             if (added) host_.say(LogLevel::info, peer + " has joined the group _roles, as a learner");
+                             refused_ = added ? decltype(refused_)() : std::pair(peer, added.error());
+                           });
+  }
+  return {Code::not_stable, peer + " first joins the group _roles, to learn what clients may do" +
+                                (refused_.first == peer ? "; the last attempt: " + refused_.second.text : "")};
+}
+
+}  // namespace zraft::host

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a node knows of the roles of clients. Normally its member of the group `_roles` reports them. Without such a
+// report, the node does not conclude that there are none. It asks the other nodes:
+//
+//   1. It asks at its start, before it starts a member, and when an unknown node or group calls it.
+//   2. If one of them has the group, the node is guarded, and notes that in the file `zraft.guarded`.
+//   3. A guarded node reads the roles at the group's leader, again and again. Without a leader, they are unknown.
+//   4. If the group lists a member that the node has lost, the node starts it again.
+//   5. The node stays guarded until it sees that an operator has destroyed the group.
+//
+// All methods run on the loop of the host.
+#pragma once
+
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "zraft/client/admin.h"
+#include "zraft/client/async_client.h"
+#include "zraft/host/host.h"
+#include "zraft/snapshots/task_queue.h"
+
+namespace zraft::host {
+
+class Host::RoleKeeper {
+ public:
+  explicit RoleKeeper(Host& host);
+  ~RoleKeeper() { loop_.cancel(timer_); }
+  RoleKeeper(const RoleKeeper&) = delete;
+  RoleKeeper& operator=(const RoleKeeper&) = delete;
+
+  // Reads the file, and blocks. Errors: io.
+  [[nodiscard]] Result<> open();
+  void on_loaded();
+  void on_report(roles::KnownRoles own);  // see Shard::Surroundings::roles_read
+  void on_stranger();                     // a node has connected, or has sent a message for a member that is not here
+
+  // True if the request starts a member, and must wait for after_look(), because its group's nodes may have roles.
+  [[nodiscard]] bool must_ask_before(const net::RequestBody& request);
+  // True from the start until the other nodes have been asked.
+  [[nodiscard]] bool is_starting() const { return is_starting_ && !host_.is_loading(); }
+  [[nodiscard]] bool can_look() const { return may_ask_ && !host_.is_loading(); }
+  void after_look(node::Task task);  // Requires: can_look()
+
+  // Adds a node to the group `_roles`, as a learner. Returns the refusal of a change that needs it there.
+  [[nodiscard]] Error enrol(const raft::Member& member);
+  // For the status of this node's members. Empty: it knows the roles, or its member of `_roles` tells why not.
+  [[nodiscard]] std::string problem() const;
+
+ private:
+  using Rows = std::vector<client::MemberStatus>;
+  using State = roles::KnownRoles::State;
+
+  void meet(const std::string& address);
+  void look_soon(Duration pause);
+  void look();
+  void take(const Rows& rows);
+  [[nodiscard]] bool has_ended(const Rows& rows) const;
+  [[nodiscard]] bool is_own_group(const net::PeerStatus& row) const;
+  void join(const std::vector<net::PeerStatus>& copies);
+  void read_at(const client::MemberStatus& leader);
+  void end_look();
+  void publish();
+  void set_guarded(std::set<std::string> keepers);
+  void set_open();
+  [[nodiscard]] bool is_destroyed(raft::GroupId group) const;
+  [[nodiscard]] client::AsyncClient& client();
+
+  Host& host_;
+  node::Loop& loop_ = host_.loop();
+  const bool may_ask_ = host_.seams_.front().names_nodes;  // otherwise no client has a name, and roles have no effect
+  roles::KnownRoles own_;                                  // as its member has reported
+  roles::KnownRoles told_;                                 // by the other nodes
+  std::set<std::string> keepers_;  // the addresses of the group's members, as in the file; empty: not guarded
+  std::set<std::string> met_;      // addresses of other nodes
+  std::set<std::string> asked_;    // in the last look
+  Instant looked_at_;
+  bool is_starting_ = false;
+  bool is_looking_ = false;
+  bool is_due_ = false;                    // another look must follow the present one
+  std::vector<node::Task> waiting_;        // for the next look
+  std::vector<node::Task> served_;         // for the present one
+  std::set<std::string> enrolling_;        // peers
+  std::pair<std::string, Error> refused_;  // the last peer that could not be enrolled
+  std::unique_ptr<client::AsyncClient> client_;
+  snapshots::TaskQueue saves_;
+  node::TimerId timer_;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::host
