@@ -4,9 +4,9 @@
 # A careless operator, on real processes. A seed gives the way in which the nodes run (careless_site.py), and some
 # episodes. In each, nodes fail (careless_mishaps.py) and the operator runs commands without looking
 # (careless_deeds.py). Then the operator does what `zraft health` advises (careless_cure.py). careless_ledger.py knows
-# which writes must still be there.
+# which writes must still be there. With --guarded, clients without rights try every door (careless_guards.py).
 #
-#   test/suites/careless/careless.py [--seed N] [--rounds N] [--jobs N] [--episodes N] [--until-failure]
+#   test/suites/careless/careless.py [--seed N] [--rounds N] [--jobs N] [--episodes N] [--until-failure] [--guarded]
 #
 # A seed fixes the choices, but not the timing of the processes. So a failure keeps its files, with the story.
 from __future__ import annotations
@@ -25,6 +25,7 @@ from concurrent.futures import ThreadPoolExecutor
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "tools"))
 from careless_cure import cure
 from careless_deeds import Operator, check_help
+from careless_guards import Guards
 from careless_ledger import Ledger
 from careless_site import WAYS, Failure, Site
 from harness.programs import ALONE, BIN, ROOT
@@ -32,33 +33,37 @@ from harness.programs import ALONE, BIN, ROOT
 STORY_LINES = 40
 
 
-def play(seed: int, episodes: int, place: pathlib.Path) -> None:
+def play(seed: int, episodes: int, place: pathlib.Path, is_guarded: bool) -> None:
     """Runs in a network of its own."""
     dice = random.Random(seed)
-    site = Site(WAYS[seed % len(WAYS)], place)
+    site = Site(WAYS[seed % len(WAYS)], place, is_guarded, has_users=seed % 2 == 0)
     try:
         site.begin()
         ledger = Ledger(site)
         operator = Operator(site, ledger, dice)
         cure(site, ledger)
         operator.settle_in()
+        guards = Guards(site, ledger) if is_guarded else None
         for episode in range(episodes):
+            if guards is not None:
+                guards.arm()
             site.tell(f"--- episode {episode + 1}")
             for _ in range(dice.randint(2, 5)):
                 operator.step()
                 site.check_processes()
             cure(site, ledger)
+        site.check_processes()
     except Failure as failure:
         site.tell(f"FAILURE {failure}")
         sys.exit(1)
     print(" ".join(site.counted))
 
 
-def check(seed: int, episodes: int, counts: collections.Counter[str]) -> bool:
+def check(seed: int, episodes: int, counts: collections.Counter[str], is_guarded: bool) -> bool:
     place = ROOT / "build/careless" / f"{seed}-{os.getpid()}"
     place.mkdir(parents=True)
     command = [*ALONE, sys.executable, __file__, "--seed", str(seed), "--episodes", str(episodes), "--in", str(place)]
-    ran = subprocess.run(command, capture_output=True, text=True, check=False)
+    ran = subprocess.run(command + ["--guarded"] * is_guarded, capture_output=True, text=True, check=False)
     if ran.returncode == 0:
         counts.update(ran.stdout.split())
         shutil.rmtree(place)
@@ -72,17 +77,20 @@ def main() -> int:
     parser = argparse.ArgumentParser()
     parser.add_argument("--seed", type=int, default=int(time.time()), help="the first seed")
     parser.add_argument("--rounds", type=int, default=1, help="the number of seeds")
-    parser.add_argument("--jobs", type=int, default=3 * (os.cpu_count() or 1), help="seeds at a time")
+    parser.add_argument("--jobs", type=int, help="seeds at a time; by default three for each core, or one guarded")
     parser.add_argument("--episodes", type=int, default=3, help="of each seed")
     parser.add_argument("--until-failure", action="store_true", help="begin no seed after one has failed")
+    parser.add_argument("--guarded", action="store_true", help="with TLS, roles and users")
     parser.add_argument("--in", dest="place", type=pathlib.Path, help=argparse.SUPPRESS)
     arguments = parser.parse_args()
+    if arguments.jobs is None:
+        arguments.jobs = (1 if arguments.guarded else 3) * (os.cpu_count() or 1)
     if min(arguments.rounds, arguments.jobs, arguments.episodes) < 1:
         parser.error("--rounds, --jobs and --episodes must be at least 1")
     if not (BIN / "zraftd").exists():
         parser.error(f"{BIN / 'zraftd'} is not there: build it, or give its directory as ZRAFT_BIN")
     if arguments.place:
-        play(arguments.seed, arguments.episodes, arguments.place)
+        play(arguments.seed, arguments.episodes, arguments.place, arguments.guarded)
         return 0
     check_help()
     seeds = range(arguments.seed, arguments.seed + arguments.rounds)
@@ -92,7 +100,7 @@ def main() -> int:
 
     def run(seed: int) -> None:
         if not (failed and arguments.until_failure):
-            (passed if check(seed, arguments.episodes, counts) else failed).append(seed)
+            (passed if check(seed, arguments.episodes, counts, arguments.guarded) else failed).append(seed)
 
     with ThreadPoolExecutor(arguments.jobs) as pool:
         list(pool.map(run, seeds))

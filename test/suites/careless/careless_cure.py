@@ -10,7 +10,7 @@ import time
 
 from careless_ledger import NO_ANSWER, Ledger
 from careless_site import Failure, Json, Site
-from harness import etcd_json, wait
+from harness import wait
 
 PATIENCE = 60
 LOOK_PAUSE = 0.2
@@ -62,6 +62,17 @@ def choose_group(site: Site, ledger: Ledger, problem: Json) -> bool:
     return True
 
 
+def make_roles_anew(site: Site, client: str) -> bool:
+    if not site.is_whole():
+        for node in site.nodes:
+            site.start(node)
+    elif all(row["role"] == "removed" for row in site.rows("_roles")):
+        site.guarded.clear()
+        site.run("destroy", "_roles", "--if-needed", client=client)
+        site.run("role", "set", "root", "admin", client=client)
+    return False
+
+
 def follow(site: Site, ledger: Ledger, problem: Json) -> bool:
     """Returns false if there is nothing to do."""
     action, command, node = problem["action"], problem["command"], site.node_at(problem["node"])
@@ -70,6 +81,8 @@ def follow(site: Site, ledger: Ledger, problem: Json) -> bool:
         site.counted.append("given_up")
         site.rejoin(node) if site.way == "etcd" else site.run("destroy", problem["group"], node.peer, "--force")
         return True
+    if action == "decide" and node is not None and "finds no copy of the group _roles" in problem["text"]:
+        return make_roles_anew(site, node.name)
     if action == "decide":
         return choose_group(site, ledger, problem)
     if action == "wait":
@@ -80,7 +93,8 @@ def follow(site: Site, ledger: Ledger, problem: Json) -> bool:
         raise Failure("health advises --force")
     if action == "run" and command[0] == "etcdctl":
         with contextlib.suppress(*NO_ANSWER):
-            etcd_json.call(command[2], "cluster/member/add", 3, peerURLs=command[-1].split("=")[1].split(","))
+            member = next(one for one in site.nodes if one.etcd == command[2])
+            site.post(member, "cluster/member/add", {"peerURLs": command[-1].split("=")[1].split(",")}, 3)
     elif action == "run":
         site.run(*command[1:])
     elif node is None:
@@ -106,7 +120,9 @@ def make_missing_groups(site: Site, ledger: Ledger) -> bool:
         ledger.check(group, ledger.expected(group), set(), "the vanished group")
         ledger.note_rival(group)
         site.run("destroy", group, "--if-needed")
-        site.run("create", group, *site.first_peers(), "--if-needed")
+        refusal = site.run("create", group, *site.first_peers(), "--if-needed").err
+        for peer in re.findall(r"first run: zraft add _roles (\S+);", refusal):
+            site.run("add", "_roles", peer)
     return bool(missing)
 
 

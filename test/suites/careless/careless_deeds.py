@@ -75,6 +75,8 @@ class Operator:
     def draw(self, name: str = "") -> tuple[str, Words]:
         name = name or self.dice.choices(list(ADMINISTRATIVE), list(ADMINISTRATIVE.values()))[0]
         group, peer, other = self.dice.choice(self.site.groups), self.node().peer, self.node().peer
+        if self.site.has_tls and self.dice.random() < 0.25:
+            group = "_roles"
         some = [node.peer for node in self.dice.sample(self.site.nodes, self.dice.randint(1, len(self.site.nodes)))]
         forms: dict[str, Callable[[], Words]] = {
             "add": lambda: [group, peer, *self.maybe("--learner", chance=0.3)],
@@ -194,6 +196,8 @@ class Operator:
     def expect_losses(self, name: str, words: Words) -> None:
         if "" in words or "--dry-run" in words:
             return
+        if "_roles" in words and (name in ("create", "restore") or (name == "destroy" and "@" not in "".join(words))):
+            self.site.guarded.clear()
         if "--force" in words or (name == "destroy" and not any("@" in word for word in words)):
             self.ledger.excuse(words[0], f"{name} on purpose")
         for word in words if name in ("create", "restore") else []:
@@ -226,6 +230,8 @@ class Operator:
             return  # another command has deleted it
         if file.parent.name == "backups":
             self.last_backups[about["group_id"]] = str(file)
+        if site.has_users and not site.has_tls:
+            return  # only a user could read the copy
         there = ["--hosts", site.scratch.address]
         site.must(*there, "restore", str(file), "--group", "copy", site.scratch.peer)
         found = self.ledger.keys_at("copy", site.scratch)

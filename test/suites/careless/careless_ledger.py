@@ -17,7 +17,6 @@ import json
 import random
 import threading
 import time
-import urllib.request
 from dataclasses import dataclass, field
 
 from careless_site import Failure, Site
@@ -50,13 +49,16 @@ class Ledger:
 
     def write(self, group: str, node: Server) -> bool:
         key, began = f"k{next(self.numbers)}", time.monotonic()
-        try:
-            if isinstance(node, Node):
-                request = urllib.request.Request(f"http://{node.admin}/v1/kv/{key}?group={group}", b"1", method="PUT")
-                etcd_json.WITHOUT_PROXY.open(request, timeout=1).close()
+        status = 0
+        with contextlib.suppress(*NO_ANSWER):
+            if isinstance(node, Node) and not (self.site.has_users and group == "kv"):
+                status, _ = self.site.request(node.admin, "PUT", f"/v1/kv/{key}?group={group}", "1", 1)
             else:
-                etcd_json.call(node.etcd, "kv/put", 1, key=etcd_json.encoded(key), value="MQ==")
-        except NO_ANSWER:
+                status, _ = self.site.post(node, "kv/put", {"key": etcd_json.encoded(key), "value": "MQ=="}, 1)
+        if status == 403:  # a backup with users was restored under this name
+            asked = ["--hosts", node.address, "--group", group, "put", key, "1"]
+            status = 200 if self.site.finish(self.site.launch(asked), asked, is_told=False).code == 0 else status
+        if status != 200:
             return False
         with self.lock:
             account = self.accounts[group]
@@ -76,8 +78,9 @@ class Ledger:
             ran = self.site.finish(self.site.launch(asked), asked, is_told=False)
             return {line.split("\t")[0] for line in ran.out.splitlines()} if ran.code == 0 else None
         with contextlib.suppress(*NO_ANSWER, json.JSONDecodeError):
-            found = etcd_json.call(node.etcd, "kv/range", 3, keys_only=True, serializable=is_stale, **etcd_json.ALL)
-            return {base64.b64decode(one["key"]).decode() for one in found.get("kvs", [])}
+            status, found = self.site.post(node, "kv/range", {"serializable": is_stale, **etcd_json.ALL}, 3)
+            if status == 200:
+                return {base64.b64decode(one["key"]).decode() for one in json.loads(found).get("kvs", [])}
         return None
 
     def expected(self, group: str) -> set[str]:

@@ -4,12 +4,15 @@
 # and the fourth is free. A fifth one is no part of the site: backups are restored there, to look into them.
 from __future__ import annotations
 
+import contextlib
+import http.client
 import json
 import os
 import pathlib
 import shlex
 import shutil
 import signal
+import ssl
 import subprocess
 import time
 from collections.abc import Sequence
@@ -44,11 +47,16 @@ class Ran:
 
 
 class Site:
-    def __init__(self, way: str, place: pathlib.Path):
+    def __init__(self, way: str, place: pathlib.Path, is_guarded: bool, has_users: bool):
         self.way, self.place, self.began = way, place, time.monotonic()
+        # With etcd's flags, there are users, and no roles.
+        self.has_tls, self.has_users = is_guarded and way != "etcd", is_guarded and (has_users or way == "etcd")
+        self.guarded: set[str] = set()  # the nodes that must know of the roles
+        self.breach = ""
+        self.contexts: dict[str, ssl.SSLContext] = {}
         self.groups = ["kv"] if way == "etcd" else ["kv", "orders"]
         self.nodes = [self.make_node(number) for number in range(1, 4 if way == "etcd" else 5)]
-        self.scratch = Node("n9", 7109, place)
+        self.scratch = Node("n9", 7109, place, self.tls_flags("n9"))
         self.down: set[str] = set()  # killed or stopped on purpose
         self.frozen: set[str] = set()
         self.cut: set[str] = set()
@@ -57,17 +65,30 @@ class Site:
 
     def make_node(self, number: int) -> Server:
         if self.way == "etcd":
-            timing = ["--election-timeout", ELECTION_MS, "--heartbeat-interval", ELECTION_MS // 10]
+            timing = ["--election-timeout", ELECTION_MS, "--heartbeat-interval", ELECTION_MS // 10, "--bcrypt-cost=4"]
             return EtcdNode(f"n{number}", self.place, [BIN / "zraftd", "etcd"], timing, 7100 + number,
                             f"127.0.0.1:{2300 + number}")
         flags = [f"--election_timeout={ELECTION_MS}", "--max_segment_size=256K", "--max_log_count=40"]
         if self.way == "initial_cluster" and number <= 3:
-            flags.append("--initial_cluster=" + ",".join(f"n{n}=http://127.0.0.1:{7100 + n}" for n in (1, 2, 3)))
-        node = Node(f"n{number}", 7100 + number, self.place, flags)
+            scheme = "https" if self.has_tls else "http"
+            flags.append("--initial_cluster=" + ",".join(f"n{n}={scheme}://127.0.0.1:{7100 + n}" for n in (1, 2, 3)))
+        node = Node(f"n{number}", 7100 + number, self.place, [*flags, *self.tls_flags(f"n{number}")])
+        if self.has_tls:
+            node.etcd = f"127.0.0.1:{2300 + number}"
         node.admin = f"127.0.0.1:{8100 + number}"
         return node
 
+    def files_of(self, name: str) -> dict[str, pathlib.Path]:
+        files = {"ca": "ca.crt", "cert": f"{name}.crt", "key": f"{name}.key"} if self.has_tls else {}
+        return {kind: self.place / "tls" / file for kind, file in files.items()}
+
+    def tls_flags(self, name: str) -> list[str]:
+        return [f"--tls_{kind}={file}" for kind, file in self.files_of(name).items()]
+
     def begin(self) -> None:
+        if self.has_tls:
+            need([BIN / "zraft", "certs", "create", self.place / "tls", *(one.name for one in self.nodes), "n9",
+                  *(f"--client={name}" for name in ("root", "lost", "alice", "guest"))])
         # The rules that cut a node off must come before the one for local addresses.
         need(["sh", "-c", "PATH=$PATH:/usr/sbin; ip rule add pref 100 lookup local && ip rule del pref 0"])
         etcd_nodes = [node for node in self.nodes if isinstance(node, EtcdNode)]
@@ -92,10 +113,40 @@ class Site:
     def directory_of(self, node: Server) -> str:
         return str(node.data / "member/zraft" if self.way == "etcd" else node.data)
 
+    # --- HTTP ---
+
+    def context_of(self, client: str) -> ssl.SSLContext:
+        if client not in self.contexts:
+            files = self.files_of(client)
+            context = ssl.create_default_context(cafile=files["ca"])
+            context.load_cert_chain(files["cert"], files["key"])
+            self.contexts[client] = context
+        return self.contexts[client]
+
+    def request(self, address: str, method: str, path: str, body: str | None, patience: float, client: str = "root",
+                token: str = "") -> tuple[int, str]:
+        """Returns the status, and the first line of the answer."""
+        link = (http.client.HTTPSConnection(address, timeout=patience, context=self.context_of(client))
+                if self.has_tls else http.client.HTTPConnection(address, timeout=patience))
+        with contextlib.closing(link):
+            link.request(method, path, body, {"Content-Type": "application/json", "Authorization": token})
+            answer = link.getresponse()
+            return answer.status, answer.readline().decode(errors="replace")
+
+    def post(self, node: Server, path: str, request: Json, patience: float, client: str = "root") -> tuple[int, str]:
+        """A call of etcd's API. Without TLS, the password of a user is its name."""
+        token = ""
+        if self.has_users and not self.has_tls:
+            login = json.dumps({"name": client, "password": client})
+            _, answer = self.request(node.etcd, "POST", "/v3/auth/authenticate", login, patience)
+            token = json.loads(answer).get("token")
+        return self.request(node.etcd, "POST", f"/v3/{path}", json.dumps(request), patience, client, token or "")
+
     # --- the command ---
 
-    def launch(self, words: Sequence[str]) -> subprocess.Popen[str]:
+    def launch(self, words: Sequence[str], client: str = "root") -> subprocess.Popen[str]:
         variables = {**ENVIRONMENT, "ZRAFT_HOSTS": ",".join(node.address for node in self.nodes)}
+        variables |= {f"ZRAFT_TLS_{kind.upper()}": str(file) for kind, file in self.files_of(client).items()}
         timeout = [] if "--timeout" in words else ["--timeout", TIMEOUT]
         return subprocess.Popen([str(BIN / "zraft"), *timeout, *words], stdin=subprocess.DEVNULL, cwd=self.place,
                                 stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=variables)
@@ -111,8 +162,8 @@ class Site:
             raise Failure(f"zraft {shlex.join(words)} has crashed")
         return Ran(child.returncode, out, err)
 
-    def run(self, *words: str) -> Ran:
-        return self.finish(self.launch(words), words)
+    def run(self, *words: str, client: str = "root") -> Ran:
+        return self.finish(self.launch(words, client), words)
 
     def must(self, *words: str) -> Ran:
         ran = self.run("--timeout", "20", *words)
@@ -179,6 +230,7 @@ class Site:
 
     def replace_disk(self, node: Server, by: pathlib.Path | None) -> None:
         self.kill(node)
+        self.guarded.discard(node.name)
         shutil.rmtree(node.data, ignore_errors=True)
         if by is not None:
             shutil.copytree(by, node.data)
@@ -191,6 +243,8 @@ class Site:
 
     def check_processes(self) -> None:
         """As etcd does, a node with its flags ends when it was removed."""
+        if self.breach:
+            raise Failure(self.breach)
         for node in self.nodes:
             if node.name in self.down or node.is_running():
                 continue
