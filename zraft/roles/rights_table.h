@@ -41,7 +41,7 @@ enum class User : std::uint8_t {
 
 enum class Port : std::uint8_t { listen, admin, etcd };
 
-struct Right {
+struct Right {  // NOLINT(clang-analyzer-optin.performance.Padding): in the order in which a row is read
   Port port;
   std::string_view name;
   Need need;
