@@ -152,7 +152,8 @@ class Guards:
         was_shut = is_shut()
         if (client == "alice" and "any part" in role) or (port == "admin" and not site.has_tls):
             return
-        if by_user and not was_shut:
+        # The removal of a peer that is no member only reads the status, so no store asks for a user.
+        if by_user and (not was_shut or name.endswith("/members")):
             return
         if port == "listen" and name != "FetchSnapshot" and not by_user:
             code = self.send(node, client, name) if was_shut else None
