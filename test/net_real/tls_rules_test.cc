@@ -273,7 +273,11 @@ TEST_F(TlsRulesTest, AFileIsReadToItsEndOrRefusedWithTheCause) {
       {own + above.substr(0, 200), "no END line"},
       {own.substr(0, own.size() - 1) + above, "a line feed is missing"},
       {own + "  " + above, "indented"},
-      {own + above.substr(1), "do not match"},
+      {own + above.substr(0, above.size() - 2), "do not match"},
+      {own + above.substr(1), "no proper BEGIN line"},
+      {own + above.substr(0, 8), "no proper BEGIN line"},
+      {own + above.substr(28, 130), "no proper BEGIN line"},
+      {own + Bytes(above.size(), '\0'), "only zeros"},
       {wide, "UTF-16"}};
   for (const RuleIdentity identity : {RuleIdentity::node, RuleIdentity::address}) {
     for (const auto& [chain, cause] : chains) {

@@ -23,6 +23,14 @@ constexpr BytesView pem_begin = "-----BEGIN ";
 constexpr BytesView pem_end = "-----END ";
 constexpr BytesView pem_dashes = "-----";
 
+// For a line between the blocks. In base64, a certificate or a list of revocations starts with "MI".
+bool is_rest_of_block(BytesView line) {
+  constexpr std::size_t digits_min = 60;
+  constexpr BytesView digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+  const BytesView start = line.substr(std::min(line.find("MI"), line.size()), digits_min);
+  return line.starts_with("-----B") || (start.size() == digits_min && start.find_first_not_of(digits) == Bytes::npos);
+}
+
 class PemParser {
  public:
   void take(BytesView line) {
@@ -34,6 +42,9 @@ class PemParser {
     const bool is_comment = words.starts_with('#') || (!words.starts_with(pem_dashes) && !words.ends_with(pem_dashes));
     const bool is_marker = !is_comment && (line.contains(pem_begin) || line.contains(pem_end));
     if (is_marker) return words == line ? take_marker(line) : note("it is indented; remove the blanks");
+    if (!type_ && !words.starts_with('#') && is_rest_of_block(words)) {
+      return note("its block has no proper BEGIN line; copy the block again");
+    }
     if (!type_ || line.contains(':')) return;  // a line with a colon is a header
     std::ranges::copy_if(line, std::back_inserter(base64_), [](char c) { return c != ' ' && c != '\t'; });
   }
@@ -78,6 +89,8 @@ PemFile parse_pem(BytesView text) {
   PemParser parser;
   for (const auto line : std::views::split(text, '\n')) parser.take(BytesView(line.begin(), line.end()));
   PemFile file = parser.end();
+  const bool has_hole = !file.blocks.empty() && text.contains("\0\0\0\0\0\0\0\0"sv);
+  if (has_hole) file.problem = "is damaged: a part of it has only zeros; copy it again";
   if (text.contains("-\0B\0E\0G\0I\0N"sv)) file.problem = "has text in UTF-16; save it as UTF-8";
   return file;
 }
