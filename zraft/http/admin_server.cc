@@ -219,7 +219,7 @@ void AdminServer::State::guard_routes(const std::string& own_host) {
     refused.status = 403;
     call->answer(std::move(refused));
   });
-  access.listen([this](const roles::HasLost& has_lost) { keys.followers().tell(has_lost); });
+  access.listen([this](const roles::HasLost& has_lost) { groups.on_roles_changed(has_lost); });
 }
 
 void AdminServer::State::permit(const CallPtr& call, const roles::Right& right, node::Task pass) {

@@ -132,6 +132,17 @@ void Groups::open_to_write(const CallPtr& call, const kv::Command& wanted, Then 
   open(call, group, net::Propose{.group = group, .data = kv::encode(wanted)}, std::move(then));
 }
 
+void Groups::follow_roles(const CallPtr& call, net::RequestBody wanted, void (*end)(Call&, const Error&)) {
+  if (call->client() == nullptr) return;
+  call->keep(followers_.add([this, weak = std::weak_ptr(call), wanted = std::move(wanted), end](const auto& has_lost) {
+    const CallPtr here = weak.lock();
+    if (here == nullptr || here->client() == nullptr || !has_lost(*here->client())) return;
+    authorise_(here, wanted, [here, end](const Result<net::RequestBody>& may) {
+      if (!may) end(*here, may.error());
+    });
+  }));
+}
+
 void Groups::read(const CallPtr& call, const kv::Query& query, net::ReadChoice choice,
                   GroupRequests::Then<const kv::Answer&> then) {
   const std::string group = group_in(call->request());

@@ -18,6 +18,7 @@
 #include "zraft/client/kv_client.h"
 #include "zraft/client/watches.h"
 #include "zraft/http/call.h"
+#include "zraft/roles/role_followers.h"
 
 namespace zraft::http {
 
@@ -82,10 +83,9 @@ class Groups {
   // Runs the query, and calls `then` with the answer. Refuses the call if the query fails.
   void read(const CallPtr& call, const kv::Query& query, net::ReadChoice choice,
             GroupRequests::Then<const kv::Answer&> then);
-  void authorise(const CallPtr& call, net::RequestBody wanted,
-                 MoveOnlyFunction<void(Result<net::RequestBody>)> then) const {
-    authorise_(call, std::move(wanted), std::move(then));
-  }
+  // Calls `end` as soon as the client of a call that waits may no longer send `wanted`.
+  void follow_roles(const CallPtr& call, net::RequestBody wanted, void (*end)(Call& call, const Error& why));
+  void on_roles_changed(const roles::HasLost& has_lost) const { followers_.tell(has_lost); }
 
  private:
   struct Open {
@@ -101,6 +101,7 @@ class Groups {
   const Authorise authorise_;
   std::map<std::string, Open> groups_;
   std::uint64_t uses_ = 0;
+  roles::RoleFollowers followers_;
 };
 
 }  // namespace zraft::http

@@ -23,7 +23,6 @@ namespace zraft::http {
 
 class HttpServer {
  public:
-  // Returns an answer if the request is refused.
   // Calls `pass`, or answers the call.
   using Guard = std::function<void(const CallPtr& call, const roles::Right& right, node::Task pass)>;
 

@@ -136,17 +136,10 @@ void KeyValueApi::watch(const CallPtr& call) {
   const net::Query wanted{.group = name, .data = kv::encode(query)};
   groups_.open(call, name, wanted, [this, call, wanted](GroupRequests& group, const net::RequestBody&) {
     const auto number = std::make_shared<client::WatchNumber>();
-    // The roles of the client can change.
-    const auto check = [this, weak = std::weak_ptr(call), wanted](const roles::HasLost& has_lost) {
-      const CallPtr here = weak.lock();
-      if (here == nullptr || here->client() == nullptr || !has_lost(*here->client())) return;
-      groups_.authorise(here, wanted, [here](const Result<net::RequestBody>& may) {
-        if (may) return;
-        here->send_event(ending_of(may.error()));
-        here->end_events();
-      });
-    };
-    call->keep(watches_.add(check));
+    groups_.follow_roles(call, wanted, [](Call& ended, const Error& why) {
+      ended.send_event(ending_of(why));
+      ended.end_events();
+    });
     call->begin_events([&group, number] { group.watches().cancel(*number); });
     const auto tell = [call](const client::KeyEvent& event) {
       call->send_event(json_of(event));

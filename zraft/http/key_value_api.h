@@ -15,7 +15,6 @@
 
 #include "zraft/http/http_server.h"
 #include "zraft/http/session_api.h"
-#include "zraft/roles/role_followers.h"
 
 namespace zraft::http {
 
@@ -25,7 +24,6 @@ class KeyValueApi {
 
   // Requires: this object outlives the server.
   void add_to(HttpServer& server);
-  [[nodiscard]] const roles::RoleFollowers& followers() const { return watches_; }
 
  private:
   using Handler = void (KeyValueApi::*)(const CallPtr& call);
@@ -40,7 +38,6 @@ class KeyValueApi {
   Groups& groups_;
   SessionApi& sessions_;
   HttpServer* server_ = nullptr;
-  roles::RoleFollowers watches_;
 };
 
 }  // namespace zraft::http

@@ -142,6 +142,9 @@ void SessionApi::acquire(const CallPtr& call, const HttpSession& session) {
   if (!seconds) return call->refuse(seconds.error());
   if (!call->may_wait()) return;
   const Duration wait = Duration::seconds(static_cast<std::int64_t>(std::min(*seconds, wait_seconds_max)));
+  const kv::Command entry = kv::Transaction().put(client::Candidates::key_of(call->request().name, session.id()), "");
+  groups_.follow_roles(call, net::Propose{group_in(call->request()), kv::encode(entry)},
+                       [](Call& ended, const Error& why) { ended.refuse(why); });
   std::make_shared<LockRequest>(call, session, wait)->begin();
 }
 

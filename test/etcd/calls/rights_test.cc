@@ -5,9 +5,11 @@
 #include "zraft/etcd/calls/gates.h"
 #include "zraft/etcd/calls/key_value_calls.h"
 #include "zraft/etcd/calls/lease_calls.h"
+#include "zraft/etcd/calls/lock_calls.h"
 #include "zraft/etcd/calls/range_stream.h"
 #include "zraft/etcd/calls/snapshot_calls.h"
 #include "zraft/etcd/calls/watch_calls.h"
+#include "zraft/etcd/messages/lock.pb.h"
 #include "zraft/etcd/messages/rpc.pb.h"
 #include "zraft/roles/access.h"
 
@@ -214,6 +216,45 @@ TEST_F(RightsTest, AStreamEndsAsSoonAsItsClientLosesARight) {
     group_->client.callers().on_roles_changed([&loser](const node::Principal& client) { return client.has(loser); });
   }
   EXPECT_EQ(told->end.value().code, Status::Code::unavailable);
+}
+
+TEST_F(RightsTest, AWaitForALockEndsAsSoonAsItsClientLosesTheRightToIt) {
+  add_lock_calls(methods_, *group_);
+  add_gates(methods_, *group_);
+  apply(kv::KeepHistory{});
+  own(7, "app/lock/7");
+  own(8, "app/other");
+  v3lockpb::LockRequest request;
+  request.set_name("app/lock");
+  request.set_lease(8);
+  const auto told = call("/v3lockpb.Lock/Lock", request);
+  for (const char* fewer : {"alice write:kv/app/lock/\n", "alice read\n"}) {
+    ASSERT_FALSE(told->end.has_value());
+    set_roles(fewer);
+    group_->client.callers().on_roles_changed([](const node::Principal& /*client*/) { return true; });
+    serve_for(10);
+  }
+  EXPECT_EQ(told->end.value().code, Status::Code::permission_denied);
+}
+
+TEST_F(RightsTest, PutsTakeTurnsToListTheKeysOfTheirLeases) {
+  apply(kv::KeepHistory{});
+  own(7, "app/a");
+  holds_checks_ = true;
+  pb::PutRequest put;
+  put.set_key("app/b");
+  put.set_lease(7);
+  std::vector<std::shared_ptr<test::Told>> told;
+  while (told.size() < 20) {
+    told.push_back(std::make_shared<test::Told>(&alice_));
+    calls_.emplace_back(methods_.at("/etcdserverpb.KV/Put").begin(told.back()))->on_message(put);
+  }
+  serve_for(500);
+  EXPECT_EQ(held_checks_.size(), 4U);
+  holds_checks_ = false;
+  for (auto& check : held_checks_) check(nullptr);
+  serve_for(2'000);
+  for (const auto& one : told) EXPECT_EQ(one->end.value().code, Status::Code::ok);
 }
 
 TEST_F(RightsTest, ASnapshotIsForThoseWhoMayReadAllKeys) {

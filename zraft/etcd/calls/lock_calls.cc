@@ -66,7 +66,18 @@ class QueueCall final : public Call {
   }
 
  private:
+  // Clients do not repeat this call, so the loss of another right must not end it.
+  void check_right() {
+    group_.callers().check_keys(*answers_, std::span(&prefix_, 1), /*deletes=*/true,
+                                [this, life = lifetime_.watch()](const Result<Audited>& may) {
+                                  if (!life.is_over() && !may) answers_->finish(status_of(may.error()));
+                                });
+  }
   void queue(const Request& request) {
+    prefix_ = keys_of_candidates(request.name()).key;
+    follower_ = group_.callers().followers().add([this](const roles::HasLost& has_lost) {
+      if (answers_->client() != nullptr && has_lost(*answers_->client())) check_right();
+    });
     candidate_.emplace(
         group_, hub_, answers_,
         Candidate::Campaign{.name = request.name(), .lease = request.lease(), .value = value_of(request)},
@@ -82,6 +93,8 @@ class QueueCall final : public Call {
   GroupClient& group_;
   WatchHub& hub_;
   const std::shared_ptr<Answers> answers_;
+  Bytes prefix_;
+  std::shared_ptr<void> follower_;
   std::optional<Candidate> candidate_;
   node::Lifetime lifetime_;
 };

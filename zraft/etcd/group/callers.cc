@@ -13,6 +13,7 @@ namespace zraft::etcd {
 namespace {
 
 constexpr std::size_t keys_checked_at_once = 10'000;  // because an operation is much larger than its key
+constexpr std::size_t leases_checked_at_once = 4;     // each check holds the keys of a lease
 constexpr std::size_t large_lease_keys = 100;
 constexpr Duration large_lease_pause = Duration::seconds(1);  // between two checks
 
@@ -68,15 +69,44 @@ void Callers::check(const Answers* caller, net::RequestBody request, Checked the
                   [this, sender, leases = std::move(leases), next = std::move(check_rest)](Result<> whole) mutable {
                     if (whole) return next(nullptr);
                     if (whole.error().code != Code::denied) return next(fail(whole));
-                    check_leases(sender, std::move(leases), std::move(next));
+                    check_in_turn(sender, std::move(leases), std::move(next));
                   });
 }
 
 // NOLINTBEGIN(misc-no-recursion): through callbacks
+void Callers::check_in_turn(const Sender& sender, std::vector<std::int64_t> leases, Checked then) {
+  Checked end = [this, life = lifetime_.watch(), then = std::move(then)](Result<Audited> may) mutable {
+    if (life.is_over()) return;
+    loop_.post([this, life] {
+      if (life.is_over()) return;
+      --in_turn_;
+      begin_turns();
+    });
+    then(std::move(may));
+  };
+  turns_.emplace_back([this, sender, deadline = loop_.now() + options_.request_time(), leases = std::move(leases),
+                       end = std::move(end)]() mutable {
+    if (deadline < loop_.now()) return end(fail(Code::loading, "cannot check the keys of a lease in time"));
+    check_leases(sender, std::move(leases), std::move(end));
+  });
+  begin_turns();
+}
+
+void Callers::begin_turns() {
+  while (in_turn_ < leases_checked_at_once && !turns_.empty()) {
+    node::Task next = std::move(turns_.front());
+    turns_.pop_front();
+    ++in_turn_;
+    next();
+  }
+}
+
 void Callers::check_leases(const Sender& sender, std::vector<std::int64_t> leases, Checked then) {
-  std::erase_if(large_leases_, [now = loop_.now()](const auto& one) { return one.second < now; });
+  std::erase_if(large_leases_, [now = loop_.now()](const auto& one) { return one.second.second < now; });
   const std::string name = text_of(sender.client) + '\0' + sender.client.common_name;
-  while (!leases.empty() && large_leases_.contains({name, leases.back()})) leases.pop_back();
+  for (; !leases.empty() && large_leases_.contains({name, leases.back()}); leases.pop_back()) {
+    if (const Result<> may = large_leases_.at({name, leases.back()}).first; !may) return then(fail(may));
+  }
   if (leases.empty()) return then(nullptr);
   const kv::ReadLease query{.lease = leases.back(), .wants_keys = true};
   auto take = [this, sender, name, leases = std::move(leases), then = std::move(then)](StoreAnswer read) mutable {
@@ -85,8 +115,10 @@ void Callers::check_leases(const Sender& sender, std::vector<std::int64_t> lease
     const auto keys = std::make_shared<std::vector<Bytes>>();
     if (found != nullptr) keys->swap(found->keys);
     auto go_on = [this, sender, name, keys, leases = std::move(leases), then = std::move(then)](auto may) mutable {
+      if (keys->size() >= large_lease_keys && (may || may.error().code == Code::denied)) {
+        large_leases_[{name, leases.back()}] = {may ? Result<>() : fail(may), loop_.now() + large_lease_pause};
+      }
       if (!may) return then(std::move(may));
-      if (keys->size() >= large_lease_keys) large_leases_[{name, leases.back()}] = loop_.now() + large_lease_pause;
       leases.pop_back();
       check_leases(sender, std::move(leases), std::move(then));
     };

@@ -5,6 +5,7 @@
 // denial becomes the status of the request. A null caller is this node itself.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <span>
 #include <utility>
@@ -68,6 +69,8 @@ class Callers {
   };
   void check_portions(const Sender& sender, std::span<const Bytes> keys, bool deletes, Checked then) const;
   void check_leases(const Sender& sender, std::vector<std::int64_t> leases, Checked then);
+  void check_in_turn(const Sender& sender, std::vector<std::int64_t> leases, Checked then);
+  void begin_turns();
   [[nodiscard]] bool has_accounts() const;
 
   node::Loop& loop_;
@@ -75,8 +78,11 @@ class Callers {
   const MemberStatus& status_;
   MemberReads& reads_;
   roles::RoleFollowers followers_;
-  // Leases with many keys that a client may use, and until when. Otherwise each of its puts would list them all.
-  std::map<std::pair<std::string, std::int64_t>, Instant> large_leases_;
+  // Whether a client may use a lease with many keys, and until when that holds. Otherwise each put would list them all.
+  std::map<std::pair<std::string, std::int64_t>, std::pair<Result<>, Instant>> large_leases_;
+  std::deque<node::Task> turns_;  // checks of leases that wait
+  std::size_t in_turn_ = 0;
+  node::Lifetime lifetime_;
 };
 
 }  // namespace zraft::etcd
