@@ -19,11 +19,11 @@ class Caller : private node::LinkHandler {
  public:
   explicit Caller(HostWorld& world) : Caller(world, world.other) {}
   // Only one process can run on a machine at a time, so simultaneous callers need different machines.
-  Caller(HostWorld& world, sim::HostId machine)
+  Caller(HostWorld& world, sim::HostId machine, const std::string& address = "n1:1")
       : world_(world),
         process_(world.world.start(machine, 0)),
         network_(world.fabric, process_, "c1"),
-        link_(network_.connect("n1:1", this)) {}
+        link_(network_.connect(address, this)) {}
   ~Caller() override {
     link_.reset();
     world_.world.kill(process_);

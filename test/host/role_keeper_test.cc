@@ -3,6 +3,7 @@
 // A node keeps a client without rights out while its member of the group `_roles` is lost, removed or destroyed.
 #include "test/host/caller.h"
 #include "test/host/five_hosts.h"
+#include "zraft/client/change_plan.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/roles/roles.h"
@@ -64,11 +65,14 @@ class GuardedHosts : public FiveHosts {
   Code over_link(std::size_t n, const std::string& name, net::RequestBody request) {
     const sim::HostId machine = hosts_[n].world.add_host("c" + std::to_string(++changes_));
     hosts_[n].fabric.set_principal(machine, {.common_name = name});
-    Caller caller(hosts_[n], machine);
+    Caller caller(hosts_[n], machine, hosts_[n].options.listen);
     caller.greet();
     caller.request(1, std::move(request));
     run_seconds(2);
     return caller.reply_to(1).error.code;
+  }
+  net::PeerStatus member_of_roles(std::size_t n) {
+    return std::get<net::Status>(hosts_[n].told(net::GetStatus{roles::roles_group}).body).peers.at(0);
   }
   bool has_roles(std::size_t n) { return hosts_[n].told(net::GetStatus{roles::roles_group}).error.code == Code::ok; }
 };
@@ -140,6 +144,24 @@ TEST_F(GuardedHosts, DestroyedRolesStayOffAlthoughANodeHasMissedIt) {
   EXPECT_EQ(at_front_end(1, "lost"), Code::ok);
 }
 
+TEST_F(GuardedHosts, RolesThatAnOlderReleaseHasDestroyedStayOff) {
+  guard();
+  const Bytes noted = hosts_[0].content("zraft.guarded");
+  for (std::size_t n = 0; n < 3; ++n) {
+    const net::PeerStatus own = member_of_roles(n);
+    const net::DestroyPeer body{.group = own.group, .group_id = own.group_id, .self = own.self, .is_remembered = false};
+    ASSERT_EQ(hosts_[n].told(body).error.code, Code::ok);
+    hosts_[n].end();
+  }
+  hosts_[0].overwrite("zraft.guarded", noted);
+  restart_alone(0);
+  EXPECT_EQ(at_front_end(0, "lost"), Code::loading) << "the others may still have the group";
+  hosts_[1].must_start();
+  hosts_[2].must_start();
+  run_seconds(5);
+  EXPECT_EQ(at_front_end(0, "lost"), Code::ok);
+}
+
 TEST_F(GuardedHosts, WithoutAMajorityAnAdminMayRepairButNotRead) {
   guard();
   const net::DestroyPeer destruction{"kv", status(0).group_id, status(0).self};
@@ -152,8 +174,7 @@ TEST_F(GuardedHosts, WithoutAMajorityAnAdminMayRepairButNotRead) {
 TEST_F(GuardedHosts, ADestructionThatMissesTheMajorityOpensNoNodeForLong) {
   guard();
   const auto end_at = [this](std::size_t n) {
-    const net::PeerStatus own =
-        std::get<net::Status>(hosts_[n].told(net::GetStatus{roles::roles_group}).body).peers.at(0);
+    const net::PeerStatus own = member_of_roles(n);
     const net::DestroyPeer body{.group = own.group, .group_id = own.group_id, .self = own.self, .ends_group = true};
     EXPECT_EQ(over_link(n, "ops", body), Code::ok);
     run_seconds(3);
@@ -171,6 +192,62 @@ TEST_F(GuardedHosts, ANodeWithRolesOfItsOwnJoinsNoGroup) {
   create(roles::roles_group);
   const net::StartPeer start{"kv", status(0).group_id, "memory", {99}, peer(3), status(0).membership};
   EXPECT_TRUE(hosts_[3].told(start).error.text.contains("they may have other roles"));
+}
+
+TEST_F(GuardedHosts, RolesThatAnEmptyNodeGotAloneDoNotCountInItsCluster) {
+  guard();
+  hosts_[0].end();
+  hosts_[1].end();
+  wipe(2);
+  const net::StartPeer own{roles::roles_group, {77}, "memory", {99}, peer(2), raft::membership_of({{{99}, peer(2)}})};
+  ASSERT_EQ(over_link(2, "lost", own), Code::ok);
+  const kv::Command rules = kv::Transaction().put(roles::roles_key, "lost admin\n");
+  ASSERT_EQ(over_link(2, "lost", net::Propose{own.group, kv::encode(rules)}), Code::ok);
+  hosts_[0].must_start();
+  hosts_[1].must_start();
+  run_seconds(5);
+  EXPECT_EQ(at_front_end(2, "lost"), Code::loading);
+  EXPECT_EQ(at_front_end(0, "ops"), Code::ok);
+  const net::StartPeer start{"kv", status(0).group_id, "memory", {98}, peer(2), status(0).membership};
+  EXPECT_EQ(hosts_[2].told(start).error.code, Code::busy);
+  restart_alone(2);
+  EXPECT_EQ(at_front_end(2, "lost"), Code::loading);
+  hosts_[0].must_start();
+  hosts_[1].must_start();
+  const net::DestroyPeer destruction{
+      .group = own.group, .group_id = own.group_id, .self = own.self, .ends_group = true};
+  ASSERT_EQ(hosts_[2].told(destruction).error.code, Code::ok);
+  EXPECT_NE(at_front_end(2, "lost"), Code::ok);
+  run_seconds(5);
+  EXPECT_EQ(at_front_end(2, "lost"), Code::denied);
+}
+
+TEST_F(GuardedHosts, ARemovedMemberKnowsWhoHadTheRoleRoot) {
+  for (const std::string user : {"root", "an \"operator\""}) {
+    write("kv", encode(kv::RevisionCommand(kv::ChangeAccounts{kv::AddUser{user, "r"}})));
+    write("kv", encode(kv::RevisionCommand(kv::ChangeAccounts{kv::GrantRole{user, "root"}})));
+  }
+  write("kv", encode(kv::RevisionCommand(kv::ChangeAccounts{kv::SetAuthentication{true}})));
+  const net::DestroyPeer destruction{"kv", status(2).group_id, status(2).self};
+  net::ChangeMembers removal{.group = "kv", .expected = status(2).membership_index, .wanted = status(2).membership};
+  client::erase_member(removal.wanted, destruction.self);
+  for (std::size_t n = 0; n < 9 && hosts_[n % 3].told(removal).error.code != Code::ok; ++n) {
+    hosts_[0].run(Duration::milliseconds(20));  // the first request only wakes the group
+  }
+  run_seconds(5);
+  restart_alone(2);
+  ASSERT_TRUE(status(2).is(net::MemberRole::removed));
+  EXPECT_EQ(over_link(2, "guest", destruction), Code::denied);
+  EXPECT_EQ(over_link(2, "an \"operator\"", destruction), Code::ok);
+}
+
+TEST_F(GuardedHosts, AnOldSnapshotDoesNotReplaceTheNotedRoots) {
+  for (const kv::ChangeAccounts& change :
+       {kv::ChangeAccounts{kv::AddUser{"root", "r"}}, {kv::GrantRole{"root", "root"}}, {kv::SetAuthentication{true}}}) {
+    write("kv", encode(kv::RevisionCommand(change)));
+  }
+  restart_alone(0);
+  EXPECT_TRUE(hosts_[0].content("zraft.guarded").contains("root"));
 }
 
 TEST_F(GuardedHosts, ARestartedMemberKnowsThatItsLogHasUsers) {

@@ -120,6 +120,7 @@ Group::Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, n
       watch_told_(std::move(callbacks.watch_told)),
       tell_(std::move(callbacks.tell)),
       view_may_differ_(std::move(callbacks.view_may_differ)),
+      roots_read_(std::move(callbacks.roots_read)),
       measurements_(callbacks.measurements),
       slow_requests_(callbacks.slow_requests),
       loop_(loop),
@@ -143,6 +144,7 @@ Group::Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, n
   entry_.peer = current_peer();
   on_state_changed();
   if (usage_.has_revisions) users_change_at_ = last_change_of_users(node_.core(), usage_.account_changes != 0);
+  tell_roots();
   if (callbacks.roles_read) {
     role_reader_ = std::make_unique<roles::RoleReader>(loop_, node_, log_sink_, std::move(callbacks.roles_read),
                                                        unapplied_roles(node_.core()));
@@ -408,7 +410,15 @@ void Group::on_old_log(raft::NodeId member, const Error& why) {
 // it to know of a write as soon as the writer does.
 void Group::on_state_changed() {
   if (store_ != nullptr) usage_ = store_->usage();
+  if (usage_.has_revisions && std::exchange(roots_read_at_, usage_.account_changes) != usage_.account_changes) {
+    untold_roots_ = store_->root_users();
+  }
   node_.set_announces_commits(usage_.has_history);
+}
+
+// After a restart, the store is at first older than what the host has noted.
+void Group::tell_roots() {
+  if (untold_roots_ && roots_read_ && knows_users()) roots_read_(entry_.group_id, *std::exchange(untold_roots_, {}));
 }
 
 void Group::on_log_resized() {
@@ -419,6 +429,7 @@ void Group::follow_state() {
   on_log_resized();
   store_keeper_.on_applied();
   lease_keeper_.on_applied();
+  tell_roots();
   const std::tuple now(parts_.machine->version(), usage_.has_alarm, usage_.account_changes != 0);
   if (std::exchange(store_status_, now) != now) status_changes_.on_changed();
 }

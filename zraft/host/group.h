@@ -90,6 +90,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
     std::function<void(const MemberEvent&)> tell;  // all but failures
     std::function<void()> view_may_differ;
     roles::RoleReader::Report roles_read;          // null: this is not the group `_roles`
+    std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read;  // see kv::Store::root_users()
     monitoring::Measurements& measurements;  // of the shard; outlives the group, like the next one
     monitoring::SlowRequests& slow_requests;
   };
@@ -176,6 +177,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void on_applied(const raft::Record& record, node::Outcome& effects) override;
   void on_batch_applied(Duration took) override;
   void on_state_changed() override;
+  void tell_roots();
   void on_answering(raft::Index first) override { lease_keeper_.on_answering(first); }
   void on_log_resized() override;
   void on_tick() override;
@@ -215,6 +217,9 @@ class Group final : private node::Observer, private session::Watches::Sink {
   const std::function<void(WatchTold)> watch_told_;
   const std::function<void(const MemberEvent&)> tell_;
   const std::function<void()> view_may_differ_;
+  const std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read_;
+  std::optional<std::uint64_t> roots_read_at_;     // kv::StoreUsage::account_changes
+  std::optional<std::vector<Bytes>> untold_roots_;  // until knows_users()
   monitoring::Measurements& measurements_;
   monitoring::SlowRequests& slow_requests_;
   node::Loop& loop_;

@@ -179,6 +179,9 @@ Result<> Host::open_shards() {
     around.roles_read = [this, number, life = lifetime_.watch()](roles::KnownRoles roles) {
       at_home(number, life, [this, roles = std::move(roles)]() mutable { role_keeper_->on_report(std::move(roles)); });
     };
+    around.roots_read = [this, number, life = lifetime_.watch()](raft::GroupId group, std::vector<Bytes> users) {
+      at_home(number, life, [this, group, users = std::move(users)] { role_keeper_->on_roots(group, users); });
+    };
     around.member_runs = [this, number, life = lifetime_.watch()](const std::string& group, KeyFinder keys) {
       at_home(number, life, [this, group, keys] {
         if (const auto place = places_.find(group); place != places_.end()) place->second.keys = keys;
@@ -432,6 +435,7 @@ void Host::serve(net::Request&& request, Answer answer) {
       serve(std::move(later), std::move(answer));
     });
   }
+  if (const Result<> may = role_keeper_->check_start(request.body); !may) return answer(reply_of(may));
   if (const auto* body = std::get_if<net::EnsureGroup>(&request.body)) return formations_->on(*body, std::move(answer));
   if (formations_->announced().contains(group) && is_for_member(request.body) && !places_.contains(group)) {
     return answer(reply_of({Code::loading, "node " + options_.name + " waits to join its cluster; its log says why"}));
@@ -439,12 +443,6 @@ void Host::serve(net::Request&& request, Answer answer) {
   if (const auto* body = std::get_if<net::StartPeer>(&request.body)) {
     if (body->is_incomplete && formations_->has_destroyed(*body)) {
       return answer(reply_of({Code::conflict, "the member " + body->peer + " was destroyed on purpose"}));
-    }
-    const std::size_t strangers = roles::members_without_roles(roles_, body->membership).size();
-    const bool joins = body->membership.find(body->self) == nullptr && group != roles::roles_group;
-    if (joins && strangers != 0 && strangers == body->membership.members.size()) {
-      return answer(reply_of({Code::busy, "no node of " + group + " is in the group _roles of node " + options_.name +
-                                              ", so they may have other roles; see zraft health"}));
     }
     const std::size_t shard = claim(body->group, body->group_id);
     return serve_change(shard, group, std::move(request), std::move(answer));
@@ -503,7 +501,7 @@ void Host::add_ports(net::Reply& reply) const {
     if (!peer.problem.empty() || peer.is(net::MemberRole::removed)) continue;
     if (const auto known = problems_.find(peer.group); known != problems_.end()) peer.problem = known->second;
     if (peer.problem.empty() && ports_) peer.problem = ports_->problem;
-    if (peer.problem.empty() && peer.group != roles::roles_group) peer.problem = role_keeper_->problem();
+    if (peer.problem.empty()) peer.problem = role_keeper_->problem(peer.group);
   }
 }
 

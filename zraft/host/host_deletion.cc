@@ -10,9 +10,23 @@
 #include "zraft/client/copy_gate.h"
 #include "zraft/host/formations.h"
 #include "zraft/host/host.h"
+#include "zraft/host/role_keeper.h"
 #include "zraft/net/peer_name.h"
 
 namespace zraft::host {
+namespace {
+
+const Error needs_root{Code::denied,
+                       "this member does not run, and has last known no such user with the role root; use the "
+                       "certificate of root"};
+
+// True if the member was removed, or is damaged.
+bool is_at_rest(const Shard& shard, const net::DestroyPeer& body) {
+  const auto is_it = [&body](const auto& entry) { return entry.group_id == body.group_id && entry.self == body.self; };
+  return !shard.peers().contains({body.group_id, body.self}) && std::ranges::any_of(shard.catalogue(), is_it);
+}
+
+}  // namespace
 
 // The disk remembers the member first, so that the node cannot take it for lost after a crash.
 void Host::destroy(net::Request request, Answer answer) {
@@ -43,10 +57,15 @@ void Host::destroy(net::Request request, Answer answer) {
   if (request.outsider != nullptr || request.is_of_outsider) {
     // Only the shard knows the client's rights. It checks them for a request whose condition never holds.
     std::get<net::DestroyPeer>(request.body).only_at = raft::Index{UINT64_MAX};
-    return serve_at(shard_of(body.group_id), std::move(request),
-                    [go_on = std::move(go_on)](const net::Reply& reply) mutable {
-                      go_on(reply.error.code == Code::conflict ? Result<>() : std::unexpected(reply.error));
-                    });
+    const std::size_t number = shard_of(body.group_id);
+    Answer told = to_here(number, [go_on = std::move(go_on)](const net::Reply& reply) mutable {
+      go_on(reply.error.code == Code::conflict ? Result<>() : std::unexpected(reply.error));
+    });
+    const bool was_root = role_keeper_->was_root(body.group_id, request.outsider.get());
+    return at(number, [was_root, body, request = std::move(request), told = std::move(told)](Shard& shard) mutable {
+      if (!was_root && is_at_rest(shard, body)) return told(reply_of(needs_root));
+      shard.serve(std::move(request), std::move(told));
+    });
   }
   body.is_checked ? check_deletion(body, request.timeout_ms, std::move(go_on)) : go_on({});
 }

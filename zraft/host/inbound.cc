@@ -242,9 +242,13 @@ bool Host::Inbound::needs_look(const net::RequestBody& request) const {
 }
 
 void Host::Inbound::serve_after_look(net::Request request) {
+  auto memory = is_in_budget() ? take_memory(host_.options_, request.body, load_->requests) : nullptr;
+  if (!memory) return answer({.id = request.id, .error = memory.error(), .leader = {}, .body = {}});
   ++load_->requests;
-  host_.role_keeper_->after_look([this, life = lifetime_.watch(), request = std::move(request)]() mutable {
+  host_.role_keeper_->after_look([this, life = lifetime_.watch(), request = std::move(request),
+                                  memory = std::move(*memory)]() mutable {
     if (life.is_over() || link_ == nullptr) return;
+    memory.reset();
     --load_->requests;
     serve(std::move(request), /*may_wait=*/false);
   });
@@ -350,9 +354,14 @@ Result<> Host::Inbound::serve_bulk(const SharedBytes& body) {
   if (snapshots_ == nullptr) {
     const auto lookup = [this](const net::FetchSnapshot& asked, snapshots::SnapshotSender::Found found) {
       Result<> allowed = check_peers_only();
-      // Otherwise a group could not repair itself while the roles are unknown.
-      const bool is_exempt = rights_.kind == roles::Rights::Kind::unknown && theirs_->role == net::Hello::Role::host;
-      if (allowed && !is_exempt) allowed = roles::check_snapshot_access(rights_, link_->principal());
+      roles::Rights rights = rights_;
+      // A group must repair itself while the roles are unknown. For that, the newest ones on the disk count.
+      if (rights.kind == roles::Rights::Kind::unknown && theirs_->role == net::Hello::Role::host) {
+        roles::KnownRoles newest = host_.roles_;
+        newest.state = roles::KnownRoles::State::known;
+        rights = roles::rights_of(newest, link_->principal(), /*speaks_as_host=*/true);
+      }
+      if (allowed) allowed = roles::check_snapshot_access(rights, link_->principal());
       if (allowed) return host_.open_snapshot(asked, outsider_, std::move(found));
       host_.audit_.add_refusal(remote_, allowed.error());
       found(fail(allowed));

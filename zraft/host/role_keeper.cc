@@ -4,25 +4,36 @@
 #include "zraft/host/role_keeper.h"
 
 #include <algorithm>
+#include <iomanip>
+#include <ranges>
 #include <sstream>
 #include <utility>
 
 #include "zraft/client/async_admin.h"
+#include "zraft/directories/member_files.h"
 #include "zraft/host/formations.h"
+#include "zraft/kv/accounts.h"
 #include "zraft/net/address.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/lineage.h"
 #include "zraft/roles/access.h"
 #include "zraft/roles/role_reader.h"
+#include "zraft/storage/directory.h"
 
 namespace zraft::host {
 namespace {
 
-constexpr const char* guarded_file = "zraft.guarded";  // one address in each line
-constexpr std::size_t guarded_bytes_max = std::size_t{1} << 20;
+// Each line is one of: ADDRESS, `member`, `rival` ADDRESS, GROUP_ID "USER".
+constexpr const char* guarded_file = "zraft.guarded";
+constexpr const char* has_rival =
+    "has another group _roles than its cluster, and refuses clients; follow zraft health, with the certificate of a "
+    "node";
+constexpr std::size_t guarded_bytes_max = std::size_t{1} << 30;
+constexpr std::size_t roots_max = 100;  // of one group
 constexpr std::size_t met_max = 1'024;
 constexpr Duration roles_pause = Duration::milliseconds(250);  // between two looks
 constexpr Duration answers_last = Duration::seconds(2);        // so that many new groups share one look
+constexpr Duration save_pause = Duration::seconds(5);          // after a failure
 constexpr std::int64_t attempts_to_enrol = 10;
 
 }  // namespace
@@ -35,7 +46,19 @@ Result<> Host::RoleKeeper::open() {
     const Result<Bytes> saved = storage::read_file(host_.seams_.front().files, guarded_file, guarded_bytes_max);
     if (!saved && saved.error().code != Code::not_found) return fail(saved);
     std::istringstream lines(saved.value_or(""));
-    for (std::string address; lines >> address;) keepers_.insert(address);
+    for (std::string first, second; lines >> first;) {
+      if (const std::optional<raft::GroupId> group = directories::log_named(first)) {
+        if (lines >> std::quoted(second) && host_.shards_by_id_.contains(*group)) roots_[*group].insert(second);
+      } else if (first == "member") {
+        had_member_ = true;
+      } else if (first == "rival" && lines >> second) {
+        if (!rival_) rival_ = {.state = State::unknown};
+        rival_->addresses.insert(second);
+      } else {
+        keepers_.insert(first);
+      }
+    }
+    if (rival_ && own_.state == State::off) keepers_ = std::exchange(rival_, {})->addresses;
     is_starting_ = !host_.places_.empty() || !keepers_.empty();
   }
   publish();
@@ -67,24 +90,45 @@ void Host::RoleKeeper::on_report(roles::KnownRoles own) {
   for (const std::string& address : own_.addresses) meet(address);
   if (may_ask_ && !own_.roles.empty()) set_guarded(own_.addresses);
   const bool is_over = own_.state == State::off && is_destroyed(own_.group);
-  if (is_over) {
+  if (rival_ && own_.state == State::off) {
+    told_ = {};
+    set_guarded(rival_->addresses);
+    set_rival({});
+  } else if (is_over) {
     set_open();
     looked_at_ = loop_.now();  // the other members need a moment to follow
+  } else if (own_.state == State::off) {
+    set_guarded(keepers_);
   }
   publish();
   if (own_.state != State::known) look_soon(is_over ? roles_pause : Duration{});
 }
 
 void Host::RoleKeeper::on_stranger() {
-  if (own_.state != State::known && timer_ == node::TimerId{}) {
-    look_soon(std::max(looked_at_ + roles_pause - loop_.now(), Duration{}));
-  }
+  if (timer_ == node::TimerId{}) look_soon(std::max(looked_at_ + roles_pause - loop_.now(), Duration{}));
+}
+
+void Host::RoleKeeper::on_roots(raft::GroupId group, const std::vector<Bytes>& users) {
+  if (!may_ask_) return;
+  const auto some = users | std::views::take(roots_max);
+  const std::set<std::string> now(some.begin(), some.end());
+  const bool has_changed = std::exchange(roots_[group], now) != now;
+  if (now.empty()) roots_.erase(group);
+  if (has_changed) save();
+}
+
+bool Host::RoleKeeper::was_root(raft::GroupId group, const node::Principal* client) const {
+  const auto roots = roots_.find(group);
+  if (roots == roots_.end()) return true;
+  if (client == nullptr) return false;
+  const bool is_own_node = client->may_be_host && client->has(host_.options_.name);
+  return is_own_node || client->common_name == kv::root_name || roots->second.contains(client->common_name);
 }
 
 bool Host::RoleKeeper::must_ask_before(const net::RequestBody& request) {
   if (!can_look() || host_.roles_.state != State::off) return false;
   bool must_ask = false;
-  for (const raft::Member& member : roles::membership_in(request).members) {
+  for (const raft::Member& member : roles::membership_in(request).members | std::views::take(met_max / 2)) {
     const std::string address = net::address_in(member.peer);
     if (net::name_in(member.peer) == host_.options_.name || !net::parse_address(address)) continue;
     meet(address);
@@ -125,8 +169,9 @@ void Host::RoleKeeper::look() {
   timer_ = {};
   is_looking_ = true;
   std::ranges::move(std::exchange(waiting_, {}), std::back_inserter(served_));
-  if (own_.state == State::known) return end_look();
   std::set<std::string> addresses = met_;
+  if (rival_) addresses.insert(rival_->addresses.begin(), rival_->addresses.end());
+  addresses.insert(own_.addresses.begin(), own_.addresses.end());
   addresses.insert(keepers_.begin(), keepers_.end());
   for (std::string& caller : host_.callers().hosts) addresses.insert(std::move(caller));
   if (addresses.empty()) return take({});
@@ -151,19 +196,51 @@ bool Host::RoleKeeper::is_own_group(const net::PeerStatus& row) const {
 }
 
 // For answers without a copy of the group. Nodes that have lost their disks have none either. A client before version
-// 13 destroys a group member by member, so each of them must remember that.
+// 13 destroys a group member by member, so each of them must remember that. A node before version 13 remembers
+// nothing, and leaves the file as it was before the downgrade.
 bool Host::RoleKeeper::has_ended(const Rows& rows) const {
   bool is_gone = false;
   bool are_all_destroyed = true;
+  const bool was_downgraded = had_member_ && !host_.formations_->destroyed(roles::roles_group);
   for (const client::MemberStatus& row : rows) {
     if (!keepers_.contains(row.address)) continue;
     is_gone = is_gone || (row.is_group_gone && client_->node_at(row.address) != host_.options_.name);
-    are_all_destroyed = are_all_destroyed && row.was_destroyed;
+    are_all_destroyed = are_all_destroyed && (was_downgraded ? row.error.code == Code::not_found : row.was_destroyed);
   }
   return is_gone || are_all_destroyed;
 }
 
+// Any group can list this node as a learner. That must not stop a node whose own group has others.
+void Host::RoleKeeper::find_rival(const Rows& rows) {
+  std::map<raft::GroupId, std::set<std::string>> nodes{{own_.group, {host_.options_.name}}};
+  const raft::Membership* own = nullptr;
+  bool may_be_hidden = false;
+  for (const client::MemberStatus& row : rows) {
+    const bool is_silent = row.error.code != Code::ok && row.error.code != Code::not_found;
+    may_be_hidden = may_be_hidden || (is_silent && rival_ && rival_->addresses.contains(row.address));
+    if (row.error.code != Code::ok || row.status.is(net::MemberRole::removed)) continue;
+    nodes[row.status.group_id].insert(row.host);
+    if (row.status.group_id == own_.group) own = &row.status.membership;
+  }
+  const std::size_t own_nodes = nodes[own_.group].size();
+  const auto is_rival = [&](const client::MemberStatus& row) {
+    const net::PeerStatus& copy = row.status;
+    if (row.error.code != Code::ok || nodes[copy.group_id].size() <= own_nodes) return false;
+    if (own != nullptr && raft::continues(*own, copy.group_id)) return false;
+    return std::ranges::any_of(copy.membership.members, [&](const raft::Member& member) {
+      return net::name_in(member.peer) == host_.options_.name &&
+             (own_nodes == 1 || copy.membership.is_voter(member.id));
+    });
+  };
+  if (const auto found = std::ranges::find_if(rows, is_rival); found != rows.end()) {
+    set_rival(roles::unknown_roles_of(found->status.group_id, found->status.membership));
+  } else if (!may_be_hidden) {
+    set_rival({});
+  }
+}
+
 void Host::RoleKeeper::take(const Rows& rows) {
+  if (!own_.hosts.empty()) find_rival(rows);
   if (own_.state == State::known) return end_look();
   std::vector<net::PeerStatus> copies;
   const client::MemberStatus* best = nullptr;
@@ -229,7 +306,7 @@ void Host::RoleKeeper::end_look() {
   is_starting_ = is_looking_ = false;
   looked_at_ = loop_.now();
   publish();
-  const bool is_settled = own_.state == State::known || host_.roles_.state == State::off;
+  const bool is_settled = (own_.state == State::known && !rival_) || host_.roles_.state == State::off;
   if (is_settled && waiting_.empty()) met_.clear();
   if (!is_settled || is_due_) look_soon(waiting_.empty() ? roles_pause : Duration{});
   // Posted, because the client is the caller. A node that has its answer keeps no connections for the question.
@@ -250,20 +327,45 @@ void Host::RoleKeeper::publish() {
     now.has_no_leader = told_.has_no_leader;
   }
   if (now.state == State::off) now = {};
+  if (rival_) now = *rival_;
   now.self = host_.options_.name;
   host_.set_roles(std::move(now));
 }
 
 void Host::RoleKeeper::set_guarded(std::set<std::string> keepers) {
-  if (keepers == keepers_) return;
+  const bool has_member = !keepers.empty() && own_.state != State::off;
+  if (keepers == keepers_ && has_member == had_member_) return;
   keepers_ = std::move(keepers);
-  std::string text;
-  for (const std::string& address : keepers_) text += address + "\n";
+  had_member_ = has_member;
+  save();
+}
+
+void Host::RoleKeeper::set_rival(std::optional<roles::KnownRoles> rival) {
+  if (rival == rival_) return;
+  rival_ = std::move(rival);
+  save();
+}
+
+void Host::RoleKeeper::save() {
+  std::ostringstream lines;
+  for (const std::string& address : keepers_) lines << address << '\n';
+  if (had_member_) lines << "member\n";
+  if (rival_) {
+    for (const std::string& address : rival_->addresses) lines << "rival " << address << '\n';
+  }
+  for (const auto& [group, users] : roots_) {
+    for (const std::string& user : users) lines << storage::hex(group.value) << ' ' << std::quoted(user) << '\n';
+  }
+  const std::string text = lines.str();
   saves_.compute<Result<>>(
       [&files = host_.seams_.front().files, text] { return std::optional(replace_file(files, guarded_file, text)); },
       lifetime_.watch(),
-      [this](const Result<>& saved) {
-        if (!saved) host_.say(LogLevel::error, "cannot note whether this node has roles: " + saved.error().text);
+      [this, number = ++saves_begun_](const Result<>& saved) {
+        if (saved) return;
+        host_.say(LogLevel::error, "cannot note whether this node has roles or users: " + saved.error().text);
+        loop_.wake_at(loop_.now() + save_pause, [this, number, life = lifetime_.watch()] {
+          if (!life.is_over() && number == saves_begun_) save();
+        });
       });
 }
 
@@ -273,7 +375,23 @@ void Host::RoleKeeper::set_open() {
   set_guarded({});
 }
 
-std::string Host::RoleKeeper::problem() const {
+Result<> Host::RoleKeeper::check_start(const net::RequestBody& request) const {
+  const raft::Membership& members = roles::membership_in(request);
+  const auto* const start = std::get_if<net::StartPeer>(&request);
+  if ((start == nullptr && members.members.empty()) || roles::group_of(request) == roles::roles_group) return {};
+  const std::string& self = host_.options_.name;
+  if (rival_) return fail(Code::busy, "the node " + self + " " + has_rival);
+  if (start == nullptr || (members.find(start->self) != nullptr && !start->is_incomplete)) return {};
+  const auto is_elsewhere = [&self](const raft::Member& member) { return net::name_in(member.peer) != self; };
+  const auto strangers = std::ranges::count_if(roles::members_without_roles(host_.roles_, members), is_elsewhere);
+  if (strangers == 0 || strangers < std::ranges::count_if(members.members, is_elsewhere)) return {};
+  return fail(Code::busy, "no node of " + start->group + " is in the group _roles of node " + self +
+                              ", so they may have other roles; see zraft health");
+}
+
+std::string Host::RoleKeeper::problem(const std::string& group) const {
+  if (rival_) return std::string("its node ") + has_rival;
+  if (group == roles::roles_group) return {};
   const bool refuses = host_.roles_.state == State::unknown || host_.roles_.has_left;
   if (!refuses || is_starting_ || !own_.hosts.empty()) return {};
   if (told_.has_no_leader && told_.hosts.empty()) {

@@ -8,11 +8,17 @@
 //   3. A guarded node reads the roles at the group's leader, again and again. Without a leader, they are unknown.
 //   4. If the group lists a member that the node has lost, the node starts it again.
 //   5. The node stays guarded until it sees that an operator has destroyed the group.
+//   6. An empty node is open, so a client can give it a `_roles` of its own. If a larger group with this name then
+//      counts on the node, the roles are unknown, and the node starts no member.
+//
+// The file also has etcd's users with the role root, because a member that does not run cannot name them.
 //
 // All methods run on the loop of the host.
 #pragma once
 
+#include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -37,6 +43,10 @@ class Host::RoleKeeper {
   void on_report(roles::KnownRoles own);  // see Shard::Surroundings::roles_read
   void on_stranger();                     // a node has connected, or has sent a message for a member that is not here
 
+  void on_roots(raft::GroupId group, const std::vector<Bytes>& users);  // see kv::Store::root_users()
+  // True if etcd's users let the client do everything, when this node's member last ran.
+  [[nodiscard]] bool was_root(raft::GroupId group, const node::Principal* client) const;
+
   // True if the request starts a member, and must wait for after_look(), because its group's nodes may have roles.
   [[nodiscard]] bool must_ask_before(const net::RequestBody& request);
   // True from the start until the other nodes have been asked.
@@ -44,10 +54,12 @@ class Host::RoleKeeper {
   [[nodiscard]] bool can_look() const { return may_ask_ && !host_.is_loading(); }
   void after_look(node::Task task);  // Requires: can_look()
 
+  // Refuses a member of a group whose nodes may have other roles. Errors: busy.
+  [[nodiscard]] Result<> check_start(const net::RequestBody& request) const;
   // Adds a node to the group `_roles`, as a learner. Returns the refusal of a change that needs it there.
   [[nodiscard]] Error enrol(const raft::Member& member);
   // For the status of this node's members. Empty: it knows the roles, or its member of `_roles` tells why not.
-  [[nodiscard]] std::string problem() const;
+  [[nodiscard]] std::string problem(const std::string& group) const;
 
  private:
   using Rows = std::vector<client::MemberStatus>;
@@ -57,6 +69,7 @@ class Host::RoleKeeper {
   void look_soon(Duration pause);
   void look();
   void take(const Rows& rows);
+  void find_rival(const Rows& rows);
   [[nodiscard]] bool has_ended(const Rows& rows) const;
   [[nodiscard]] bool is_own_group(const net::PeerStatus& row) const;
   void join(const std::vector<net::PeerStatus>& copies);
@@ -64,7 +77,9 @@ class Host::RoleKeeper {
   void end_look();
   void publish();
   void set_guarded(std::set<std::string> keepers);
+  void set_rival(std::optional<roles::KnownRoles> rival);
   void set_open();
+  void save();
   [[nodiscard]] bool is_destroyed(raft::GroupId group) const;
   [[nodiscard]] client::AsyncClient& client();
 
@@ -76,7 +91,10 @@ class Host::RoleKeeper {
   std::set<std::string> keepers_;  // the addresses of the group's members, as in the file; empty: not guarded
   std::set<std::string> met_;      // addresses of other nodes
   std::set<std::string> asked_;    // in the last look
+  std::map<raft::GroupId, std::set<std::string>> roots_;  // no entry: authentication is off
+  std::optional<roles::KnownRoles> rival_;                // see 6
   Instant looked_at_;
+  bool had_member_ = false;  // as in the file
   bool is_starting_ = false;
   bool is_looking_ = false;
   bool is_due_ = false;                    // another look must follow the present one
@@ -86,6 +104,7 @@ class Host::RoleKeeper {
   std::pair<std::string, Error> refused_;  // the last peer that could not be enrolled
   std::unique_ptr<client::AsyncClient> client_;
   snapshots::TaskQueue saves_;
+  std::uint64_t saves_begun_ = 0;
   node::TimerId timer_;
   node::Lifetime lifetime_;
 };

@@ -81,6 +81,7 @@ class Shard {
     StoreRoom room = nullptr;    // shared by all shards
     // What the member of `_roles` on this shard knows. Unknown without hosts: it has stopped. Off: it was deleted.
     std::function<void(roles::KnownRoles)> roles_read = nullptr;
+    std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read = nullptr;
     std::function<void(const std::string& group, KeyFinder keys)> member_runs = nullptr;
   };
   using Answer = MoveOnlyFunction<void(net::Reply)>;

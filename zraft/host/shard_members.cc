@@ -166,6 +166,7 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
                              .tell = [this](const MemberEvent& event) { tell(event); },
                              .view_may_differ = [this, key] { tell_view(find(key)->entry()); },
                              .roles_read = entry.group == roles::roles_group ? around_.roles_read : nullptr,
+                             .roots_read = around_.roots_read,
                              .measurements = measurements_,
                              .slow_requests = slow_requests_};
   node::Node::Options options = node_options(entry);

@@ -41,6 +41,8 @@ class Store {
   virtual ~Store() = default;
 
   [[nodiscard]] virtual StoreUsage usage() const = 0;
+  // The users of etcd who have the role root. Empty: authentication is off.
+  [[nodiscard]] virtual std::vector<Bytes> root_users() const { return {}; }
   // The leader answers the entries from the index `first` on, or the next queries, at `now`. Clients count a time to
   // live from its answer.
   virtual void on_answered(std::uint64_t first, ClusterTime now) = 0;

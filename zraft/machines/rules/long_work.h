@@ -36,6 +36,7 @@ class LongWork final : public node::LargeState, public kv::Store {
 
   [[nodiscard]] kv::Store* store() override { return this; }
   [[nodiscard]] kv::StoreUsage usage() const override { return store_.usage(); }
+  [[nodiscard]] std::vector<Bytes> root_users() const override { return store_.root_users(); }
   void on_answered(std::uint64_t first, ClusterTime now) override {
     store_.leases().count_from(static_cast<kv::Renewal>(first), now);
   }

@@ -183,6 +183,15 @@ node::SnapshotNeeds MemoryStore::snapshot_needs() const {
   return needs;
 }
 
+std::vector<Bytes> MemoryStore::root_users() const {
+  std::vector<Bytes> names;
+  if (account_changes() == 0) return names;
+  for (const kv::User& user : accounts().accounts().users) {
+    if (std::ranges::count(user.roles, kv::root_name) != 0) names.push_back(user.name);
+  }
+  return names;
+}
+
 kv::StoreUsage MemoryStore::usage() const {
   const Quota::Level level = quota_.level(contents_);
   kv::StoreUsage usage{.data_bytes = contents_.data_bytes(),

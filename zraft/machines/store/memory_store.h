@@ -79,6 +79,7 @@ class MemoryStore final : public KvStore {
   // The numbers under which a lease owns keys, in a group of this version.
   [[nodiscard]] std::vector<std::uint64_t> owners_of(std::int64_t lease, std::uint16_t version) const;
   [[nodiscard]] kv::StoreUsage usage() const;
+  [[nodiscard]] std::vector<Bytes> root_users() const;
   [[nodiscard]] node::SnapshotNeeds snapshot_needs() const;
 
   [[nodiscard]] VersionedMap& values() { return contents_.values; }
