@@ -18,6 +18,7 @@
 
 #include "cli/backup_report.h"
 #include "cli/printing.h"
+#include "cli/role.h"
 #include "cli/temporary_files.h"
 #include "cli/transfers.h"
 #include "zraft/backup/backup.h"
@@ -240,7 +241,7 @@ Outcome run_restore(const Command& command, const Restore& restore) {
   const auto run = [&] {
     return *is_of_etcd ? etcd::restore_snapshot_file(options, tell) : backup::restore_backup(options);
   };
-  auto restored = run();
+  auto restored = create_with_roles(command, restore.peers, run);
   if (!restored && restored.error().code == Code::already_present && command.is_only_if_needed) {
     options.is_dry_run = true;
     const auto trial = run();

@@ -48,7 +48,8 @@ class Conversation {
       : command_(command), store_(store), client_(store.client()) {}
 
   Outcome operator()(const Create& create) {
-    const auto created = client_.create_group(create.group, command_.timeout);
+    const auto created = create_with_roles(command_, create.group.peers,
+                                           [&] { return client_.create_group(create.group, command_.timeout); });
     if (!created && created.error().code == Code::already_present && command_.is_only_if_needed) {
       for (const client::MemberStatus& row : meet_members()) {
         if (row.status.backend.empty() || row.status.backend == create.group.backend) continue;

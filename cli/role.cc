@@ -13,6 +13,8 @@
 #include "zraft/client/advice.h"
 #include "zraft/client/json.h"
 #include "zraft/client/kv_client.h"
+#include "zraft/net/peer_name.h"
+#include "zraft/roles/access.h"
 #include "zraft/roles/roles.h"
 
 namespace zraft::cli {
@@ -182,6 +184,23 @@ Result<> check_loss_of_roles(const Command& command, const std::string& peer) {
   auto client = client::Client::connect({.hosts = command.hosts, .group = "", .name = "zraft", .tls = command.tls});
   if (!client) return fail(client);
   return check_loss_of_roles((*client)->status(command.timeout), peer);
+}
+
+bool enrol_refused(const Command& command, const std::vector<std::string>& peers, const Error& refusal) {
+  const auto refused = std::ranges::find_if(
+      peers, [&refusal](const auto& peer) { return refusal.text.contains(roles::has_no_roles({{}, peer}).text); });
+  if (refused == peers.end() || command.is_dry_run) return false;
+  std::vector<std::string> hosts = command.hosts;
+  for (const std::string& peer : peers) hosts.push_back(net::address_in(peer));
+  auto client =
+      client::Client::connect({.hosts = hosts, .group = roles::roles_group, .name = "zraft", .tls = command.tls});
+  // The node may still have a member that was removed.
+  return client && (*client)->change_members({.group = roles::roles_group,
+                                              .learners = {*refused},
+                                              .gone = {*refused},
+                                              .keeps_kinds = true,
+                                              .is_only_if_needed = true},
+                                             nullptr, command.timeout);
 }
 
 Outcome run_role(const Command& command, const ChangeRole& wanted) {

@@ -11,6 +11,7 @@ import ssl
 import stat
 import subprocess
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import wait
 from processes import GROUP, SystemTest, free_ports
@@ -285,6 +286,55 @@ class Tls(SystemTest):
         self.assertEqual(self.ask_http("alice", node, "PUT", path)[0], 200)
         self.assertEqual(self.ask_http("client", node, "DELETE", path)[0], 200)
         self.assertEqual(self.ask_http("alice", node, "PUT", path)[0], 404)
+
+    def test_a_wait_for_a_lock_over_http_ends_with_the_role(self):
+        def lock():
+            session = json.loads(self.ask_http("alice", node, "POST", "/v1/sessions?timeout=600")[1])["session"]
+            return self.ask_http("alice", node, "POST", f"/v1/locks/job?session={session}&wait=600")[0]
+
+        def waiting():
+            return json.loads(self.ask_http("client", node, "GET", "/v1/locks/job")[1])["waiting"]
+
+        node = self.start_cluster()[0]
+        self.create_certs("--client", "alice")
+        self.expect(None, 0, "--timeout", str(wait.PATIENCE), "role", "set", "client", "admin")
+        self.expect(None, 0, "role", "set", "alice", "write")
+        wait.until("she has her role", lambda: self.ask_http("alice", node, "GET", "/v1/locks/job")[0] == 200)
+        self.assertEqual(lock(), 200)
+        with ThreadPoolExecutor() as pool:
+            second = pool.submit(lock)
+            wait.until("it waits", waiting)
+            self.expect(None, 0, "role", "set", "alice", "none")
+            self.assertEqual(second.result(), 403)
+        wait.until("it has left the queue", lambda: waiting() == 0)
+
+    def test_a_new_group_brings_the_roles_to_its_new_nodes(self):
+        old = self.start_cluster()[0]
+        patient, backup = ("--timeout", str(wait.PATIENCE)), str(self.place / "kv.bak")
+        self.expect(None, 0, *patient, "role", "set", "client", "admin")
+        self.expect(None, 0, *patient, "backup", GROUP, backup)
+        self.create_certs("n4", "n5", "--client", "alice")
+        new = self.add_nodes(2)
+        for node in new:
+            node.flags = self.flags(node.name)
+            node.start()
+        self.expect(None, 0, *patient, "create", "made", old.peer, new[0].peer)
+        self.expect(None, 0, *patient, "restore", backup, "--group", "restored", new[1].peer, old.peer)
+        self.be("alice")
+        for group in ("made", "restored"):
+            self.assertIn("alice may not", self.expect_denied("--group", group, "get", "--stale", "key"))
+
+    def test_each_file_of_certificates_has_a_metric_of_its_expiry(self):
+        node = self.add_nodes(1)[0]
+        self.create_certs(node.name)
+        own = self.flags(node.name)
+        node.flags = [*own, *(word.replace("--tls_", "--etcd_tls_") for word in own)]
+        node.admin, node.etcd = (f"127.0.0.1:{port}" for port in free_ports(2))
+        node.start()
+        node.await_port(int(node.admin.split(":")[1]))
+        metrics = self.ask_http("client", node, "GET", "/metrics")[1]
+        self.assertCountEqual(re.findall(r'expiry_timestamp_seconds{setting="(\w+)"} [1-9]', metrics),
+                              ["tls_ca", "tls_cert", "etcd_tls_ca", "etcd_tls_cert"])
 
     def test_the_check_of_the_settings_shows_what_they_leave_open(self):
         self.create_certs("n1")

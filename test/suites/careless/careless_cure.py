@@ -120,9 +120,7 @@ def make_missing_groups(site: Site, ledger: Ledger) -> bool:
         ledger.check(group, ledger.expected(group), set(), "the vanished group")
         ledger.note_rival(group)
         site.run("destroy", group, "--if-needed")
-        refusal = site.run("create", group, *site.first_peers(), "--if-needed").err
-        for peer in re.findall(r"first run: zraft add _roles (\S+);", refusal):
-            site.run("add", "_roles", peer)
+        site.run("create", group, *site.first_peers(), "--if-needed")
     return bool(missing)
 
 
