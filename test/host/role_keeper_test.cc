@@ -77,6 +77,21 @@ class GuardedHosts : public FiveHosts {
   bool has_roles(std::size_t n) { return hosts_[n].told(net::GetStatus{roles::roles_group}).error.code == Code::ok; }
 };
 
+// The request for the last member can arrive while the others elect their first leader.
+TEST_F(GuardedHosts, AClientCreatesTheRolesHoweverLateItsRequestsArrive) {
+  hosts_[4].fabric.set_principal(hosts_[4].id, {.names = {"ops"}});
+  for (std::uint64_t round = 0; round < 100; ++round) {
+    hosts_[0].fabric.set_settings({.delay_mean = Duration::milliseconds(5), .tail_ppm = 100'000});
+    const Result<> created = at(4, [&](auto& loop, auto& client, Instant deadline, auto done) {
+      client::create_group(loop, client, {roles::roles_group, wanted_.peers}, deadline, Random(round), done);
+    });
+    ASSERT_TRUE(created) << round << ": " << created.error().text;
+    for (std::size_t n = 0; n < 3; ++n) EXPECT_TRUE(has_roles(n));
+    for (std::size_t n = 0; n < 3; ++n) hosts_[n].end();
+    for (std::size_t n = 0; n < 3; ++n) wipe(n);
+  }
+}
+
 TEST_F(GuardedHosts, ANodeThatHasLostItsDiskFetchesTheRolesByItself) {
   guard();
   wipe(2);
@@ -241,7 +256,7 @@ TEST_F(GuardedHosts, ARemovedMemberKnowsWhoHadTheRoleRoot) {
   EXPECT_EQ(over_link(2, "an \"operator\"", destruction), Code::ok);
 }
 
-TEST_F(GuardedHosts, AnOldSnapshotDoesNotReplaceTheNotedRoots) {
+TEST_F(GuardedHosts, AMemberThatHasNotAppliedItsLogKeepsTheNotedRoots) {
   for (const kv::ChangeAccounts& change :
        {kv::ChangeAccounts{kv::AddUser{"root", "r"}}, {kv::GrantRole{"root", "root"}}, {kv::SetAuthentication{true}}}) {
     write("kv", encode(kv::RevisionCommand(change)));

@@ -59,13 +59,25 @@ class Creation : public std::enable_shared_from_this<Creation> {
     if (members.empty()) return then();
     auto left = std::make_shared<std::size_t>(members.size());
     for (const raft::Member& member : members) {
-      session_.ask(address_of(member), body_of(member), deadline,
-                   [self = shared_from_this(), member, left, then](const net::Reply& reply) {
-                     self->note(member, reply.error);
-                     if (reply.error.code == Code::ok) self->version_ = std::min(self->version_, reply.newest);
-                     if (--*left == 0) then();
-                   });
+      ask(member, body_of(member), deadline, [left, then] {
+        if (--*left == 0) then();
+      });
     }
+  }
+
+  // A host that has passed the check can refuse for a moment: it has restarted, or `_roles` has no leader. The latter
+  // is usual while that group itself is created.
+  void ask(const raft::Member& member, const net::RequestBody& body, Instant deadline, const Then& then) {
+    session_.ask(address_of(member), body, deadline, [=, this, self = shared_from_this()](const net::Reply& reply) {
+      const bool waits = reply.error.code == Code::loading && !std::holds_alternative<net::CheckPeer>(body);
+      if (waits && loop_.now() + (pause * 2) < deadline) {
+        loop_.wake_at(loop_.now() + pause, [=] { self->ask(member, body, deadline, then); });
+        return;
+      }
+      note(member, reply.error);
+      if (reply.error.code == Code::ok) version_ = std::min(version_, reply.newest);
+      then();
+    });
   }
 
   void note(const raft::Member& member, const Error& error) {
