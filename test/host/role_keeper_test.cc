@@ -6,6 +6,7 @@
 #include "zraft/client/change_plan.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
+#include "zraft/net/wire_bulk.h"
 #include "zraft/roles/roles.h"
 
 namespace zraft::host::test {
@@ -146,6 +147,20 @@ TEST_F(GuardedHosts, TheRolesEndOnlyIfTheyAreDestroyed) {
   wipe(1);
   run_seconds(5);
   EXPECT_EQ(at_front_end(2, "lost"), Code::loading) << "their disks are lost";
+}
+
+TEST_F(GuardedHosts, ANodeWithoutAnyRolesOnItsDiskGivesNoSnapshotToAnUnknownNode) {
+  guard();
+  ASSERT_TRUE(destroy_roles(peer(2)));
+  restart_alone(2);
+  const sim::HostId machine = hosts_[2].world.add_host("retired");
+  hosts_[2].fabric.set_principal(machine, {.names = {"a test"}, .may_be_host = true});
+  Caller retired(hosts_[2], machine, hosts_[2].options.listen);
+  retired.greet(net::Hello::Role::host, "retired:1");
+  retired.send(node::FrameKind::bulk, net::encode(net::FetchSnapshot{status(2).group_id, status(2).self}));
+  retired.run();
+  const Error told = std::get<net::SnapshotOffered>(net::decode_bulk(retired.bulk.at(0)).value()).error;
+  EXPECT_TRUE(told.text.contains("the roles are not known yet")) << told.text;
 }
 
 TEST_F(GuardedHosts, DestroyedRolesStayOffAlthoughANodeHasMissedIt) {

@@ -355,8 +355,9 @@ Result<> Host::Inbound::serve_bulk(const SharedBytes& body) {
     const auto lookup = [this](const net::FetchSnapshot& asked, snapshots::SnapshotSender::Found found) {
       Result<> allowed = check_peers_only();
       roles::Rights rights = rights_;
-      // A group must repair itself while the roles are unknown. For that, the newest ones on the disk count.
-      if (rights.kind == roles::Rights::Kind::unknown && theirs_->role == net::Hello::Role::host) {
+      // A group must repair itself while the roles are unknown. For that, the newest ones on the disk count, if any.
+      if (rights.kind == roles::Rights::Kind::unknown && theirs_->role == net::Hello::Role::host &&
+          !host_.roles_.roles.empty()) {
         roles::KnownRoles newest = host_.roles_;
         newest.state = roles::KnownRoles::State::known;
         rights = roles::rights_of(newest, link_->principal(), /*speaks_as_host=*/true);
