@@ -374,6 +374,23 @@ void add_copies_beyond_recovery(const std::vector<MemberStatus>& rows, std::vect
   }
 }
 
+// `zraft recover` is refused while any node that it asks hangs, also one of another group.
+void start_nodes_before_recovery(const std::map<std::string, const MemberStatus*>& failed,
+                                 std::vector<HealthProblem>& problems) {
+  const auto action_of = [](const HealthProblem& problem) { return problem.advice.action; };
+  if (std::ranges::count(problems, Remedy::run_stopped, action_of) == 0) return;
+  for (const auto& [peer, row] : failed) {
+    const auto is_told = [&node = peer](const HealthProblem& problem) { return problem.advice.node == node; };
+    const bool answers = row->error.code == Code::not_found || row->error.code == Code::loading;
+    if (answers || std::ranges::any_of(problems, is_told)) continue;
+    problems.push_back({"", peer + ": " + row->error.text + "; start this node", {Remedy::start, peer}});
+  }
+  auto recovery = std::ranges::find(problems, Remedy::run_stopped, action_of);
+  for (auto later = recovery; later != problems.end(); ++later) {
+    if (action_of(*later) == Remedy::start) std::rotate(recovery++, later, later + 1);
+  }
+}
+
 }  // namespace
 
 std::vector<HealthProblem> health_problems(const std::vector<MemberStatus>& rows) {
@@ -404,6 +421,7 @@ std::vector<HealthProblem> health_problems(const std::vector<MemberStatus>& rows
          peer + ": " + row->error.text + (answers ? "; " : "; start this node, or ") + "check --hosts and --group",
          {answers ? Remedy::decide : Remedy::start, peer}});
   }
+  start_nodes_before_recovery(failed, problems);
   for (const MemberStatus& row : groups.empty() ? rows : std::vector<MemberStatus>()) {
     if (!row.status.is(MemberRole::removed)) continue;
     const Line line = client::command_of({}, "recover", {row.status.group}, {"--data", "DIR", "--peer", row.peer});

@@ -237,6 +237,21 @@ TEST(Health, AdvisesARecoveryOnlyAtTheNewestCopyAndWhenAllNodesAnswer) {
   EXPECT_EQ(commands_for(rows), "");
 }
 
+TEST(Health, AdvisesToStartASilentNodeOfAnotherGroupBeforeARecovery) {
+  for (const bool votes : {true, false}) {
+    client::MemberStatus other = member(1);
+    other.status.group = "orders";
+    other.status.membership.members = {{.id = {1}, .peer = peer_of(1)}, {.id = {4}, .peer = peer_of(4)}};
+    other.status.membership.voters = {{1}};
+    if (votes) other.status.membership.voters.push_back({4});
+    const auto problems = health_problems({without_leader(member(1)), other, silent(4)});
+    ASSERT_GE(problems.size(), 2U) << health_text(problems);
+    EXPECT_EQ(problems[0].advice.action, Advice::Action::start) << health_text(problems);
+    EXPECT_EQ(problems[0].advice.node, peer_of(4));
+    EXPECT_EQ(problems[1].advice.action, Advice::Action::run_stopped) << health_text(problems);
+  }
+}
+
 TEST(Health, AdvisesOnlyCommandsThatTheNodesTake) {
   std::vector rows{member(1), member(2), silent(3)};
   rows[0].status.serves_only_peers = true;
