@@ -64,6 +64,14 @@ TEST_F(MemberChanges, AStrictChangeNeedsSteadyContactWithAMajority) {
   EXPECT_EQ(error_of(with_added(leader_, voter_, rules_)), "none");
 }
 
+TEST_F(MemberChanges, AMemberThatHasJustStartedDoesNotCountAsDead) {
+  rules_.here = {.self = {2}, .contacts = {{{1}, 500}}};
+  leader_.contacts = {{{2}, 500}, {{3}, 500}};
+  EXPECT_EQ(error_of(with_removed(leader_, 3, rules_)), statuses::unhealthy.text);
+  leader_.contacts = {{{2}, 60'000}, {{3}, 60'000}};
+  EXPECT_EQ(error_of(with_removed(leader_, 3, rules_)), "none") << "as in etcd, if only the leader reaches it";
+}
+
 TEST_F(MemberChanges, AMajorityOfTheVotersMustHaveStarted) {
   leader_.membership = raft::membership_of({{{1}, "a@a:1"}});
   EXPECT_EQ(error_of(with_removed(leader_, 1, rules_)), statuses::not_enough_started.text);

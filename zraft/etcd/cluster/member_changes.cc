@@ -4,6 +4,7 @@
 #include "zraft/etcd/cluster/member_changes.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "zraft/etcd/group/notes.h"
@@ -23,12 +24,22 @@ struct Voters {
   std::size_t in_contact = 0;
 };
 
+std::optional<std::uint64_t> contact_ms(const net::PeerStatus& from, std::uint64_t id) {
+  const auto contact = std::ranges::find(from.contacts, raft::NodeId{id}, &net::Contact::id);
+  return contact == from.contacts.end() ? std::nullopt : std::optional(contact->since_ms);
+}
+
+// A member that the leader has only just reached runs, although `here` may not have connected to it yet.
+bool runs(std::uint64_t id, const net::PeerStatus& leader, const net::PeerStatus& here) {
+  return id == here.self.value || contact_ms(here, id) ||
+         contact_ms(leader, id).value_or(steady_contact_ms) < steady_contact_ms;
+}
+
 Voters voters_of(const raft::Membership& membership, const net::PeerStatus& here, std::uint64_t except = 0) {
   Voters voters;
   for (const Member& member : members_of(membership)) {
     if (member.is_learner || member.id == except) continue;
-    const auto contact = std::ranges::find(here.contacts, raft::NodeId{member.id}, &net::Contact::id);
-    const bool is_steady = contact != here.contacts.end() && contact->since_ms >= steady_contact_ms;
+    const bool is_steady = contact_ms(here, member.id).value_or(0) >= steady_contact_ms;
     ++voters.all;
     voters.started += member.name.empty() ? 0U : 1U;
     voters.in_contact += is_steady || member.id == here.self.value ? 1U : 0U;
@@ -84,10 +95,7 @@ Changed with_removed(const net::PeerStatus& leader, std::uint64_t id, const Chan
   if (rules.is_strict && !member_of(wanted, *member).is_learner) {
     const Voters others = voters_of(wanted, rules.here, id);
     if (others.started < majority_of(others.all)) return std::unexpected(statuses::not_enough_started);
-    const auto& contacts = rules.here.contacts;
-    const bool runs = id == rules.here.self.value ||
-                      std::ranges::find(contacts, raft::NodeId{id}, &net::Contact::id) != contacts.end();
-    if (runs && voters_of(wanted, rules.here).in_contact <= majority_of(others.all)) {
+    if (runs(id, leader, rules.here) && voters_of(wanted, rules.here).in_contact <= majority_of(others.all)) {
       return std::unexpected(statuses::unhealthy);
     }
   }
@@ -106,8 +114,7 @@ Changed with_promoted(const net::PeerStatus& leader, std::uint64_t id, const Cha
   const auto progress = std::ranges::find(leader.followers, member->id, &net::FollowerStatus::id);
   const bool is_in_step = progress != leader.followers.end() && progress->is_replicating &&
                           progress->match.value >= leader.commit.value - leader.commit.value / missing_share;
-  const bool runs = std::ranges::find(leader.contacts, member->id, &net::Contact::id) != leader.contacts.end();
-  if (!is_in_step || !runs) return std::unexpected(statuses::learner_not_ready);
+  if (!is_in_step || !contact_ms(leader, id)) return std::unexpected(statuses::learner_not_ready);
   const Voters voters = voters_of(wanted, rules.here);
   if (rules.is_strict && voters.started + 1 < majority_of(voters.all + 1)) {
     return std::unexpected(statuses::not_enough_started);
