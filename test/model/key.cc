@@ -153,7 +153,7 @@ class Key {
     if (has_clock_) add(sent.ns);
     if (has_pace_) add(applied);
   }
-  template <OneOf<RequestVote, Vote, AppendRejected, ReadIndex, LostEntries, ReadOldLog, Reads::Reader> Two>
+  template <OneOf<RequestVote, Vote, AppendRejected, ReadIndex, LostEntries, ReadOldLog> Two>
   void add(const Two& both) {
     const auto& [first, second] = both;
     put(first, second);
@@ -203,15 +203,16 @@ class Key {
     add_due(end);
   }
   void add(const Progress& progress) {
-    const auto& [id, state, probe_is_out, match, next, fence, heard, answered, acknowledged, lease_from, lease, pace,
-                 attempt, is_full, snapshot, catches_up, awaits_disk, term_max, old_previous, inflight,
-                 inflight_bytes] = progress;
+    const auto& [id, state, probe_is_out, match, next, fence, heard, answered, acknowledged, lease_from,
+                 lease_end, repeated, pace, attempt, is_full, snapshot, catches_up, awaits_disk, term_max, old_previous,
+                 inflight, inflight_bytes] = progress;
     // No window of a search is ever full, so `inflight` decides nothing.
     put(id, state, probe_is_out, match, next, fence, acknowledged, attempt, is_full, snapshot, catches_up);
     add_age(heard);
     if (has_old_log_) put(awaits_disk, progress.bound(), progress.old_previous());
     if (has_pace_) add_age(answered.value_or(Instant{})), add(pace);
-    if (has_leases_) put(lease_from.ns, lease);
+    if (has_leases_) put(lease_from.ns, lease_end.ns);
+    add(std::min(now_ - repeated, heartbeat_interval_ / 2));
   }
   void add(const Pace& pace) {
     const auto& [applied, target, began, keeps_up, was_slow] = pace;  // `was_slow` counts only for the leader's own
@@ -221,6 +222,10 @@ class Key {
   void add(const Reads& reads) {
     const auto& [newest, waiting, rounds, size] = reads;
     put(newest, waiting, rounds, size);
+  }
+  void add(const Reads::Reader& reader) {
+    const auto& [follower, number, is_change] = reader;
+    put(follower, number, is_change);
   }
   void add(const Reads::Batch& batch) {
     const auto& [round, index, readers] = batch;
@@ -252,6 +257,7 @@ class Key {
     const auto& [core, now, disk, copy, writes, fetch, attempts, hangs, before_old, old, old_reads] = member;
     now_ = now;
     timeout_ = core->config().election_timeout;
+    heartbeat_interval_ = core->config().heartbeat_interval;
     put(*core, disk, copy, writes, fetch, attempts, hangs, before_old, old, old_reads);
     if (has_clock_) add(now.ns);
   }
@@ -264,6 +270,7 @@ class Key {
   const bool has_old_log_;
   Instant now_;
   Duration timeout_;
+  Duration heartbeat_interval_;
 };
 
 std::string text_of(const auto& value, const Bounds& bounds) {

@@ -143,6 +143,17 @@ TEST(LostEntries, AReportWithoutAnAnswerIsRepeated) {
   EXPECT_EQ(second->attempt, first->attempt) << "so the leader appends only one fence";
 }
 
+TEST(LostEntries, ARepairOutlastsAPauseBetweenTwoHeartbeats) {
+  OneCore bench = with_a_loss();
+  bench.receive(2, 1, ReadIndex{bench.sent_to<LostEntries>(2).value().attempt, {3}});
+  bench.append(2, 1, at(1, 2), {entry(1, 3)}, 2);
+  bench.tick();
+  ASSERT_EQ(bench->leader(), std::nullopt);
+  bench.receive(2, 1, Heartbeat{.commit = {3}, .round = {}, .sent = {}, .match = at(1, 3)});
+  EXPECT_FALSE(bench->hard_state().is_incomplete);
+  EXPECT_TRUE(bench.sent<LostEntries>().empty());
+}
+
 // --- the leader ---
 
 // Leads term 2 with entries 2 (no-op) to 4. Member 2 has acknowledged all of them.
@@ -208,6 +219,21 @@ TEST(LostEntries, AnAcknowledgementFromBeforeTheLossDoesNotCount) {
   EXPECT_EQ(bench.sent_to<ReadIndex>(2)->index, Index{6}) << "it votes again only with entry 5";
   bench.receive(2, 2, Appended{{5}});
   EXPECT_EQ(bench->commit(), Index{4});
+}
+
+// The member may have joined again with a shorter election timeout.
+TEST(LostEntries, APromiseFromBeforeTheLossGrantsNoLease) {
+  OneCore bench = leading({.config = {.lease_reads = true}});
+  bench.receive(2, 2, promising(bench.now()));
+  ASSERT_TRUE(bench->has_lease(bench.now()));
+  bench.receive(2, 2, LostEntries{77, {}});
+  bench.receive(3, 2, Appended{last(bench)});
+  EXPECT_FALSE(bench->has_lease(bench.now()));
+  bench.receive(2, 2, promising(bench.now()));
+  EXPECT_FALSE(bench->has_lease(bench.now())) << "a late answer";
+  bench.pass(ms(1));
+  bench.receive(2, 2, promising(bench.now()));
+  EXPECT_TRUE(bench->has_lease(bench.now()));
 }
 
 TEST(LostEntries, OnlyAnotherLossGetsAnotherFence) {

@@ -77,6 +77,19 @@ TEST(Pitfall, P45_AChangeWithAnOutdatedMembershipIsRefused) {
   EXPECT_EQ(bench->membership(), with_learner(false));
 }
 
+TEST(Reconfigure, ToTheSameMembersNeedsAQuorumButNoEntry) {
+  OneCore bench = leading({.config = {.reads_max = 1}});
+  for (const std::uint64_t id : {1, 2}) bench.give(Reconfigure{{id}, {1}, voters_up_to(3)});
+  EXPECT_EQ(bench.answered<Refused>().at(0).code, Code::not_stable) << "too many wait";
+  EXPECT_TRUE(bench.answered<Completed>().empty());
+  bench.receive(2, 2, HeartbeatReply{bench.sent_to<Heartbeat>(2).value().round, {}});
+  EXPECT_EQ(bench.answered<Completed>().size(), 1U);
+  EXPECT_TRUE(bench.writes().empty());
+  bench.give(Reconfigure{{3}, {1}, voters_up_to(3)});
+  bench.receive(2, 3, StaleTerm{});
+  EXPECT_EQ(bench.answered<Refused>().at(0).code, Code::not_leader);
+}
+
 TEST(Pitfall, P46_ATruncatedMembershipIsReplacedByThePreviousOneAndReported) {
   Recovered recovered{.hard_state = {{2}, {}}, .base = {}, .entries = {}};
   recovered.base = {.last = at(2, 10), .membership = voters_up_to(3), .membership_index = {4}, .time = {}};

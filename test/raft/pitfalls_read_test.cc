@@ -204,25 +204,29 @@ OneCore following() {
   return bench;
 }
 
-// 1. The first request is not answered.
-// 2. The follower gives it up, and sends a new one for this read and a newer one.
-// 3. The late answer to the first request is too old for the newer read.
-TEST(Pitfall, P37_AnAnswerToAnAbandonedAttemptIsIgnored) {
+// 1. The answer to the first request is slow, so the follower repeats the request.
+// 2. The first answer counts. Otherwise no read would end on a long link.
+// 3. The second answer is too old for a read that came after the first request.
+TEST(Pitfall, P37_AnAnswerToAnEarlierAttemptIsIgnored) {
   OneCore bench = following();
   bench.give(ReadBarrier{{1}, ReadFrom::anywhere});
   const auto first = bench.sent_to<RequestReadIndex>(2);
   ASSERT_TRUE(first);
   bench.give(ReadBarrier{{2}, ReadFrom::anywhere});
-  EXPECT_FALSE(bench.sent_to<RequestReadIndex>(2)) << "one attempt at a time";
-  bench.pass(Duration::milliseconds(150));
+  bench.pass(Duration::milliseconds(149));
   bench.receive(2, 2, Heartbeat{{2}, {}});
-  const auto second = bench.sent_to<RequestReadIndex>(2);
-  ASSERT_TRUE(second);
-  EXPECT_NE(first->attempt, second->attempt);
-  bench.receive(2, 2, ReadIndex{first->attempt, {2}});
-  EXPECT_TRUE(bench.answered<ReadReady>().empty());
-  bench.receive(2, 2, ReadIndex{second->attempt, {2}});
-  EXPECT_EQ(bench.answered<ReadReady>().size(), 2U);
+  EXPECT_FALSE(bench.sent_to<RequestReadIndex>(2)) << "one attempt at a time";
+  bench.pass(Duration::milliseconds(1));
+  for (int count = 0; count < 2; ++count) bench.receive(2, 2, Heartbeat{{2}, {}});
+  const auto repeated = bench.sent<RequestReadIndex>();
+  ASSERT_EQ(repeated.size(), 1U);
+  EXPECT_EQ(repeated[0].second.attempt, first->attempt);
+  for (int count = 0; count < 2; ++count) bench.receive(2, 2, ReadIndex{first->attempt, {2}});
+  const auto ready = bench.answered<ReadReady>();
+  ASSERT_EQ(ready.size(), 1U);
+  EXPECT_EQ(ready[0].id, RequestId{1});
+  bench.receive(2, 2, ReadIndex{bench.sent_to<RequestReadIndex>(2).value().attempt, {2}});
+  EXPECT_EQ(bench.answered<ReadReady>().size(), 1U);
 }
 
 TEST(Pitfall, P35_TheWaitingReadsOfFollowersAreLimited) {

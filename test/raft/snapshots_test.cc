@@ -177,8 +177,10 @@ TEST(Snapshots, ALaggingMemberReceivesOnlyAnOffer) {
   bench.forget();
   bench.receive(2, 3, HeartbeatReply{});
   bench.tick();
-  EXPECT_EQ(bench.sent_to<OfferSnapshot>(3)->last, at(3, 4)) << "again with each heartbeat";
   EXPECT_TRUE(bench.sent_to<Heartbeat>(3)) << "heartbeats continue";
+  EXPECT_FALSE(bench.sent_to<OfferSnapshot>(3)) << "it may be dead";
+  bench.receive(3, 3, HeartbeatReply{});
+  EXPECT_EQ(bench.sent_to<OfferSnapshot>(3).value().last, at(3, 4));
   bench.receive(3, 3, Appended{{4}});
   EXPECT_EQ(bench.sent_to<Append>(3)->previous, at(3, 4));
 }
@@ -191,9 +193,22 @@ TEST(Pitfall, P64_TheOfferDoesNotChangeWhenANewerSnapshotIsSaved) {
   bench.receive(2, 3, Appended{{5}});
   bench.give(SnapshotSaved{bench->log().meta_at({5})});
   bench.forget();
-  bench.receive(2, 3, HeartbeatReply{});
-  bench.tick();
-  EXPECT_EQ(bench.sent_to<OfferSnapshot>(3)->last, at(3, 4));
+  bench.receive(3, 3, HeartbeatReply{});
+  EXPECT_EQ(bench.sent_to<OfferSnapshot>(3).value().last, at(3, 4));
+}
+
+TEST(Snapshots, RoundsOfReadsMultiplyNeitherOffersNorEntries) {
+  OneCore bench = leader_with_snapshot_at_four();
+  bench.give(Propose{{1}, "x"});  // which member 2 does not acknowledge
+  bench.forget();
+  for (std::uint64_t read = 1; read <= 60; ++read) {
+    bench.give(ReadBarrier{{read}});
+    for (const std::uint64_t id : {2, 3}) bench.receive(id, 3, HeartbeatReply{.round = {read}});
+    bench.pass(bench->config().heartbeat_interval / 60);
+  }
+  EXPECT_EQ(bench.answered<ReadReady>().size(), 60U);
+  EXPECT_EQ(bench.sent<OfferSnapshot>().size(), 2U);
+  EXPECT_EQ(bench.sent<Append>().size(), 2U);
 }
 
 TEST(Pitfall, P64_EntriesAfterASnapshotThatIsBeingInstalledAreKept) {
@@ -253,9 +268,8 @@ TEST(Pitfall, P64_TheKeptEntriesAreLimited) {
   bench.forget();
   bench.receive(3, 3, Appended{{3}});
   EXPECT_FALSE(bench.sent_to<Append>(3));
-  bench.receive(2, 3, HeartbeatReply{});
-  bench.tick();
-  EXPECT_EQ(bench.sent_to<OfferSnapshot>(3)->last, at(3, 4)) << "the newer snapshot is offered";
+  bench.receive(3, 3, HeartbeatReply{});
+  EXPECT_EQ(bench.sent_to<OfferSnapshot>(3).value().last, at(3, 4)) << "the newer snapshot is offered";
 }
 
 TEST(WeakPoint, W63_ALeaderWithoutASnapshotOffersNone) {

@@ -102,13 +102,13 @@ struct Repair {
 };
 
 struct Follower {
-  std::optional<NodeId> leader;
-  Round round;                   // the newest one received from the leader
-  std::vector<RequestId> reads;  // not sent to the leader yet
-  std::vector<RequestId> asked;  // covered by the current attempt
-  std::optional<std::uint64_t> attempt;
-  Instant asked_at;
-  Repair repair;
+  std::optional<NodeId> leader = {};
+  Round round = {};                   // the newest one received from the leader
+  std::vector<RequestId> reads = {};  // not sent to the leader yet
+  std::vector<RequestId> asked = {};  // covered by the current attempt
+  std::optional<std::uint64_t> attempt = {};
+  Instant asked_at = {};
+  Repair repair = {};
 };
 
 struct Candidate {
@@ -288,6 +288,7 @@ class Core {
   [[nodiscard]] Heartbeat heartbeat_for(const Progress& progress) const;
   void postpone_heartbeats(Leader& role);
   void send_entries(Progress& progress);
+  void repeat_what_is_lost(Progress& progress);
   void advance_commit(Leader& role);
   void note_pace(Leader& role, Progress& progress, std::optional<Index> applied);
   // The largest value that a quorum has reached, if this leader has reached `own`.
@@ -326,6 +327,7 @@ class Core {
   void on(Candidate&, const ReadBarrier&);
   void on(Leader&, const ReadBarrier&);
   void ask_leader(Follower& role);
+  void ask_leader_again(Follower& role);
   void refuse_reads(Follower& role);
   void settle_reads(Leader& role);
 

@@ -69,8 +69,9 @@ void Core::on(Follower& role, const Tick&) {
     return;
   }
   // P10: forget the leader. Otherwise, after one forged heartbeat, a member that cannot campaign would ignore the real
-  // leader of this term.
-  if (role.leader) change_ = BecomeFollower{std::nullopt, "its leader is silent"};
+  // leader of this term. A repair goes on when the leader is heard again: its heartbeats may be rarer than this timer.
+  refuse_reads(role);
+  role = {.repair = role.repair};
   arm_election();
   look_for_leader();
 }

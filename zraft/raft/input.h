@@ -49,7 +49,8 @@ struct ReadBarrier {
   RequestId id;
   ReadFrom from = ReadFrom::leader;
 };
-// Change the members. Answered by Completed when the new membership is committed, or by Refused:
+// Change the members. Answered by Completed when the new membership is committed. If it is in force already, a round of
+// heartbeats confirms that. Or answered by Refused:
 //   not_leader            ask the leader
 //   not_stable            the leader has not committed an entry of its term, is handing over, hears too few of the new
 //                         voters, or one of them is a learner that has not caught up: retry

@@ -76,6 +76,7 @@ void Laws::check_leader(const Core& core) const {
     CHECK(progress.match() <= core.log().last().index, "match is past the end of the log");
     CHECK(progress.next() <= next(core.log().last().index), "next is past the end of the log");
     CHECK(progress.inflight_messages() <= limits.inflight_messages_max, "too many messages are in flight");
+    CHECK((progress.inflight_messages() == 0) == (progress.inflight_bytes() == 0), "the window has lost its count");
   }
 }
 

@@ -7,7 +7,7 @@
 // 1. The member makes is_incomplete durable. From then on, it neither votes nor campaigns.
 // 2. It sends LostEntries to its leader, and nothing else until the leader has answered.
 // 3. The leader appends a no-op, the fence, and answers with its index. It sends the lost entries again. Until the
-//    fence is committed, it counts the member for no quorum.
+//    fence is committed, it counts the member for no quorum. It gives up the lease that the member has granted.
 // 4. When the fence is committed and durable at the member, it votes again. In the current term, it can vote only for
 //    the leader.
 //
@@ -75,7 +75,7 @@ void Core::on(Leader& role, const Message& message, const LostEntries& body) {
     append_own(EntryType::noop, {});
     progress->set_fence(body.attempt, log_.last().index);
   }
-  progress->on_lost_entries(std::min(agreed.index, progress->fence() - 1));
+  progress->on_lost_entries(std::min(agreed.index, progress->fence() - 1), now_);
   progress->set_term_max(body.last.term);
   send(message.from, ReadIndex{.attempt = body.attempt, .index = progress->fence()});
 }

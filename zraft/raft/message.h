@@ -92,8 +92,8 @@ struct ReadIndex {
   Index index;
 };
 // The receiver needs entries that the leader has dropped, and must fetch a snapshot instead. The leader repeats the
-// offer until the receiver has the entries before the leader's log. Answered by Appended: at once if the receiver has
-// the entries of the snapshot already, else after the snapshot is installed.
+// offer while the receiver answers heartbeats and lacks entries before the leader's log. Answered by Appended: at once
+// if the receiver has the entries of the snapshot already, else after the snapshot is installed.
 struct OfferSnapshot {
   Position last;
 };

@@ -41,8 +41,7 @@ void Core::on(const OldEntries& input) {
 // P32: the member rejects an empty append if it lacks the entries before. If those in flight came from the memory, and
 // were dropped since, their term is unknown, so the leader begins anew.
 void Core::look_for_lost_message(Progress& progress) {
-  if (!reads_old_log_ || progress.state() == Progress::State::snapshot || progress.can_send(config_.replication))
-    return;
+  if (!reads_old_log_ || progress.can_send(config_.replication)) return;
   const std::optional<Position> previous = progress.old_previous();
   if (!previous) return progress.probe_again();
   send(progress.id(), Append{.previous = *previous, .commit = commit_, .entries = {}});

@@ -20,7 +20,7 @@ void Progress::on_round(Round round, Instant sent, Duration lease) {
   acknowledged_ = std::max(acknowledged_, round);
   if (sent < lease_from_) return;
   lease_from_ = sent;
-  lease_ = lease;
+  lease_end_ = sent + lease;
 }
 
 void Progress::on_sent(Index last, std::size_t bytes) {
@@ -99,7 +99,9 @@ void Progress::probe_again() {
   inflight_bytes_ = 0;
 }
 
-void Progress::on_lost_entries(Index agreed) {
+void Progress::on_lost_entries(Index agreed, Instant now) {
+  lease_from_ = now + Duration::nanoseconds(1);
+  lease_end_ = {};
   state_ = State::probe;
   probe_is_out_ = false;
   match_ = {};

@@ -42,7 +42,7 @@ class Progress {
   [[nodiscard]] std::optional<Instant> answered() const { return answered_; }
   [[nodiscard]] Round acknowledged() const { return acknowledged_; }
   // Until when the member elects no other leader, according to its answer to the newest heartbeat.
-  [[nodiscard]] Instant lease_end() const { return lease_from_ + lease_; }
+  [[nodiscard]] Instant lease_end() const { return lease_end_; }
   [[nodiscard]] const Pace& pace() const { return pace_; }
   [[nodiscard]] Pace& pace() { return pace_; }
   [[nodiscard]] std::size_t inflight_bytes() const { return inflight_bytes_; }
@@ -69,13 +69,17 @@ class Progress {
   void end_catching_up() { catches_up_ = false; }
   // The member needs the entries after this index next.
   [[nodiscard]] Index wanted_after() const { return state_ == State::snapshot ? snapshot_.index : match_; }
-  // The member has lost acknowledged entries, and its log can agree up to `agreed` at most.
-  void on_lost_entries(Index agreed);
+  // The member has lost acknowledged entries, and its log can agree up to `agreed` at most. It may have forgotten its
+  // promises too, so no answer to a heartbeat that was sent until `now` grants a lease any more.
+  void on_lost_entries(Index agreed, Instant now);
   // The entry that the leader has appended for the last loss of the member, and the request that reported it
   // (lost_entries.cc). 0: there was none.
   [[nodiscard]] Index fence() const { return fence_; }
   [[nodiscard]] std::optional<std::uint64_t> attempt() const { return attempt_; }
   void set_fence(std::uint64_t attempt, Index fence) { attempt_ = attempt, fence_ = fence; }
+  // When the leader last made up for messages that may have been lost.
+  [[nodiscard]] Instant repeated() const { return repeated_; }
+  void on_repeated(Instant now) { repeated_ = now; }
   [[nodiscard]] bool is_full() const { return is_full_; }
   void set_full(bool is_full) { is_full_ = is_full; }
   // The logs can agree up to `agreed` at most. Returns false if the rejection is out of date (P32).
@@ -111,8 +115,9 @@ class Progress {
   Instant heard_;
   std::optional<Instant> answered_;
   Round acknowledged_;
-  Instant lease_from_;
-  Duration lease_;
+  Instant lease_from_;  // answers to earlier heartbeats grant no lease
+  Instant lease_end_;
+  Instant repeated_;
   Pace pace_;
   std::optional<std::uint64_t> attempt_;
   bool is_full_ = false;

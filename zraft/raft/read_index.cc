@@ -38,7 +38,9 @@ void Core::settle_reads(Leader& role) {
   const Round confirmed = quorum_of(role, role.reads.newest(), &Progress::acknowledged);
   for (const Reads::Batch& batch : role.reads.confirmed(confirmed)) {
     for (const Reads::Reader& reader : batch.readers) {
-      if (reader.follower == NodeId{}) {
+      if (reader.is_change) {
+        out_.answers.emplace_back(Completed{{reader.number}});
+      } else if (reader.follower == NodeId{}) {
         out_.answers.emplace_back(ReadReady{.id = {reader.number}, .index = batch.index});
       } else {
         send(reader.follower, ReadIndex{.attempt = reader.number, .index = batch.index});
@@ -76,6 +78,13 @@ void Core::ask_leader(Follower& role) {
   send(*role.leader, RequestReadIndex{*role.attempt});
 }
 
+// The request or its answer may be lost, or only slow. So the number stays, and either answer counts.
+void Core::ask_leader_again(Follower& role) {
+  if (!role.attempt || now_ - role.asked_at < config_.election_timeout / 2) return;
+  role.asked_at = now_;
+  send(*role.leader, RequestReadIndex{*role.attempt});
+}
+
 void Core::refuse_reads(Follower& role) {
   for (const auto* list : {&role.asked, &role.reads}) {
     for (const RequestId id : *list) out_.answers.emplace_back(Refused{id, Code::not_leader, std::nullopt});
@@ -85,7 +94,7 @@ void Core::refuse_reads(Follower& role) {
   role.attempt.reset();
 }
 
-// The answer to an abandoned attempt does not answer the reads of a later one (P37).
+// The answer to an earlier attempt does not answer the reads of a later one (P37).
 void Core::on(Follower& role, const Message&, const ReadIndex& body) {
   if (role.repair.attempt == body.attempt) {
     role.repair.fence = body.index;

@@ -14,10 +14,11 @@ namespace zraft::raft {
 
 class Reads {
  public:
-  // A read of this member, or all waiting reads of a follower.
+  // A read of this member, all waiting reads of a follower, or a change of members that has found nothing to change.
   struct Reader {
     NodeId follower;           // 0: this member
     std::uint64_t number = 0;  // id of the request, or the follower's attempt
+    bool is_change = false;
   };
   struct Batch {
     Round round;

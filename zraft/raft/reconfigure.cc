@@ -85,12 +85,15 @@ void Core::on(const Reconfigure& input) {
   Membership wanted = input.wanted;
   wanted.removed = membership().removed;
   keep_notes(membership(), wanted);
-  if (wanted == membership()) {
-    out_.answers.emplace_back(Completed{input.id});
-    return;
+  if (wanted != membership()) {
+    role->change = input.id;
+    adopt(*role, first_step(membership(), std::move(wanted)));
+  } else if (role->reads.size() < config_.reads_max) {
+    // This is a read: a later leader may have changed the members.
+    role->reads.add({.follower = {}, .number = input.id.value, .is_change = true});
+  } else {
+    out_.answers.emplace_back(Refused{input.id, Code::not_stable, leader()});
   }
-  role->change = input.id;
-  adopt(*role, first_step(membership(), std::move(wanted)));
 }
 
 // Thesis 4.1: a membership is in force as soon as it is appended, committed or not (P48).

@@ -105,8 +105,7 @@ void Core::on(Leader& role, const Tick& tick) {
 void Core::heartbeat(Leader& role) {
   role.heartbeat_wanted = false;
   const bool may_be_last = may_quiesce(role);
-  for (Progress& progress : role.progresses) {
-    if (progress.state() == Progress::State::snapshot) repeat_offer(progress);
+  for (const Progress& progress : role.progresses) {
     Heartbeat body = heartbeat_for(progress);
     body.round = role.reads.newest();
     // A member that was away takes its own log for the whole one.
@@ -246,14 +245,20 @@ void Core::on(Leader& role, const Message& message, const HeartbeatReply& body) 
   note_pace(role, *progress, body.applied);
   if (role.handover && !role.handover->is_told) drive_handover(role);
   if (body.quiesces) return take_agreement(role, message.from, body.sent);
-  // P32: the member is alive, but has not acknowledged everything. If a message was lost, the member rejects this one,
-  // and the leader sends the entries again. The message has no entries, so a member with a stalled disk never receives
-  // more than its window (W-48).
-  if (progress->next() <= log_.base().last.index) return look_for_lost_message(*progress);
-  if (progress->match() < log_.last().index) {
-    const Index previous = progress->next() - 1;
-    send(message.from, Append{.previous = {*log_.term_at(previous), previous}, .commit = commit_, .entries = {}});
-  }
+  if (progress->match() < log_.last().index) repeat_what_is_lost(*progress);
+}
+
+// P32: the member is alive, but has not acknowledged everything. That may cost a snapshot or a window of entries, so it
+// happens at the pace of the regular heartbeats, however many rounds of reads there are.
+void Core::repeat_what_is_lost(Progress& progress) {
+  if (now_ - progress.repeated() < config_.heartbeat_interval / 2) return;
+  progress.on_repeated(now_);
+  if (progress.state() == Progress::State::snapshot) return repeat_offer(progress);
+  if (progress.next() <= log_.base().last.index) return look_for_lost_message(progress);
+  // If a message was lost, the member rejects this one, and the leader sends the entries again. The message has no
+  // entries, so a member with a stalled disk never receives more than its window (W-48).
+  const Index previous = progress.next() - 1;
+  send(progress.id(), Append{.previous = {*log_.term_at(previous), previous}, .commit = commit_, .entries = {}});
 }
 
 // --- the follower ---
@@ -380,12 +385,7 @@ void Core::on(Follower& role, const Message& message, const Heartbeat& body) {
   reply.quiesces = agrees_to_quiesce(role, body);
   send(message.from, reply);
   if (reply.quiesces) return quiesce();
-  // An attempt without an answer for this long is lost.
-  if (role.attempt && now_ - role.asked_at >= config_.election_timeout / 2) {
-    role.reads.insert(role.reads.begin(), role.asked.begin(), role.asked.end());
-    role.asked.clear();
-    role.attempt.reset();
-  }
+  ask_leader_again(role);
 }
 
 }  // namespace zraft::raft
