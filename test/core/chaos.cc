@@ -118,7 +118,6 @@ void Chaos::crash(Peer& peer) {
   ++counts["crashes"];
   for (Write& write : std::exchange(peer.unstored, {})) {
     const std::uint64_t fate = draw_(4);
-    if (peer.disk.empty() && fate != 3) break;  // the very first write
     if (fate == 0) continue;
     if (fate == 1) write.bytes.resize(draw_(write.bytes.size()));
     if (fate == 2) write.bytes[draw_(write.bytes.size())] ^= 1;

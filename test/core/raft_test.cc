@@ -84,6 +84,32 @@ TEST_F(Group, AMemberWithoutItsWritesVotesOnlyWhenItHasCaughtUp) {
   EXPECT_EQ(at(3).state, "a");
 }
 
+TEST_F(Group, TheStatusTellsWhoVotesAndHowFarTheFollowersAre) {
+  found(3);
+  raft(1).change_members({{1}, {2}, {3}, {4, "", Member::Role::learner}});
+  at(3).is_cut_off = true;
+  write(1, "a");
+  save(1);
+  run(1);
+  const Status status = raft(1).status();
+  ASSERT_EQ(status.followers.size(), 3U);
+  const Status::Follower &good = status.followers[0], &away = status.followers[1], &absent = status.followers[2];
+  EXPECT_TRUE(status.votes && good.votes && away.votes && !absent.votes);
+  EXPECT_EQ(std::pair(good.stored, good.applied), std::pair(status.last, status.last));
+  EXPECT_EQ(away.stored, status.last - 2);
+  EXPECT_EQ(good.silence, std::chrono::milliseconds(0));
+  EXPECT_EQ(away.silence, std::chrono::milliseconds(300));
+  EXPECT_EQ(absent.silence, std::nullopt);
+  EXPECT_TRUE(absent.needs_snapshot && !good.needs_snapshot);
+  EXPECT_TRUE(raft(2).status().followers.empty());
+  at(2) = {.options = at(2).options, .raft = join(at(2).options, now_).raft};
+  run(3);
+  EXPECT_FALSE(raft(2).status().votes || raft(1).status().followers.at(0).votes) << "only member 3 can repair it";
+  at(3).is_cut_off = false;
+  run(5);
+  EXPECT_TRUE(raft(2).status().votes && raft(1).status().followers.at(0).votes);
+}
+
 TEST_F(Group, AFullLogRefusesCommandsUntilASnapshot) {
   at(1).options.command_bytes_max = 100;
   at(1).options.log_bytes_max = 1'000;
@@ -274,6 +300,31 @@ TEST_F(Group, AStartSaysWhatIsWrong) {
   EXPECT_FALSE(open(good, {at(2).disk[0].substr(0, 60), at(1).disk[0]}, now_).error);
   EXPECT_TRUE(says(open(good, at(2).disk, now_).error, Code::wrong_owner, "of the member 2"));
   EXPECT_TRUE(says(open(good, {at(1).disk[0], at(2).disk[1]}, now_).error, Code::wrong_owner, "are mixed"));
+}
+
+TEST_F(Group, ATornFirstWriteIsIgnoredAndADamagedLaterOneIsNot) {
+  const auto code_of = [this](std::vector<std::string> files) { return open(at(1).options, files, now_).error.code; };
+  for (const Started& started : {create(at(1).options, {{1}, {2}}, now_), join(at(1).options, now_)}) {
+    const std::string first = started.raft->take(now_).writes.at(0).bytes;
+    for (std::size_t byte = 0; byte < first.size(); ++byte) {
+      std::string changed = first;
+      changed[byte] ^= 1;
+      EXPECT_EQ(code_of({changed}), Code::not_found) << byte;
+      EXPECT_EQ(code_of({first.substr(0, byte), first.substr(0, byte)}), Code::not_found) << byte;
+    }
+    EXPECT_EQ(code_of({std::string(44, '\0') + first.substr(44)}), Code::not_found);
+    EXPECT_EQ(code_of({first.substr(0, 30) + std::string(100, 'x')}), Code::not_found);
+  }
+  found(1);
+  write(1, "a");
+  save(1);
+  run(1);
+  ASSERT_EQ(at(1).disk.size(), 1U);
+  for (std::size_t bit = 0; bit < at(1).disk[0].size() * 8; ++bit) {
+    std::string changed = at(1).disk[0];
+    changed[bit / 8] = static_cast<char>(changed[bit / 8] ^ 1 << bit % 8);
+    EXPECT_EQ(code_of({changed}), Code::corrupt) << bit;
+  }
 }
 
 TEST_F(Group, DamageBeforeTheLastWriteIsNoTornWrite) {

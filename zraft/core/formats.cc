@@ -99,11 +99,9 @@ struct Survey {
   std::map<std::uint64_t, std::pair<Header, BytesView>> whole;  // by number, with their bodies
   std::vector<Header> headers;                                  // of all writes whose place is certain
   std::vector<Header> strays;                                   // after damage; a command may look like one
-  std::size_t bytes = 0;                                        // without the zeros at the ends of files
 };
 
 Result<> add_file(BytesView file, Survey& survey) {
-  survey.bytes += file.find_last_not_of('\0') + 1;
   while (const std::optional<Header> header = header_at(file)) {
     if (header->format != format) return too_new("a write", header->format);
     survey.headers.push_back(*header);
@@ -122,6 +120,21 @@ Result<> add_file(BytesView file, Survey& survey) {
     if (const std::optional<Header> header = header_at(file.substr(at))) survey.strays.push_back(*header);
   }
   return {};
+}
+
+// True if the file is a remnant of the first write of a member, before which it has promised nothing. A damaged later
+// write must not be taken for one, so either the header or the start of the body must still tell it.
+bool is_first_write(BytesView file) {
+  if (file.find_last_not_of('\0') + 1 < write_header_size) return true;
+  Header header;
+  Decoder start(file.substr(write_magic.size()));
+  FieldReader<OwnFields>{start}(header);
+  if (header.number == 1 && header.stored == 0) return true;
+  Standing standing;
+  Decoder body(file.substr(write_header_size));
+  FieldReader<Fields>{body}(standing);
+  const bool is_new = standing.hard_state == first_hard_state(/*joins=*/standing.origin == 0);
+  return !header_at(file) && !body.failed() && is_new;
 }
 
 bool replay(const Header& header, BytesView body, Stored& to) {
@@ -233,9 +246,8 @@ Result<Stored> decode_writes(const std::vector<Bytes>& files) {
                                           [](const auto& write) { return write.second.first.begins_anew; });
   if (start == survey.whole.rend()) {
     const auto is_first = [](const Header& header) { return header.number == 1; };
-    const bool is_first_torn =
-        !survey.headers.empty() && std::ranges::all_of(survey.headers, is_first) && survey.strays.empty();
-    if (survey.bytes < write_header_size || is_first_torn) {
+    if (std::ranges::all_of(files, is_first_write) && std::ranges::all_of(survey.headers, is_first) &&
+        std::ranges::all_of(survey.strays, is_first)) {
       return fail(zraft::Code::not_found, "nothing is stored: call create() for a new group, or else join()");
     }
     return corrupt("no write that begins anew is whole; earlier ones may be deleted only when it is durable" + advice +

@@ -44,6 +44,10 @@ struct Standing {
   raft::HardState hard_state;
   Duration promise;  // for which a lease may rely on this member after its end
 };
+// That of a member which create() or join() has just made.
+[[nodiscard]] inline raft::HardState first_hard_state(bool joins) {
+  return {.term = {joins ? 0U : 1U}, .vote = {}, .is_incomplete = joins};
+}
 // Each entry replaces those from its index on. With a snapshot, the write replaces all earlier ones.
 [[nodiscard]] Bytes encode_write(const Standing& standing, const Snapshot* snapshot,
                                  std::span<const raft::Record> entries);

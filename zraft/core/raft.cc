@@ -148,6 +148,7 @@ class CoreMember final : public Raft {
   void take_answer(const raft::Answer& answer);
   void give_entries(std::vector<raft::Record> records);
   void warn(Output& output);
+  [[nodiscard]] Status::Follower status_of(const raft::Progress& progress) const;
 
   const std::string address_;
   const Time began_;
@@ -470,13 +471,30 @@ void CoreMember::warn(Output& output) {
 
 Status CoreMember::status() const {
   const auto* const role = std::get_if<raft::Leader>(&core_.role());
-  return {.term = core_.term().value,
-          .leader = core_.leader().value_or(raft::NodeId{}).value,
-          .leads = role != nullptr && role->term_start <= agenda_.applied(),
-          .is_removed = core_.is_removed(),
-          .applied = agenda_.applied().value,
-          .snapshot = core_.snapshot().last.index.value,
-          .log_bytes = core_.log().bytes_after(core_.snapshot().last.index)};
+  const bool is_able = !core_.hard_state().is_incomplete && !core_.is_removed();
+  Status status{.term = core_.term().value,
+                .leader = core_.leader().value_or(raft::NodeId{}).value,
+                .leads = role != nullptr && role->term_start <= agenda_.applied(),
+                .is_removed = core_.is_removed(),
+                .applied = agenda_.applied().value,
+                .snapshot = core_.snapshot().last.index.value,
+                .log_bytes = core_.log().bytes_after(core_.snapshot().last.index),
+                .votes = is_able && core_.membership().is_voter(standing_.self),
+                .last = core_.log().last().index.value};
+  if (role == nullptr) return status;
+  for (const raft::Progress& progress : role->progresses) status.followers.push_back(status_of(progress));
+  return status;
+}
+
+Status::Follower CoreMember::status_of(const raft::Progress& progress) const {
+  const raft::Index applied = progress.pace().applied();
+  Status::Follower follower{.id = progress.id().value,
+                            .stored = progress.match().value,
+                            .applied = applied.value,
+                            .votes = core_.membership().is_voter(progress.id()) && progress.fence() <= applied,
+                            .needs_snapshot = progress.state() == raft::Progress::State::snapshot};
+  if (progress.answered()) follower.silence.emplace((now_ - *progress.answered()).to_milliseconds());
+  return follower;
 }
 
 std::vector<Member> CoreMember::members() const {
@@ -530,15 +548,14 @@ Started create(const Options& options, const std::vector<Member>& members, Time 
   const raft::GroupId group{options.group};
   Stored stored;
   stored.standing = {
-      .group = group, .self = {options.self}, .origin = crc32c(payload) | 1, .hard_state = {.term = {1}}};
+      .group = group, .self = {options.self}, .origin = crc32c(payload) | 1, .hard_state = first_hard_state(false)};
   stored.entries.push_back(raft::Record::make(group, {{1}, {1}}, raft::EntryType::membership, {}, payload));
   return start(options, std::move(stored), now);
 }
 
 Started join(const Options& options, Time now) {
-  const raft::HardState incomplete{.is_incomplete = true};
-  return start(options, {.standing = {.group = {options.group}, .self = {options.self}, .hard_state = incomplete}},
-               now);
+  const Standing standing{.group = {options.group}, .self = {options.self}, .hard_state = first_hard_state(true)};
+  return start(options, {.standing = standing}, now);
 }
 
 }  // namespace zraft::core

@@ -138,6 +138,16 @@ struct Output {
 
 // What a member knows. One that is cut off learns of changes late.
 struct Status {
+  // What a leader knows of another member.
+  struct Follower {
+    MemberId id = 0;              // as in the list
+    Index stored = 0;             // it has the leader's log up to here, durably. 0: it has not told this leader
+    Index applied = 0;            // its Status::applied, as last reported
+    bool votes = false;           // its Status::votes, as far as the leader knows
+    bool needs_snapshot = false;  // it was offered one, and has not installed it yet
+    std::optional<std::chrono::milliseconds> silence = {};  // since its last answer. Empty: this leader has got none
+  };
+
   std::uint64_t term = 0;     // the latest
   MemberId leader = 0;        // 0: unknown
   bool leads = false;         // it is the leader, and the commands of all earlier leaders have been given out as tasks
@@ -145,6 +155,9 @@ struct Status {
   Index applied = 0;          // the tasks so far cover the log up to here
   Index snapshot = 0;         // the end of the newest one
   std::size_t log_bytes = 0;  // after that
+  bool votes = false;         // it is a voter, and has caught up after join() or a loss of writes
+  Index last = 0;             // the end of its log
+  std::vector<Follower> followers = {};  // at the leader, all other members, sorted by id. Otherwise empty
 };
 
 class Raft;
@@ -185,7 +198,8 @@ class Raft {
   // Asks for a linearizable read, at any member. Read the clock after the client's request has arrived.
   virtual Request read(Time now) = 0;
   // Replaces the list of members, at the leader. Any number of voters may change at once (joint consensus). A new
-  // member begins as a learner or a future voter. A future voter that votes already stays a voter.
+  // member begins as a learner or a future voter. A future voter that votes already stays a voter. It is done when a
+  // majority has confirmed the list, also if nothing has changed.
   virtual Request change_members(const std::vector<Member>& wanted) = 0;
   // Hands the leadership over to a voter. 0: to the most suitable one. It is done when that one was asked, and an
   // election has begun. Another member may win that; see Status::leader.
