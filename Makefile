@@ -30,7 +30,7 @@ help:
 	@echo "                   SUITE=etcd-common: only this suite; RUN=TestKVPut: only these of its tests"
 	@echo "make test-aarch64  cross-compile the tests of the libraries, and run them under qemu-user; needs root"
 	@echo "make sim           run the simulator for MINUTES=$(MINUTES)"
-	@echo "make check-model   search all states of the core within large bounds, in 8 GB: MINUTES=30"
+	@echo "make check-model   search the core within large bounds (MINUTES=30, 8 GB), and with each three features"
 	@echo "make chaos         run real nodes under faults for MINUTES=$(MINUTES); needs root"
 	@echo "make mutants       reintroduce known bugs one at a time, and show which test finds each (40 minutes)"
 	@echo "make fuzz          run each fuzzer for SECONDS_EACH=$(SECONDS_EACH)"
@@ -136,6 +136,9 @@ check-model:
 	@cmake --preset release -DZRAFT_TESTS=ON >/dev/null
 	@cmake --build --preset release -j $(JOBS) --target zraft-model
 	@build/release/bin/zraft-model --minutes $(if $(filter file,$(origin MINUTES)),30,$(MINUTES)) large
+	@seq $(JOBS) | xargs -P $(JOBS) -I PART build/release/bin/zraft-model --minutes 120 --part PART/$(JOBS) triples \
+		>build/triples.log || { grep -v ': clean' build/triples.log; exit 1; }
+	@echo "triples: $$(wc -l <build/triples.log) searches are clean"
 
 chaos: build
 	@tools/install_deps.sh chaos

@@ -30,15 +30,12 @@ raft::Membership membership_from(std::string_view text, const Bounds& bounds) {
 
 bool set(Bounds& bounds, const std::string& name, const std::string& value) {
   const std::map<std::string_view, std::uint64_t*> numbers = {
-      {"terms", &bounds.terms}, {"length", &bounds.length}, {"attempts", &bounds.attempts}, {"depth", &bounds.depth}};
+      {"terms", &bounds.terms}, {"length", &bounds.length}, {"attempts", &bounds.attempts},
+      {"depth", &bounds.depth}, {"states", &bounds.states}, {"heals_every", &bounds.heals_every}};
   const std::map<std::string_view, std::array<std::int64_t, members_max>*> lists = {
       {"timeouts", &bounds.timeouts}, {"speeds", &bounds.speeds}, {"priorities", &bounds.priorities}};
-  const std::map<std::string_view, bool*> flags = {
-      {"slow_disks", &bounds.has_slow_disks},       {"leases", &bounds.has_leases},
-      {"quiescence", &bounds.has_quiescence},       {"heartbeats", &bounds.has_heartbeat_interval},
-      {"old_messages", &bounds.keeps_old_messages}, {"unnoticed", &bounds.is_loss_unnoticed},
-      {"singly", &bounds.sends_entries_singly},     {"machines_on_disk", &bounds.has_machines_on_disk},
-      {"announcements", &bounds.has_announcements}, {"old_log", &bounds.has_old_log}};
+  std::map<std::string_view, bool*> flags = {{"leaps", &bounds.leaps}};
+  for (const auto& [word, field] : switches) flags.emplace(word, &(bounds.*field));
   const std::map<std::string_view, Clocks> clocks = {
       {"lapsed", Clocks::lapsed}, {"own", Clocks::own}, {"common", Clocks::common}};
   const auto kind = static_cast<std::size_t>(std::ranges::find(kind_names, name) - kind_names.begin());
@@ -68,6 +65,13 @@ bool Bounds::needs_pace() const {
 
 bool Bounds::needs_long_times() const {
   return allows(Kind::hang) || std::ranges::any_of(priorities, [](std::int64_t priority) { return priority != 1; });
+}
+
+std::size_t Bounds::forms_of(Kind kind) const {
+  if (kind == Kind::propose_in_term) return 3;
+  if (kind == Kind::change) return changes.size();
+  if (kind == Kind::transfer) return members + 1U;
+  return kind == Kind::wipe || kind == Kind::read_old ? 2 : 1;
 }
 
 std::vector<std::string> split(std::string_view text, char at) {
@@ -104,6 +108,7 @@ Result<Bounds> parse_bounds(std::string_view text) {
   }
   bounds.first = bounds.changes.front();
   bounds.changes.erase(bounds.changes.begin());
+  bounds.heals_every = std::max<std::uint64_t>(bounds.heals_every, 1);
   const bool has_few_reads = bounds.budget[static_cast<std::size_t>(Kind::read)] <= reads_max;
   if (bounds.terms > terms_max || bounds.length > length_max || !has_few_reads) {
     return fail(Code::bad_request, "too many terms, entries or reads: see test/model/bounds.h");

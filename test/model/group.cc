@@ -73,7 +73,7 @@ std::string_view check_disks(const Steps& steps, const Group& group) {
 std::string_view check(const Steps& steps, Group& group, Id changed, const Step& step) {
   if (!step.broken.empty()) return step.broken;
   for (const raft::ReadReady& read : step.reads) {
-    if (read.index.value < group.reads[read.id.value - 1]) return "a read misses a committed entry";
+    if (read.index.value < group.reads[number_of(read.id)]) return "a read misses a committed entry";
   }
   if (const std::string_view broken = note_commit(steps, group, changed); !broken.empty()) return broken;
   if (const std::string_view broken = check_leaders(steps, group); !broken.empty()) return broken;
@@ -96,38 +96,43 @@ Group first_group(Steps& steps) {
   return group;
 }
 
-void add_actions(const Steps& steps, const Group& group, std::uint8_t member, std::vector<Action>& actions) {
+static void add_actions(const Steps& steps, const Group& group, std::uint8_t member, std::vector<Action>& actions) {
   const Bounds& bounds = steps.bounds();
   const Facts& facts = steps.facts(group.members[member]);
-  const auto add = [&](Kind kind, std::size_t argument = 0) {
-    const auto number = static_cast<std::size_t>(kind);
-    if (number >= budgets || group.left[number] > 0) actions.push_back({kind, member, static_cast<Id>(argument)});
+  const auto add = [&](Kind kind, std::size_t first = 0) {
+    for (std::size_t form = 0; form < bounds.forms_of(kind); ++form) {
+      actions.push_back({kind, member, static_cast<Id>(first + form)});
+    }
   };
-  for (const Kind kind :
-       {Kind::snapshot, Kind::crash, Kind::shorten, Kind::lose, Kind::restore, Kind::wipe, Kind::hang, Kind::wake}) {
-    add(kind);
+  for (std::size_t number = 0; number < budgets; ++number) {
+    const auto kind = static_cast<Kind>(number);
+    if (group.left[number] == 0 || kind == Kind::pass) continue;
+    const bool is_for_leader = needs_leader(kind) || kind == Kind::wait;
+    if (facts.is_leader || !is_for_leader) add(kind, kind == Kind::read ? group.left[number] - 1U : 0);
   }
-  add(Kind::read, group.left[static_cast<std::size_t>(Kind::read)] - 1U);
   if (bounds.has_slow_disks) add(Kind::written);
   if (bounds.clocks != Clocks::common) add(Kind::timeout);
   if (bounds.clocks == Clocks::common || facts.is_leader) add(Kind::tick);
   if (bounds.clocks == Clocks::own && !facts.is_leader) actions.push_back({Kind::wait, member});
-  if (facts.reads_old) add(Kind::read_old, 0), add(Kind::read_old, 1);
+  if (facts.reads_old) add(Kind::read_old);
   if (facts.fetches_from != 0) {
     const Id snapshot = steps.facts(group.members[facts.fetches_from - 1U]).snapshot;
     if (snapshot != none) add(Kind::install, snapshot);
   }
-  if (!facts.is_leader) return;
-  add(Kind::propose);
-  add(Kind::wait);
-  for (std::size_t change = 0; change < bounds.changes.size(); ++change) add(Kind::change, change);
-  for (std::size_t target = 0; target <= bounds.members; ++target) add(Kind::transfer, target);
+}
+
+void add_actions(const Steps& steps, const Group& group, std::vector<Action>& actions) {
+  for (std::uint8_t member = 0; member < steps.bounds().members; ++member) {
+    if (runs(steps, group, member)) add_actions(steps, group, member, actions);
+  }
+  if (group.left[static_cast<std::size_t>(Kind::pass)] > 0) actions.push_back({Kind::pass});
 }
 
 Outcome take(Steps& steps, Group& group, Action action) {
   const Bounds& bounds = steps.bounds();
   Id& member = group.members[action.member];
   const bool is_free = action.kind == Kind::wait && !steps.facts(member).is_leader;
+  const bool was_changing = steps.facts(member).is_changing;
   const Step* step = nullptr;
   if (action.kind == Kind::pass) {
     for (std::size_t each = 0; each < bounds.members; ++each) {
@@ -144,7 +149,11 @@ Outcome take(Steps& steps, Group& group, Action action) {
   note_vote(steps, group, action.member);
   if (action.kind == Kind::read) group.reads[action.argument] = group.commit;
   if (action.kind == Kind::restore && bounds.is_loss_unnoticed) group.outdated |= only(action.member);
-  return {step, check(steps, group, member, *step)};
+  std::uint8_t& began = group.changes[action.member];
+  if (action.kind == Kind::change && !was_changing) began = group.membership;
+  const bool is_stale = step->changed_to && step->changed_to->value < began;
+  if (!steps.facts(member).is_changing) began = 0;
+  return {step, is_stale ? "a change is complete in an outdated membership" : check(steps, group, member, *step)};
 }
 
 }  // namespace zraft::model

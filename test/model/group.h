@@ -6,6 +6,7 @@
 // - a leader has all entries that were committed in its term or before
 // - the last committed entry is on the disks of a majority. A member that knows of its loss counts, as it elects nobody
 // - a read sees everything that was committed when it began
+// - a change of members is complete only in a membership as new as the one that was committed when it began
 // - while a leader has a lease, no later term has a leader
 // member.cc and the core itself (raft/invariants.cc) check more, and liveness.h the rest.
 #pragma once
@@ -28,7 +29,7 @@ using Set = std::uint8_t;  // of members, a bit for each
 struct Group {
   Members members{};
   std::array<std::uint16_t, terms_max + 1> votes{};  // see note_vote()
-  std::array<std::uint8_t, budgets> left{};
+  Budget left{};
   Set stopped = 0;  // for good
   // The past, which only the laws read.
   Facts::Terms committed{};
@@ -39,7 +40,7 @@ struct Group {
   Set outdated = 0;                                   // run on an older copy of their disk, and may not know it
   std::array<std::uint8_t, terms_max + 1> leaders{};  // by term, their ids
   std::array<std::uint8_t, reads_max> reads{};        // by number, what was committed when it began
-  std::array<std::uint8_t, 1> padding{};
+  std::array<std::uint8_t, members_max> changes{};    // by member, `membership` when its oldest open change began
 
   friend bool operator==(const Group&, const Group&) = default;
 };
@@ -50,8 +51,8 @@ static_assert(std::has_unique_object_representations_v<Group>, "its bytes are ha
 [[nodiscard]] inline bool runs(const Steps& steps, const Group& group, std::size_t member) {
   return !has(group.stopped, member) && !steps.facts(group.members[member]).is_removed;
 }
-// Adds the actions of this member for which there is a budget, apart from deliveries. Not all are possible.
-void add_actions(const Steps& steps, const Group& group, std::uint8_t member, std::vector<Action>& actions);
+// Adds the actions for which there is a budget, apart from deliveries. Not all are possible.
+void add_actions(const Steps& steps, const Group& group, std::vector<Action>& actions);
 
 struct Outcome {
   const Step* step = nullptr;  // null: the action is not possible, and the group is unchanged

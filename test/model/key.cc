@@ -38,7 +38,8 @@ class Key {
         has_clock_(bounds.clocks == Clocks::common),
         has_leases_(bounds.has_leases),
         has_quiescence_(bounds.has_quiescence),
-        has_old_log_(bounds.has_old_log) {}
+        has_old_log_(bounds.has_old_log),
+        has_narrow_window_(bounds.has_narrow_window) {}
 
   void put(const auto&... values) { (add(values), ...); }
   std::string text;
@@ -153,7 +154,7 @@ class Key {
     if (has_clock_) add(sent.ns);
     if (has_pace_) add(applied);
   }
-  template <OneOf<RequestVote, Vote, AppendRejected, ReadIndex, LostEntries, ReadOldLog> Two>
+  template <OneOf<RequestVote, Vote, AppendRejected, ReadIndex, LostEntries, ReadOldLog, Request> Two>
   void add(const Two& both) {
     const auto& [first, second] = both;
     put(first, second);
@@ -203,12 +204,12 @@ class Key {
     add_due(end);
   }
   void add(const Progress& progress) {
-    const auto& [id, state, probe_is_out, match, next, fence, heard, answered, acknowledged, lease_from,
-                 lease_end, repeated, pace, attempt, is_full, snapshot, catches_up, awaits_disk, term_max, old_previous,
-                 inflight, inflight_bytes] = progress;
-    // No window of a search is ever full, so `inflight` decides nothing.
+    const auto& [id, state, probe_is_out, match, next, fence, heard, answered, acknowledged, lease_from, lease_end,
+                 repeated, pace, attempt, is_full, snapshot, catches_up, awaits_disk, term_max, old_previous, inflight,
+                 inflight_bytes] = progress;
     put(id, state, probe_is_out, match, next, fence, acknowledged, attempt, is_full, snapshot, catches_up);
     add_age(heard);
+    if (has_narrow_window_) add(inflight.empty() ? Index{} : inflight.front().last);  // no other one is ever full
     if (has_old_log_) put(awaits_disk, progress.bound(), progress.old_previous());
     if (has_pace_) add_age(answered.value_or(Instant{})), add(pace);
     if (has_leases_) put(lease_from.ns, lease_end.ns);
@@ -254,11 +255,11 @@ class Key {
     add_age(leader_heard, has_long_times_ || told_removed_by ? Core::long_silence : 1);
   }
   void add(const model::Member& member) {
-    const auto& [core, now, disk, copy, writes, fetch, attempts, hangs, before_old, old, old_reads] = member;
+    const auto& [core, now, disk, copy, writes, fetch, open, attempts, hangs, before_old, old, old_reads] = member;
     now_ = now;
     timeout_ = core->config().election_timeout;
     heartbeat_interval_ = core->config().heartbeat_interval;
-    put(*core, disk, copy, writes, fetch, attempts, hangs, before_old, old, old_reads);
+    put(*core, disk, copy, writes, fetch, open, attempts, hangs, before_old, old, old_reads);
     if (has_clock_) add(now.ns);
   }
 
@@ -268,6 +269,7 @@ class Key {
   const bool has_leases_;
   const bool has_quiescence_;
   const bool has_old_log_;
+  const bool has_narrow_window_;
   Instant now_;
   Duration timeout_;
   Duration heartbeat_interval_;

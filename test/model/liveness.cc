@@ -4,41 +4,45 @@
 #include "test/model/liveness.h"
 
 #include <span>
+#include <utility>
 
 namespace zraft::model {
 namespace {
 
-constexpr int moments_max = 80;  // the longest wait of the core is ten election timeouts
+constexpr int timeouts_max = 40;  // the longest wait of the core is ten
 constexpr std::size_t messages_max = 2'000;
-
-bool has_waiting_reads(const raft::Core& core) {
-  if (const auto* leader = std::get_if<raft::Leader>(&core.role())) return leader->reads.size() > 0;
-  const auto* follower = std::get_if<raft::Follower>(&core.role());
-  return follower != nullptr && !(follower->reads.empty() && follower->asked.empty());
-}
 
 }  // namespace
 
-// The last committed membership must have one, and each later one that a member may act on.
-bool Liveness::has_majority(const Group& group, Set failed) const {
+// The last committed membership must have one, and each later one that a member may act on. A leader may promote a
+// learner that has only just failed. A member whose state machine hangs cannot install a snapshot.
+bool Liveness::has_majority(const Group& group, Set failed, bool counts_damage) const {
   const auto facts = [&](raft::NodeId id) { return steps_.facts(group.members[id.value - 1]); };
-  const auto lives = [&](raft::NodeId id) { return !has(failed, id.value - 1) && !facts(id).is_removed; };
-  const auto serves = [&](raft::NodeId id) { return lives(id) && !steps_.member(group.members[id.value - 1]).hangs; };
+  const auto hangs = [&](raft::NodeId id) { return counts_damage && steps_.member(group.members[id.value - 1]).hangs; };
+  const auto lives = [&](raft::NodeId id) {
+    return !has(failed, id.value - 1) && !facts(id).is_removed &&
+           !(hangs(id) && steps_.bounds().allows(Kind::snapshot));
+  };
   const auto is_incomplete = [&](raft::NodeId id) {
-    return facts(id).is_incomplete || has(group.outdated, id.value - 1);
+    return counts_damage && (facts(id).is_incomplete || has(group.outdated, id.value - 1));
   };
   for (std::size_t member = 0; member < steps_.bounds().members; ++member) {
     for (const auto& [index, membership] : steps_.member(group.members[member]).core->log().memberships()) {
       if (index.value < group.membership || membership.voters.empty()) continue;
-      const auto can_lead = [&](raft::NodeId id) { return serves(id) && !is_incomplete(id); };
-      if (!is_quorum(membership, lives, is_incomplete) || std::ranges::none_of(membership.voters, can_lead))
-        return false;
+      const auto can_lead = [&](raft::NodeId id) { return lives(id) && !hangs(id) && !is_incomplete(id); };
+      raft::Membership promoted = membership;
+      promoted.voters.insert(promoted.voters.end(), membership.promoting.begin(), membership.promoting.end());
+      if (!is_quorum(membership, lives, is_incomplete) || !is_quorum(promoted, lives, is_incomplete)) return false;
+      if (std::ranges::none_of(membership.voters, can_lead)) return false;
     }
   }
   return true;
 }
 
-std::vector<Failure> Liveness::failures(const Group& group) const {
+std::vector<Failure> Liveness::failures(const Group& group) {
+  const std::uint64_t every = steps_.bounds().heals_every;
+  if (++asked_ > every && asked_ % every != 0) return {};
+  if (!has_majority(group, group.stopped) && has_majority(group, group.stopped, false)) return {};
   std::vector<Failure> all = {{.dead = group.stopped}};
   for (std::size_t member = 0; member < steps_.bounds().members; ++member) {
     const auto failed = static_cast<Set>(group.stopped | only(member));
@@ -64,12 +68,21 @@ bool Liveness::runs(const Run& run, std::size_t member) const {
   return !has(static_cast<Set>(run.dead), member) && !steps_.facts(run.members[member]).is_removed;
 }
 
+bool Liveness::is_healthy(const Run& run, std::size_t member) const {
+  return runs(run, member) && !has(static_cast<Set>(run.stalled), member) && !steps_.member(run.members[member]).hangs;
+}
+
+int Liveness::moments_of(int timeouts) const {
+  return timeouts * static_cast<int>(base_timeout.ns / moment.ns * std::ranges::max(steps_.bounds().timeouts));
+}
+
 bool Liveness::give(Run& run, std::size_t member, Kind kind, Id argument) {
   if (!runs(run, member)) return false;
   const Step& step = steps_.step(run.members[member], kind, argument);
   if (step.to == none) return false;
   run.members[member] = step.to;
-  in_flight_.insert(in_flight_.end(), step.sent.begin(), step.sent.end());
+  for (const Id id : step.sent) (steps_.envelope(id).to == far_ ? on_long_way_ : in_flight_).push_back(id);
+  reads_ += step.reads.size();
   if (!step.broken.empty()) broken_ = step.broken;
   if (steps_.bounds().has_slow_disks && !has(static_cast<Set>(run.stalled), member)) give(run, member, Kind::written);
   if (steps_.facts(run.members[member]).reads_old) give(run, member, Kind::read_old);
@@ -88,6 +101,7 @@ void Liveness::deliver_all(Run& run) {
 void Liveness::pass_moment(Run& run) {
   const std::size_t members = steps_.bounds().members;
   for (std::size_t member = 0; member < members; ++member) give(run, member, Kind::pass, 1);
+  for (const Id id : std::exchange(on_long_way_, {})) give(run, far_, Kind::deliver, id);
   for (const bool leads : {true, false}) {
     for (std::size_t member = 0; member < members; ++member) {
       const Facts facts = steps_.facts(run.members[member]);
@@ -119,14 +133,14 @@ std::string_view Liveness::reason_to_wait(const Run& run, std::size_t& leader) c
   for (const raft::Member& one : leading->membership().members) {
     const std::size_t member = one.id.value - 1;
     if (steps_.facts(run.members[member]).is_removed) return "a member has stopped although it was not removed";
-    if (!runs(run, member) || has(static_cast<Set>(run.stalled), member) || member_at(member).hangs) continue;
+    if (!is_healthy(run, member)) continue;
     const raft::Core& core = *member_at(member).core;
     if (core.hard_state().is_incomplete) return "a member is not repaired";
     if (core.applied() < last) return "a member does not catch up";
-    if (has_waiting_reads(core)) return "a read gets no answer";
     if (std::ranges::binary_search(leading->membership().promoting, one.id)) return "a learner is not promoted";
   }
   for (std::size_t member = 0; member < steps_.bounds().members; ++member) {
+    if (is_healthy(run, member) && !member_at(member).open.empty()) return "a request does not end";
     // It can ask only the voters that it knows.
     const raft::Membership& its = member_at(member).core->membership();
     const bool can_learn = its.find({member + 1}) != nullptr && its.is_voter(leading->config().self);
@@ -136,19 +150,6 @@ std::string_view Liveness::reason_to_wait(const Run& run, std::size_t& leader) c
     }
   }
   return {};
-}
-
-// Such a member has not applied the new command. Its leader has two election timeouts to see that.
-bool Liveness::can_get_the_lead_while_hanging(Run run) {
-  const std::size_t members = steps_.bounds().members;
-  for (std::size_t member = 0; member < members; ++member) {
-    if (!runs(run, member) || !steps_.member(run.members[member]).hangs) continue;
-    for (int count = 0; count < 4; ++count) pass_moment(run);
-    for (std::size_t asked = 0; asked < members; ++asked) give(run, asked, Kind::transfer, static_cast<Id>(member + 1));
-    deliver_all(run);
-    if (steps_.facts(run.members[member]).is_leader) return true;
-  }
-  return false;
 }
 
 std::string_view Liveness::check(const Group& group, Failure failure) {
@@ -162,7 +163,7 @@ std::string_view Liveness::check(const Group& group, Failure failure) {
   const bool is_woken = failure.dead != group.stopped || has_missed_all_messages(group);
   for (std::size_t member = 0; member < steps_.bounds().members && is_woken; ++member) give(run, member, Kind::wake);
   std::string_view reason = "the group does not apply a new command";
-  for (int count = 0; count < moments_max && broken_.empty(); ++count) {
+  for (int count = 0; count < moments_of(timeouts_max) && broken_.empty(); ++count) {
     if (in_flight_.empty() && good_.contains(run)) reason = {};
     if (reason.empty()) break;
     if (in_flight_.empty()) path_.push_back(run);
@@ -172,7 +173,8 @@ std::string_view Liveness::check(const Group& group, Failure failure) {
     if (!reason.empty()) continue;
     const raft::LogWindow& log = steps_.member(run.members[leader]).core->log();
     if (run.awaited != 0 && run.awaited <= log.last().index.value) {
-      if (can_get_the_lead_while_hanging(run)) reason = "a member whose state machine hangs is given the lead";
+      if (!good_.contains(run)) reason = try_service(run, leader);
+      path_.push_back(run);
       break;
     }
     reason = "the group does not apply a new command";

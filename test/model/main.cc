@@ -5,6 +5,7 @@
 #include <malloc.h>
 #include <unistd.h>
 
+#include <cctype>
 #include <csetjmp>
 #include <csignal>
 #include <cstdio>
@@ -14,20 +15,34 @@
 #include <string>
 #include <vector>
 
-#include "test/model/profiles.h"
-#include "test/model/search.h"
+#include "test/model/features.h"
+#include "test/model/leaps.h"
 
 namespace zraft::model {
 namespace {
 
-constexpr const char* usage = R"(usage: zraft-model [--minutes N] [--gigabytes N] WHAT...
-  quick, large            run the profiles of seconds, or of minutes
-  NAME                    run one profile of test/model/profiles.cc
+constexpr const char* usage = R"(usage: zraft-model [OPTION...] WHAT...
+  quick, large            run the written profiles of seconds, or of minutes
+  NAME                    run one of them (test/model/profiles.cc)
+  pairs, triples          run a generated profile for each two or three features (test/model/features.cc)
+  FEATURE+FEATURE...      run the generated profile for these
   "BOUNDS[,COMMAND...]"   search within these bounds (test/model/bounds.h), after the commands (script.h)
+  --states N              the size of each generated search (default: 1000)
+  --part K/N              run only every Nth search, from the Kth on
+  --go-on                 do not stop at the first broken law
   --minutes N             limit the processor time of all searches together (default: 30)
   --gigabytes N           limit the memory (default: 8)
 Exits with 1 if a law is broken, and with 3 if a limit has stopped a search.
 )";
+
+struct Options {
+  double minutes = 30;
+  double gigabytes = 8;
+  std::size_t states = 1000;
+  std::size_t part = 1;
+  std::size_t parts = 1;
+  bool goes_on = false;
+};
 
 sigjmp_buf aborted;
 
@@ -45,46 +60,66 @@ double gigabytes() {
   return resident * static_cast<double>(sysconf(_SC_PAGESIZE)) / 1e9;
 }
 
-Search::End run_to_end(Search& search, const std::function<bool()>& must_stop) {
+End run_to_end(auto& search, const std::function<bool()>& must_stop) {
   for (const int signal : {SIGABRT, SIGSEGV}) std::signal(signal, on_abort);
-  if (sigsetjmp(aborted, 1) != 0) return Search::End::failed;
+  if (sigsetjmp(aborted, 1) != 0) return End::failed;
   return search.run(must_stop);
+}
+
+End run_and_report(auto& search, const std::string& name, bool has_transcript, double seconds_max,
+                   double gigabytes_max) {
+  const double begun = seconds();
+  const End end =
+      run_to_end(search, [&] { return seconds() - begun > seconds_max || gigabytes() > gigabytes_max * 0.9; });
+  const std::string how = end == End::complete  ? "clean"
+                          : end == End::stopped ? "STOPPED"
+                                                : "FAILED (" + search.broken() + ")";
+  std::printf("%s: %s, %zu states, depth %zu, %zu states of one member, %.2f s, %.1f GB\n", name.c_str(), how.c_str(),
+              search.states(), search.depth(), search.steps().members(), seconds() - begun, gigabytes());
+  if (end == End::failed && has_transcript) std::printf("%s", search.transcript().c_str());
+  std::fflush(stdout);
+  return end;
 }
 
 int run(const Profile& profile, double seconds_max, double gigabytes_max) {
   const Result<Bounds> bounds = parse_bounds(profile.bounds);
   if (!bounds) return std::fprintf(stderr, "zraft-model: %s\n%s", bounds.error().text.c_str(), usage), 2;
-  bool is_suspect = false;
-  for (const Search::Networks networks : {Search::Networks::joined, Search::Networks::exact}) {
-    malloc_trim(0);  // so that an earlier search does not count for the limit
-    const double begun = seconds();
-    Search search(*bounds, split(profile.start, ','), networks);
-    const Search::End end =
-        run_to_end(search, [&] { return seconds() - begun > seconds_max || gigabytes() > gigabytes_max * 0.9; });
-    const std::string how = end == Search::End::complete  ? "clean"
-                            : end == Search::End::stopped ? "STOPPED"
-                                                          : "FAILED (" + search.broken() + ")";
-    std::printf("%s%s: %s, %zu states, depth %zu, %zu states of one member, %.1f s, %.1f GB\n",
-                std::string(profile.name).c_str(), is_suspect ? ", with exact networks" : "", how.c_str(),
-                search.states(), search.depth(), search.steps().members(), seconds() - begun, gigabytes());
-    if (end == Search::End::failed && is_suspect) std::printf("%s", search.transcript().c_str());
-    std::fflush(stdout);
-    if (end == Search::End::complete) return 0;
-    if (end == Search::End::stopped && !is_suspect) return 3;
-    is_suspect = true;
+  const std::vector<std::string> start = split(profile.start, ',');
+  const auto run_as = [&](auto search, const std::string& name, bool has_transcript) {
+    return run_and_report(search, name, has_transcript, seconds_max, gigabytes_max);
+  };
+  if (gigabytes() > gigabytes_max / 8) malloc_trim(0);  // so that an earlier search does not count for the limit
+  End end = bounds->leaps ? run_as(Leaps(*bounds, start), profile.name, true)
+                          : run_as(Search(*bounds, start, Search::Networks::joined), profile.name, false);
+  if (end == End::stopped) return 3;
+  if (end == End::failed && !bounds->leaps) {
+    malloc_trim(0);
+    end = run_as(Search(*bounds, start, Search::Networks::exact), profile.name + ", with exact networks", true);
   }
-  return 1;
+  return end == End::complete ? 0 : 1;
 }
 
-void add_profiles(std::string_view word, std::vector<Profile>& chosen) {
-  const std::size_t before = chosen.size();
-  for (const Profile& profile : profiles()) {
-    if (word == profile.name || word == (profile.name.ends_with("_large") ? "large" : "quick"))
-      chosen.push_back(profile);
-  }
-  if (chosen.size() > before) return;
-  const std::size_t comma = std::min(word.find(','), word.size());
-  chosen.push_back({word, word.substr(0, comma), word.substr(comma)});
+std::vector<Profile> profiles_named(const std::string& word, std::size_t states) {
+  if (word == "pairs" || word == "triples") return combinations(word == "pairs" ? 2 : 3, states);
+  std::vector<Profile> chosen = profiles();
+  std::erase_if(chosen, [&](const Profile& one) {
+    return word != one.name && word != (one.name.ends_with("_large") ? "large" : "quick");
+  });
+  if (chosen.empty()) chosen = profiles_with(split(word, '+'), states);
+  if (!chosen.empty()) return chosen;
+  // A comma before a digit belongs to a list in the bounds.
+  std::size_t comma = word.find(',');
+  while (comma != std::string::npos && std::isdigit(word[comma + 1]) != 0) comma = word.find(',', comma + 1);
+  comma = std::min(comma, word.size());
+  return {{word, word.substr(0, comma), word.substr(comma)}};
+}
+
+bool set_option(Options& options, std::string_view name, const char* value) {
+  if (name == "--minutes") return options.minutes = std::atof(value), true;
+  if (name == "--gigabytes") return options.gigabytes = std::atof(value), true;
+  if (name == "--states") return std::sscanf(value, "%zu", &options.states) == 1;
+  return name == "--part" && std::sscanf(value, "%zu/%zu", &options.part, &options.parts) == 2 && options.part > 0 &&
+         options.part <= options.parts;
 }
 
 }  // namespace
@@ -92,25 +127,34 @@ void add_profiles(std::string_view word, std::vector<Profile>& chosen) {
 
 int main(int count, char** arguments) {
   using namespace zraft::model;
-  double minutes = 30;
-  double gigabytes_max = 8;
-  std::vector<Profile> chosen;
+  Options options;
+  std::vector<std::string> words;
   for (int at = 1; at < count; ++at) {
-    const std::string_view word = arguments[at];
-    if ((word == "--minutes" || word == "--gigabytes") && at + 1 < count) {
-      (word == "--minutes" ? minutes : gigabytes_max) = std::atof(arguments[++at]);
-    } else {
-      add_profiles(word, chosen);
+    const std::string word = arguments[at];
+    if (!word.starts_with("--")) {
+      words.push_back(word);
+    } else if (word == "--go-on") {
+      options.goes_on = true;
+    } else if (++at == count || !set_option(options, word, arguments[at])) {
+      return std::fputs(usage, stderr), 2;
     }
   }
-  if (chosen.empty()) return std::fputs(usage, stderr), 2;
+  if (words.empty()) return std::fputs(usage, stderr), 2;
+  std::vector<Profile> chosen;
+  std::size_t number = 0;
+  for (const std::string& word : words) {
+    for (Profile& profile : profiles_named(word, options.states)) {
+      if (number++ % options.parts + 1 == options.part) chosen.push_back(std::move(profile));
+    }
+  }
   int status = 0;
   for (std::size_t at = 0; at < chosen.size(); ++at) {
-    // A search may take twice its share of the time that is left.
-    const double share = (minutes * 60 - seconds()) / std::max(static_cast<double>(chosen.size() - at) / 2, 1.0);
-    const int its = run(chosen[at], share, gigabytes_max);
-    if (its == 1 || its == 2) return its;
-    status = std::max(status, its);
+    // A search may take twice its share of the time that is left. Generated ones are small, and may take all of it.
+    const double left = options.minutes * 60 - seconds();
+    const double shares = chosen[at].bounds.contains("states=") ? 1 : static_cast<double>(chosen.size() - at) / 2;
+    const int its = left <= 0 ? 3 : run(chosen[at], left / std::max(shares, 1.0), options.gigabytes);
+    if (its == 2 || (its == 1 && !options.goes_on)) return its;
+    status = status == 1 || its == 1 ? 1 : std::max(status, its);
   }
   return status;
 }

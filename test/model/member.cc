@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "test/model/key.h"
+#include "test/model/member_laws.h"
 
 namespace zraft::model {
 namespace {
@@ -20,6 +21,7 @@ void start(Member& member, const raft::Config& config, const Bounds& bounds) {
   member.disk.is_restarted = true;
   member.writes.clear();
   member.fetch.reset();
+  member.open.clear();
   member.hangs = false;
   member.old_reads.clear();
   if (bounds.has_old_log) member.core->step(member.now, raft::OldLog{true});
@@ -41,22 +43,30 @@ class Turn {
       : member_(member), bounds_(bounds), on_output_(on_output) {}
 
   bool take(Kind kind, const Details& details) {
-    const bool needs_leader = kind == Kind::propose || kind == Kind::change || kind == Kind::transfer;
-    if (needs_leader && !core().is_leader()) return false;
-    const raft::RequestId id{details.number + 1};
+    if (needs_leader(kind) && !core().is_leader()) return false;
+    const raft::RequestId id{static_cast<std::uint64_t>(kind) * numbers_of_kind + details.number + 1};
     switch (kind) {
-      case Kind::propose: return request(raft::Propose{id, "x"});
-      case Kind::read: return request(raft::ReadBarrier{id, raft::ReadFrom::anywhere});
+      case Kind::propose: return request({id}, raft::Propose{id, "x"});
+      case Kind::propose_in_term:
+        return request({id}, raft::Propose{.id = id, .data = "x", .term = {core().term().value + details.number - 1}});
+      case Kind::propose_two: return request({id}, raft::Propose{.id = id, .data = "xx", .sizes = {1, 1}});
+      case Kind::read: return read(id);
       case Kind::change: return change(id, details.number);
       case Kind::transfer:
-        return request(raft::Transfer{id, details.number == 0 ? std::nullopt : std::optional(member_id(details))});
+        return request({id},
+                       raft::Transfer{id, details.number == 0 ? std::nullopt : std::optional(member_id(details))});
+      case Kind::announce: return give(raft::Announce{});
+      case Kind::long_query: return give(raft::Tick{.runs_long_query = true});
+      case Kind::free_log: return give(raft::FreeLog{core().applied()});
+      case Kind::drop_old: return core().reads_old_log() && give(raft::OldLog{false});
+      case Kind::hear: return give(all_heard());
       case Kind::snapshot: return save(core().log().meta_at(core().applied()));
       case Kind::install: return install(*details.snapshot);
       case Kind::crash:
       case Kind::shorten:
       case Kind::lose:
       case Kind::restore:
-      case Kind::wipe: return restart(kind);
+      case Kind::wipe: return restart(kind, details.number != 0);
       case Kind::copy: member_.copy = member_.disk; return true;
       case Kind::hang: return !std::exchange(member_.hangs, true);
       case Kind::pass: member_.now = member_.now + moment * details.number; return true;
@@ -80,14 +90,21 @@ class Turn {
     if (!holds && effects.broken.empty()) effects.broken = what;
   }
 
+  void obey(std::string_view broken) {
+    if (effects.broken.empty()) effects.broken = broken;
+  }
+
+  [[nodiscard]] raft::Heard all_heard() const {
+    raft::Heard heard;
+    for (std::uint64_t id = 1; id <= bounds_.members; ++id) heard.members.emplace_back(raft::NodeId{id}, member_.now);
+    return heard;
+  }
+
   // The hosts of all members are always heard, which is the worst case for the rules that must not rely on that.
   void step(raft::Input input) {
     make_timeouts_shortest(core());
-    if (core().is_quiesced()) {
-      raft::Heard heard;
-      for (std::uint64_t id = 1; id <= bounds_.members; ++id) heard.members.emplace_back(raft::NodeId{id}, member_.now);
-      core().step(member_.now, std::move(heard));
-    }
+    if (core().is_quiesced()) core().step(member_.now, all_heard());
+    effects.inputs.set(input.index());
     core().step(member_.now, std::move(input));
   }
 
@@ -141,83 +158,77 @@ class Turn {
     Turn again(copy, bounds_, silent);
     again.give(raft::Receive{message});
     expect(again.grants<raft::Vote>() == grants<raft::Vote>(), "a repeated request loses its vote");
-    expect(held_promises(*copy.core) <= held_promises(core()), "a repeated message takes memory");
+    // The first repetition may wait for a later write than the original.
+    const std::size_t held = held_promises(*copy.core);
+    again.give(raft::Receive{message});
+    expect(held_promises(*copy.core) <= held, "a repeated message takes memory");
   }
 
   // A refused request counts as possible only if it has woken the member.
-  bool request(raft::Input input) {
+  bool request(Request open, raft::Input input) {
     const bool was_quiesced = core().is_quiesced();
+    if (std::ranges::count(member_.open, open.id, &Request::id) != 0) return false;
+    member_.open.push_back(open);
     give(std::move(input));
-    return was_quiesced || !is_refused_;
+    return was_quiesced || !is_refused_ || !effects.broken.empty();
+  }
+
+  bool read(raft::RequestId id) {
+    const bool may_lease = core().is_leader() && bounds_.has_leases;
+    const bool is_possible =
+        request({id}, raft::ReadBarrier{id, may_lease ? raft::ReadFrom::lease : raft::ReadFrom::anywhere});
+    const auto is_small = [](const raft::Message& one) {
+      return !raft::is_of_leader(one) || std::holds_alternative<raft::Heartbeat>(one.body);
+    };
+    expect(std::ranges::all_of(effects.sent, is_small), "a read makes the leader send entries or offers");
+    return is_possible;
   }
 
   bool change(raft::RequestId id, std::size_t number) {
     const raft::Index before = core().log().membership_index();
-    const bool was_quiesced = core().is_quiesced();
-    give(raft::Reconfigure{id, before, bounds_.changes[number]});
-    if (before == core().log().membership_index()) return was_quiesced;
-    expect(core().log().term_at(core().commit()) == core().term(), "a change begins before a commit in this term");
-    return true;
+    const raft::Membership& wanted = bounds_.changes[number];
+    const bool is_possible = request({id, meets(core().membership(), wanted)}, raft::Reconfigure{id, before, wanted});
+    expect(before == core().log().membership_index() || core().log().term_at(core().commit()) == core().term(),
+           "a change begins before a commit in this term");
+    return is_possible;
+  }
+
+  void take_answer(const raft::Answer& answer) {
+    const raft::RequestId id = std::visit([](const auto& any) { return any.id; }, answer);
+    const auto open = std::ranges::find(member_.open, id, &Request::id);
+    if (open == member_.open.end()) return obey("a request is answered twice");
+    obey(check_answer(member_, bounds_, *open, answer));
+    member_.open.erase(open);
+    if (const auto* ready = std::get_if<raft::ReadReady>(&answer)) effects.reads.push_back(*ready);
+    if (std::holds_alternative<raft::Completed>(answer) && kind_of(id) == Kind::change) {
+      effects.changed_to = core().log().membership_at(core().commit()).index;
+    }
+    is_refused_ = is_refused_ || std::holds_alternative<raft::Refused>(answer);
   }
 
   void drain() {
     for (raft::Output output; !(output = take_output(core(), member_.attempts)).is_empty();) {
       if (on_output_) on_output_(core().config().self, output);
-      for (raft::Message& message : output.send) send(std::move(message));
-      for (const raft::Answer& answer : output.answers) {
-        if (const auto* ready = std::get_if<raft::ReadReady>(&answer)) effects.reads.push_back(*ready);
-        is_refused_ = is_refused_ || std::holds_alternative<raft::Refused>(answer);
+      for (raft::Message& message : output.send) {
+        obey(check_message(member_, message));
+        effects.sent.push_back(std::move(message));
       }
+      for (const raft::Answer& answer : output.answers) take_answer(answer);
       for (const raft::Record& record : output.apply) {
-        expect(is_durable(record.position()), "an entry is applied before it is durable here");
+        expect(is_durable(member_, record.position()), "an entry is applied before it is durable here");
         expect(member_.disk.applied < record.index(), "an entry is applied twice");
         if (bounds_.has_machines_on_disk && !member_.hangs) member_.disk.applied = record.index();
       }
       if (output.fetch) member_.fetch = output.fetch;
+      is_membership_told_ = is_membership_told_ || output.membership_changed;
       member_.old_reads.insert(member_.old_reads.end(), output.old_reads.begin(), output.old_reads.end());
       if (!output.apply.empty() && !member_.hangs) step(raft::Applied{output.apply.back().index()});
       if (output.write) member_.writes.push_back(std::move(*output.write));
       if (output.write && !bounds_.has_slow_disks) write_oldest();
     }
-    check_log();
-  }
-
-  void check_log() {
-    const raft::LogWindow& log = core().log();
-    const raft::Term term = log.term_at(core().durable()).value_or(raft::Term{});
-    expect(is_durable({term, core().durable()}), "an entry counts as durable, and is not");
-    const raft::Index newest = log.membership_index();
-    const bool is_there = newest <= log.base().last.index ||
-                          (newest <= log.last().index && log.at(newest).type() == raft::EntryType::membership);
-    expect(is_there, "a membership is in force that is not in the log");
-    const auto* leader = std::get_if<raft::Leader>(&core().role());
-    if (leader == nullptr) return;
-    for (const raft::Progress& one : leader->progresses) {
-      const bool fetches = one.state() == raft::Progress::State::snapshot && member_.now - one.heard() < base_timeout;
-      expect(!fetches || log.base().last.index <= one.snapshot().index || !has_saved_,
-             "the entries after a snapshot are dropped while it travels");
-    }
-  }
-
-  bool is_durable(raft::Position position) {
-    return position.index <= member_.disk.snapshot.last.index || term_on(member_.disk, position.index) == position.term;
-  }
-
-  void send(raft::Message message) {
-    const raft::HardState& stored = member_.disk.hard_state;
-    expect(message.term <= stored.term, "a message is sent before its term is durable");
-    const auto* vote = std::get_if<raft::Vote>(&message.body);
-    if (vote != nullptr && vote->granted) expect(stored.vote == message.to, "a vote is sent before it is durable");
-    if (std::holds_alternative<raft::RequestVote>(message.body)) {
-      expect(stored.vote == message.from, "a candidate's own vote is not durable");
-      const auto votes = [&](const raft::LogWindow::Placed& one) { return one.membership.is_voter(message.from); };
-      expect(std::ranges::any_of(core().log().memberships(), votes), "a learner campaigns");
-    }
-    if (const auto* body = std::get_if<raft::Appended>(&message.body)) {
-      const raft::Term term = core().log().term_at(body->match).value_or(raft::Term{});
-      expect(is_durable({term, body->match}), "an entry is acknowledged before it is durable");
-    }
-    effects.sent.push_back(std::move(message));
+    expect(is_membership_told_ || core().log().membership_index() == membership_, "a new membership is not reported");
+    obey(check_state(member_));
+    if (has_saved_) obey(check_kept_entries(member_));
   }
 
   void write_oldest() {
@@ -308,7 +319,7 @@ class Turn {
     return true;
   }
 
-  bool restart(Kind kind) {
+  bool restart(Kind kind, bool is_hasty) {
     raft::Config config = core().config();
     raft::Recovered& disk = member_.disk;
     if (kind == Kind::shorten) {
@@ -316,7 +327,7 @@ class Turn {
       config.promised_until = member_.now + config.election_timeout;
       config.election_timeout = config.election_timeout / 2;
     } else if (kind == Kind::lose) {
-      const raft::Index kept = std::max(disk.snapshot.last.index, raft::Index{1});
+      const raft::Index kept = std::max({disk.snapshot.last.index, disk.applied, raft::Index{1}});
       if (disk.entries.empty() || disk.entries.back().index() <= kept) return false;
       disk.entries.pop_back();
       disk.hard_state.is_incomplete = true;
@@ -326,7 +337,8 @@ class Turn {
       disk.hard_state.is_incomplete = !bounds_.is_loss_unnoticed;
     } else if (kind == Kind::wipe) {
       const raft::Membership others = without(core().membership(), config.self);
-      if (others.voters.empty()) return false;
+      if (others.voters.empty() || (is_hasty && config.election_timeout == base_timeout)) return false;
+      if (is_hasty) config.election_timeout = base_timeout;
       disk = {};
       disk.base.membership = others;
       disk.hard_state.is_incomplete = true;
@@ -335,6 +347,7 @@ class Turn {
     }
     expect(check(disk).has_value(), "the member refuses to start from its disk");
     if (!effects.broken.empty()) return true;
+    config.heartbeat_interval = std::min(config.heartbeat_interval, config.election_timeout / 2);
     start(member_, config, bounds_);
     drain();
     return true;
@@ -343,6 +356,8 @@ class Turn {
   Member& member_;
   const Bounds& bounds_;
   const OnOutput& on_output_;
+  const raft::Index membership_ = member_.core->log().membership_index();  // before the turn
+  bool is_membership_told_ = false;
   bool is_refused_ = false;
   bool has_saved_ = false;  // a snapshot
 };
@@ -362,9 +377,10 @@ Member::Member(raft::NodeId id, const Bounds& bounds) : now(Instant{} + Duration
         {.group = group,
          .self = id,
          .election_timeout = base_timeout * bounds.timeouts[id.value - 1],
-         .heartbeat_interval = bounds.has_heartbeat_interval ? moment : Duration{},
-         .log_bytes_retained = 0,
-         .replication = {.append_bytes_max = bounds.sends_entries_singly ? 1U : 4096U},
+         .heartbeat_interval = bounds.has_heartbeat_interval ? moment * bounds.timeouts[id.value - 1] : Duration{},
+         .log_bytes_retained = bounds.retains_log ? 4096U : 0U,
+         .replication = {.append_bytes_max = bounds.sends_entries_singly ? 1U : 4096U,
+                         .inflight_messages_max = bounds.has_narrow_window ? 1U : 128U},
          .lease_reads = bounds.has_leases,
          .lease_margin_percent = lease_margin_percent,
          .quiesce_after = bounds.has_quiescence ? moment : Duration{},

@@ -4,48 +4,53 @@
 // protocol, and many begin where a known kind of fault is near.
 #include "test/model/profiles.h"
 
-#include <algorithm>
 #include <array>
 
 namespace zraft::model {
 namespace {
 
 // Member 1 leads term 2.
-constexpr std::string_view led = "timeout 1,settle";
+constexpr const char* led = "timeout 1,settle";
 // Member 1 leads term 2 and has an entry of its own. Member 3 leads term 3, and nobody else has its first entry.
-constexpr std::string_view diverged =
+constexpr const char* diverged =
     "timeout 1,settle,propose 1,timeout 3,deliver 3->2 at term 3: asks for a vote with 2^2,"
     "deliver 2->3 at term 3: grants its vote";
 // Member 1 leads term 2. The others have gone on to term 3, after a copy of the disk of member 2 was made.
-constexpr std::string_view deposed = "timeout 1,settle,copy 2,timeout 3,settle 2 3";
+constexpr const char* deposed = "timeout 1,settle,copy 2,timeout 3,settle 2 3";
 // The copy of the disk of member 1 has an entry that was overwritten since.
-constexpr std::string_view overwritten = "timeout 1,settle,propose 1,copy 1,timeout 2,settle 2 3,settle";
+constexpr const char* overwritten = "timeout 1,settle,propose 1,copy 1,timeout 2,settle 2 3,settle";
 // Member 1 leads term 2, and has an entry that it has neither written nor sent.
-constexpr std::string_view proposing = "timeout 1,settle,propose 1";
+constexpr const char* proposing = "timeout 1,settle,propose 1";
 // Member 1 leads term 2, and has begun a change that nobody else knows.
-constexpr std::string_view changing = "timeout 1,settle,change 1 0";
+constexpr const char* changing = "timeout 1,settle,change 1 0";
 // Member 1 has two entries of term 2 that nobody else has. Member 3 leads term 4, and has other ones only on its disk.
-constexpr std::string_view outrun =
+constexpr const char* outrun =
     "timeout 1,settle,propose 1,propose 1,timeout 2,settle 2 3,propose 2,propose 2,settle 2 3,timeout 3,settle 2 3,"
     "snapshot 3";
 // Member 3 lacks the last entry.
-constexpr std::string_view unequal = "wait 2,wait 3,timeout 1,settle,propose 1,settle 1 2,crash 1,wait 1,wait 2,wait 3";
+constexpr const char* unequal = "wait 2,wait 3,timeout 1,settle,propose 1,settle 1 2,crash 1,wait 1,wait 2,wait 3";
 // Member 2 has forgotten what is committed.
-constexpr std::string_view restarted = "timeout 1,settle,crash 2";
-constexpr std::string_view without_3 = "stop 3,timeout 1,settle";
-constexpr std::string_view without_5 = "stop 5,timeout 1,settle";
+constexpr const char* restarted = "timeout 1,settle,crash 2";
+constexpr const char* without_3 = "stop 3,timeout 1,settle";
+constexpr const char* without_5 = "stop 5,timeout 1,settle";
 // Members 1 to 3 are in term 2. Member 4 is a candidate of term 3, and has the vote of 5, whose copy lacks that vote.
-constexpr std::string_view half_elected =
+constexpr const char* half_elected =
     "timeout 1,settle,copy 5,timeout 4,deliver 4->5 at term 3: asks for a vote with 2^2,"
     "deliver 5->4 at term 3: grants its vote,restore 5";
 // The same, but member 5 has lost its whole disk.
-constexpr std::string_view half_elected_and_wiped =
+constexpr const char* half_elected_and_wiped =
     "timeout 1,settle,timeout 4,deliver 4->5 at term 3: asks for a vote with 2^2,"
     "deliver 5->4 at term 3: grants its vote,wipe 5";
 // The group has quiesced while member 3 was away.
-constexpr std::string_view idle = "timeout 1,settle,pass,settle 1 2,pass,settle 1 2";
+constexpr const char* idle = "timeout 1,settle,pass,settle 1 2,pass,settle 1 2";
 
-constexpr auto quick_profiles = std::to_array<Profile>({
+struct Row {
+  const char* name;
+  const char* bounds;
+  const char* start;
+};
+
+constexpr auto quick_profiles = std::to_array<Row>({
     {"elections", "terms=2 clocks=own length=1 crash=1 depth=8", ""},
     {"pre_votes", "terms=4 clocks=own depth=7", unequal},
     {"old_messages", "terms=4 old_messages depth=9", led},
@@ -92,10 +97,11 @@ constexpr auto quick_profiles = std::to_array<Profile>({
      "timeout 1,settle,stop 3,pass,settle,pass,settle"},
     {"leases", "terms=3 clocks=common leases timeouts=2,1,1 speeds=1,2,1 pass=2 crash=1", led},
     {"shorter_leases", "terms=3 clocks=common leases timeouts=2,2,1 speeds=1,2,2 pass=1 shorten=1", led},
+    {"lease_and_wipe", "terms=3 clocks=common leases timeouts=4,1,4 pass=2 wipe=1 leaps", led},
     {"lease_and_handover", "terms=3 clocks=common leases transfer=1 depth=8", led},
 });
 
-constexpr auto large_profiles = std::to_array<Profile>({
+constexpr auto large_profiles = std::to_array<Row>({
     {"elections_large", "terms=2 clocks=own length=1 crash=1", ""},
     {"terms_large", "terms=4", led},
     {"replication_large", "terms=3 propose=2", led},
@@ -121,14 +127,13 @@ constexpr auto large_profiles = std::to_array<Profile>({
     {"leases_large", "terms=3 clocks=common leases timeouts=2,2,1 speeds=1,2,2 pass=2 shorten=1", led},
 });
 
-constexpr auto all = [] {
-  std::array<Profile, quick_profiles.size() + large_profiles.size()> both{};
-  std::ranges::copy(large_profiles, std::ranges::copy(quick_profiles, both.begin()).out);
-  return both;
-}();
-
 }  // namespace
 
-std::span<const Profile> profiles() { return all; }
+std::vector<Profile> profiles() {
+  std::vector<Profile> all;
+  for (const Row& row : quick_profiles) all.push_back({row.name, row.bounds, row.start});
+  for (const Row& row : large_profiles) all.push_back({row.name, row.bounds, row.start});
+  return all;
+}
 
 }  // namespace zraft::model

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The searches that the project runs. docs/model_checker.md has their sizes.
+// The searches that were written by hand. They go deeper than the generated ones of features.h.
 #pragma once
 
-#include <span>
-#include <string_view>
+#include <string>
+#include <vector>
 
 namespace zraft::model {
 
 struct Profile {
-  std::string_view name;    // those of the large ones end with "_large"
-  std::string_view bounds;  // see bounds.h
-  std::string_view start;   // commands of script.h, separated by commas
+  std::string name;    // those of the large ones end with "_large"
+  std::string bounds;  // see bounds.h
+  std::string start;   // commands of script.h, separated by commas
 };
 
-[[nodiscard]] std::span<const Profile> profiles();
+[[nodiscard]] std::vector<Profile> profiles();
 
 }  // namespace zraft::model

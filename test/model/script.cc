@@ -36,7 +36,7 @@ std::string Script::command_for(Action action) const {
     const auto place = std::ranges::find(alike, action.argument) - alike.begin();
     return verb + (place == 0 ? "" : "#" + std::to_string(place + 1)) + " " + text;
   }
-  const bool has_number = action.kind == Kind::change || action.kind == Kind::transfer || action.kind == Kind::read_old;
+  const bool has_number = action.kind == Kind::change || steps_.bounds().forms_of(action.kind) > 1;
   return verb + " " + std::to_string(action.member + 1) + (has_number ? " " + std::to_string(action.argument) : "");
 }
 
@@ -126,6 +126,21 @@ std::string Script::heal(const std::vector<std::string>& words) {
   }
   const std::string_view broken = Liveness(steps_).check(group_, failure);
   return broken.empty() ? "" : "BROKEN: " + std::string(broken);
+}
+
+std::string transcript_of(Steps& steps, const std::string& broken, const std::vector<std::string>& start,
+                          const std::vector<Action>& actions, std::optional<Failure> failure) {
+  std::string text = "# " + broken + "\nmodel " + steps.bounds().text + "\n";
+  for (const std::string& command : start) text += command + "\n";
+  if (actions.empty() && !failure) return text;
+  Script script(steps);
+  for (const std::string& command : start) static_cast<void>(script.play(command));
+  for (const Action& action : actions) {
+    const std::string command = script.command_for(action);
+    text += command + "\n";
+    if (&action != &actions.back()) static_cast<void>(script.play(command));
+  }
+  return failure ? text + Script::command_for(*failure, script.group()) + "\n" : text;
 }
 
 }  // namespace zraft::model

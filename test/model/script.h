@@ -3,13 +3,14 @@
 // Actions as text. A transcript in test/scripts that begins with `model` and the bounds has these commands:
 //
 //   timeout 1    crash 2    pass    ...   an action of bounds.h, and its member
-//   change 1 0   transfer 1 2             with the number of the membership, or the target
+//   change 1 0   transfer 1 2             with its form, such as the number of the membership, or the target
 //   deliver 1->2 at term 2: ...           a message that was sent before; `deliver#2`: the second one with this text
 //   settle [1 2]                          delivers messages, also heartbeats, between these members until none is new
 //   stop 3                                for good
 //   heal [dead=3 | stalled=3]             checks that the group goes on (liveness.h)
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -39,5 +40,9 @@ class Script {
   std::vector<Id> sent_;     // each message once, oldest first
   std::vector<Id> pending_;  // since the last `settle`
 };
+
+// A file for test/scripts. The last of the actions is not played, because it may fail a CHECK.
+[[nodiscard]] std::string transcript_of(Steps& steps, const std::string& broken, const std::vector<std::string>& start,
+                                        const std::vector<Action>& actions, std::optional<Failure> failure);
 
 }  // namespace zraft::model

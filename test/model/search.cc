@@ -30,7 +30,7 @@ bool insert(std::vector<Id>& network, Id message) {
 Search::Search(Bounds bounds, std::vector<std::string> start, Networks networks)
     : steps_(std::move(bounds)), liveness_(steps_), start_(std::move(start)), networks_(networks) {}
 
-Search::End Search::run(const std::function<bool()>& must_stop) {
+End Search::run(const std::function<bool()>& must_stop) {
   Script script(steps_);
   for (const std::string& command : start_) {
     if (broken_ = script.play(command); !broken_.empty()) return End::failed;
@@ -40,6 +40,7 @@ Search::End Search::run(const std::function<bool()>& must_stop) {
   if (!saturate(first, network_, everybody, {}, nullptr) || !add(first, network_, {}, 0)) return End::failed;
   for (std::size_t visits = 0; !queue_.empty(); ++visits, queue_.pop_front()) {
     if (visits % 256 == 0 && must_stop()) return End::stopped;
+    if (networks_ == Networks::joined && states_.size() >= steps_.bounds().states) break;
     State& state = states_[queue_.front()];
     depth_ = std::max<std::size_t>(depth_, state.depth);
     if (!std::exchange(state.is_due, false) || state.depth == steps_.bounds().depth) continue;
@@ -60,10 +61,7 @@ bool Search::expand(Id number) {
     const std::uint8_t to = steps_.envelope(id).to;
     if (runs(steps_, group, to)) actions.push_back({Kind::deliver, to, id});
   }
-  for (std::uint8_t member = 0; member < steps_.bounds().members; ++member) {
-    if (runs(steps_, group, member)) add_actions(steps_, group, member, actions);
-  }
-  if (group.left[static_cast<std::size_t>(Kind::pass)] > 0) actions.push_back({Kind::pass});
+  add_actions(steps_, group, actions);
   parent_ = number;
   return std::ranges::all_of(actions, [&](Action action) { return follow(group, network, action, depth); });
 }
@@ -225,19 +223,6 @@ std::vector<Action> Search::path() {
   return actions;
 }
 
-std::string Search::transcript() {
-  std::string text = "# " + broken() + "\nmodel " + steps_.bounds().text + "\n";
-  for (const std::string& command : start_) text += command + "\n";
-  if (states_.empty()) return text;
-  Script script(steps_);
-  for (const std::string& command : start_) static_cast<void>(script.play(command));
-  const std::vector<Action> actions = path();
-  for (const Action& action : actions) {
-    const std::string command = script.command_for(action);
-    text += command + "\n";
-    if (&action != &actions.back()) static_cast<void>(script.play(command));
-  }
-  return failure_ ? text + Script::command_for(*failure_, script.group()) + "\n" : text;
-}
+std::string Search::transcript() { return transcript_of(steps_, broken(), start_, path(), failure_); }
 
 }  // namespace zraft::model

@@ -26,9 +26,10 @@
 
 namespace zraft::model {
 
+enum class End : std::uint8_t { complete, stopped, failed };
+
 class Search {
  public:
-  enum class End : std::uint8_t { complete, stopped, failed };
   enum class Networks : std::uint8_t { joined, exact };
 
   // `start`: commands that lead to the first state (script.h). Their messages are then lost, and use no budget.

@@ -26,6 +26,9 @@ const Step& Steps::compute(Id from, Kind kind, Id argument) {
     step.to = add(std::move(member));
     for (raft::Message& message : effects->sent) step.sent.push_back(add(std::move(message)));
     step.reads = std::move(effects->reads);
+    step.changed_to = effects->changed_to;
+    inputs_ |= effects->inputs;
+    taken_.set(static_cast<std::size_t>(kind));
     step.broken = std::move(effects->broken);
   }
   steps_.push_back(std::move(step));
@@ -64,18 +67,21 @@ Id Steps::add(raft::Message&& message) {
 Facts Steps::facts_of(const Member& member) {
   const raft::Core& core = *member.core;
   const auto* leader = std::get_if<raft::Leader>(&core.role());
-  Facts facts{.term = small(core.term().value),
-              .stored_term = small(member.disk.hard_state.term.value),
-              .stored_vote = small(member.disk.hard_state.vote.value_or(raft::NodeId{}).value),
-              .commit = small(core.commit().value),
-              .fetches_from = small(member.fetch ? member.fetch->from.value : 0),
-              .is_leader = leader != nullptr,
-              .has_lease = core.has_lease(member.now),
-              .is_incomplete = member.disk.hard_state.is_incomplete,
-              .is_removed = core.is_removed(),
-              .reads_old = !member.old_reads.empty()};
+  Facts facts{
+      .term = small(core.term().value),
+      .stored_term = small(member.disk.hard_state.term.value),
+      .stored_vote = small(member.disk.hard_state.vote.value_or(raft::NodeId{}).value),
+      .commit = small(core.commit().value),
+      .fetches_from = small(member.fetch ? member.fetch->from.value : 0),
+      .is_leader = leader != nullptr,
+      .has_lease = core.has_lease(member.now),
+      .is_incomplete = member.disk.hard_state.is_incomplete,
+      .is_removed = core.is_removed(),
+      .reads_old = !member.old_reads.empty(),
+      .is_changing = std::ranges::any_of(member.open, [](Request one) { return kind_of(one.id) == Kind::change; })};
   // A repeated request of a follower begins a new round each time.
-  const std::uint64_t rounds_max = bounds_.budget[static_cast<std::size_t>(Kind::read)] + 1U;
+  const std::uint64_t rounds_max = bounds_.budget[static_cast<std::size_t>(Kind::read)] +
+                                   bounds_.budget[static_cast<std::size_t>(Kind::change)] + 1U;
   facts.is_in_bounds = core.term().value <= bounds_.terms && core.log().last().index.value <= bounds_.length &&
                        member.attempts <= bounds_.attempts && member.writes.size() <= writes_max &&
                        held_promises(core) <= writes_max + 1 &&

@@ -30,6 +30,7 @@ struct Step {
   Id to = none;  // none: the action is not possible
   std::vector<Id> sent;
   std::vector<raft::ReadReady> reads;
+  std::optional<raft::Index> changed_to;  // see Effects
   std::string broken;
 };
 
@@ -50,6 +51,7 @@ struct Facts {
   bool is_incomplete = false;
   bool is_removed = false;
   bool reads_old = false;
+  bool is_changing = false;  // a change of members has no answer yet
   bool is_in_bounds = false;
   Id snapshot = none;
 };
@@ -86,6 +88,10 @@ class Steps {
   [[nodiscard]] Envelope envelope(Id id) const { return envelopes_[id]; }
   [[nodiscard]] std::size_t members() const { return members_.size(); }
   [[nodiscard]] std::size_t computed() const { return steps_.size(); }
+  // Those that some step has given to a core.
+  [[nodiscard]] Inputs inputs() const { return inputs_; }
+  // True if this action was possible in some state.
+  [[nodiscard]] bool has_taken(Kind kind) const { return taken_[static_cast<std::size_t>(kind)]; }
 
  private:
   struct Known {
@@ -93,7 +99,7 @@ class Steps {
     const Step* step;
   };
 
-  static Id number_of(Kind kind, Id argument) { return argument << 5 | static_cast<Id>(kind); }
+  static Id number_of(Kind kind, Id argument) { return argument * Id{kind_names.size()} + static_cast<Id>(kind); }
   const Step& compute(Id from, Kind kind, Id argument);
   Id add(Member&& member);
   Id add(raft::Message&& message);
@@ -101,6 +107,8 @@ class Steps {
 
   const Bounds bounds_;
   const OnOutput on_output_;
+  Inputs inputs_;
+  std::bitset<kind_names.size()> taken_;
   std::deque<Member> members_;
   std::vector<Facts> facts_;
   std::vector<std::vector<Known>> known_;  // for each state of a member, sorted

@@ -142,12 +142,12 @@ def model_checker(patch, source):
     try:
         if (built := build(["zraft-model"])).returncode != 0:
             return "does not compile: " + built.stdout[-600:]
-        run = subprocess.run([str(SCRATCH / "out" / "bin" / "zraft-model"), "--minutes", "5", "quick"],
+        run = subprocess.run([str(SCRATCH / "out" / "bin" / "zraft-model"), "--minutes", "20", "quick", "pairs"],
                              capture_output=True, text=True, errors="replace")
     finally:
         apply(patch, source, "-R")
     (SCRATCH / f"{patch.stem}.txt").write_text(run.stdout)
-    failed = re.findall(r"^(\w+)[^:\n]*: FAILED \((.*)\)", run.stdout, re.M)
+    failed = re.findall(r"^([\w+]+)[^:\n]*: FAILED \((.*)\)", run.stdout, re.M)
     return "`{}`: {}".format(*failed[-1]).replace("BROKEN: ", "") if run.returncode == 1 else ""
 
 
