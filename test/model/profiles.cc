@@ -97,7 +97,8 @@ constexpr auto quick_profiles = std::to_array<Row>({
      "timeout 1,settle,stop 3,pass,settle,pass,settle"},
     {"leases", "terms=3 clocks=common leases timeouts=2,1,1 speeds=1,2,1 pass=2 crash=1", led},
     {"shorter_leases", "terms=3 clocks=common leases timeouts=2,2,1 speeds=1,2,2 pass=1 shorten=1", led},
-    {"lease_and_wipe", "terms=3 clocks=common leases timeouts=4,1,4 pass=2 wipe=1 leaps", led},
+    {"lease_and_wipe", "terms=3 clocks=common leases timeouts=4,1,4 pass=2 wipe=1 propose=1 leaps", led},
+    {"hasty_join", "terms=2 clocks=common heartbeats timeouts=4,1,4 wipe=1 leaps", led},
     {"lease_and_handover", "terms=3 clocks=common leases transfer=1 depth=8", led},
 });
 
