@@ -303,7 +303,9 @@ TEST_F(Group, AStartSaysWhatIsWrong) {
 }
 
 TEST_F(Group, ATornFirstWriteIsIgnoredAndADamagedLaterOneIsNot) {
-  const auto code_of = [this](std::vector<std::string> files) { return open(at(1).options, files, now_).error.code; };
+  const auto code_of = [this](const std::vector<std::string>& files) {
+    return open(at(1).options, files, now_).error.code;
+  };
   for (const Started& started : {create(at(1).options, {{1}, {2}}, now_), join(at(1).options, now_)}) {
     const std::string first = started.raft->take(now_).writes.at(0).bytes;
     for (std::size_t byte = 0; byte < first.size(); ++byte) {

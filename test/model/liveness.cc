@@ -41,7 +41,8 @@ bool Liveness::has_majority(const Group& group, Set failed, bool counts_damage) 
 
 std::vector<Failure> Liveness::failures(const Group& group) {
   const std::uint64_t every = steps_.bounds().heals_every;
-  if (++asked_ > every && asked_ % every != 0) return {};
+  ++asked_;
+  if (asked_ > every && asked_ % every != 0) return {};
   if (!has_majority(group, group.stopped) && has_majority(group, group.stopped, false)) return {};
   std::vector<Failure> all = {{.dead = group.stopped}};
   for (std::size_t member = 0; member < steps_.bounds().members; ++member) {

@@ -125,7 +125,7 @@ bool set_option(Options& options, std::string_view name, const char* value) {
 }  // namespace
 }  // namespace zraft::model
 
-int main(int count, char** arguments) {
+int main(int count, char** arguments) {  // NOLINT(bugprone-exception-escape): only if the memory runs out
   using namespace zraft::model;
   Options options;
   std::vector<std::string> words;
@@ -135,7 +135,9 @@ int main(int count, char** arguments) {
       words.push_back(word);
     } else if (word == "--go-on") {
       options.goes_on = true;
-    } else if (++at == count || !set_option(options, word, arguments[at])) {
+    } else if (at + 1 < count && set_option(options, word, arguments[at + 1])) {
+      ++at;
+    } else {
       return std::fputs(usage, stderr), 2;
     }
   }

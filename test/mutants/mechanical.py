@@ -3,7 +3,7 @@
 #
 # Measures how many bugs in zraft/raft the model checker and the tests of the core find, without choosing the bugs.
 # universalmutator negates conditions, shifts comparisons and drops statements (mechanical.rules). Its mutants are tried
-# in a random order, until the sample is complete. One that does not compile, or gives the same programs, does not count.
+# in a random order, until the sample is complete. One counts only if it compiles, and gives other programs.
 #
 #   test/mutants/mechanical.py                  200 mutants; it takes hours, and goes on where it was interrupted
 #   test/mutants/mechanical.py --tests-first    leave out the checker where a test has failed: no share of its own
@@ -65,7 +65,7 @@ def failure_of(command, seconds):
         resource.setrlimit(resource.RLIMIT_AS, (4 << 30, 4 << 30))
         resource.setrlimit(resource.RLIMIT_CPU, (seconds, seconds))
 
-    ran = subprocess.run(command, capture_output=True, text=True, errors="replace", preexec_fn=limit)
+    ran = subprocess.run(command, check=False, capture_output=True, text=True, errors="replace", preexec_fn=limit)
     told = [line for line in ran.stdout.splitlines() if "FAILED" in line]
     return "" if ran.returncode == 0 else (told or [f"exit status {ran.returncode}"])[-1][:200]
 
@@ -89,7 +89,8 @@ def report(sample):
     for name, result in sample.items():
         if not any(result.values()):
             print("SURVIVES", name)
-    print(f"of {len(sample)} mutants, {found} were found; by the tests {sum(bool(r['tests']) for r in sample.values())}, "
+    by_tests = sum(bool(result["tests"]) for result in sample.values())
+    print(f"of {len(sample)} mutants, {found} were found; by the tests {by_tests}, "
           f"by the checker {sum(by_checker)} of the {len(by_checker)} that it got")
     return 0 if found >= 0.95 * len(sample) else 1
 
