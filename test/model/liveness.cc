@@ -65,6 +65,18 @@ bool Liveness::has_missed_all_messages(const Group& group) const {
   });
 }
 
+// A member may vote before it has noticed that its disk is an old copy. No Raft is safe then.
+bool Liveness::has_elected_blindly(const Group& group, const Run& run) const {
+  const auto lacks_commit = [&](Id member) {
+    const Facts& facts = steps_.facts(member);
+    const std::uint8_t term = facts.log[group.commit];
+    return facts.is_leader && group.commit_term < facts.term && term != group.committed[group.commit] &&
+           term != Facts::covered;
+  };
+  return group.outdated != 0 &&
+         std::ranges::any_of(std::span(run.members).first(steps_.bounds().members), lacks_commit);
+}
+
 bool Liveness::runs(const Run& run, std::size_t member) const {
   return !has(static_cast<Set>(run.dead), member) && !steps_.facts(run.members[member]).is_removed;
 }
@@ -169,6 +181,7 @@ std::string_view Liveness::check(const Group& group, Failure failure) {
     if (reason.empty()) break;
     if (in_flight_.empty()) path_.push_back(run);
     pass_moment(run);
+    if (has_elected_blindly(group, run)) return {};
     std::size_t leader = 0;
     reason = reason_to_wait(run, leader);
     if (!reason.empty()) continue;

@@ -52,6 +52,7 @@ class Liveness {
 
   [[nodiscard]] bool has_majority(const Group& group, Set failed, bool counts_damage = true) const;
   [[nodiscard]] bool has_missed_all_messages(const Group& group) const;
+  [[nodiscard]] bool has_elected_blindly(const Group& group, const Run& run) const;
   [[nodiscard]] bool runs(const Run& run, std::size_t member) const;
   bool give(Run& run, std::size_t member, Kind kind, Id argument = 0);
   void deliver_all(Run& run);

@@ -94,7 +94,9 @@ int run(const Profile& profile, double seconds_max, double gigabytes_max) {
   if (end == End::stopped) return 3;
   if (end == End::failed && !bounds->leaps) {
     malloc_trim(0);
-    end = run_as(Search(*bounds, start, Search::Networks::exact), profile.name + ", with exact networks", true);
+    Bounds dense = *bounds;
+    dense.heals_every = 1;  // another sample might miss the state
+    end = run_as(Search(dense, start, Search::Networks::exact), profile.name + ", with exact networks", true);
   }
   return end == End::complete ? 0 : 1;
 }
