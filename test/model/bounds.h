@@ -94,7 +94,7 @@ enum class Clocks : std::uint8_t {
   common,
 };
 
-using Budget = std::array<std::uint8_t, 26>;  // by Kind, with room for more
+using Budget = std::array<std::uint8_t, 24>;  // by Kind, with room for more
 static_assert(budgets <= Budget().size());
 
 struct Bounds {

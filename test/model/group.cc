@@ -40,6 +40,17 @@ void note_vote(const Steps& steps, Group& group, std::size_t member) {
   }
 }
 
+// The same for the memberships that were asked for, and their places. A leader may forget an entry that it has sent,
+// and the others would then get two different ones for one position.
+void note_change(const Steps& steps, Group& group, Action action) {
+  const Bounds& bounds = steps.bounds();
+  const bool may_forget =
+      bounds.has_slow_disks || bounds.allows(Kind::lose) || bounds.allows(Kind::restore) || bounds.allows(Kind::wipe);
+  if (action.kind != Kind::change || !may_forget || bounds.leaps) return;
+  const std::uint64_t place = steps.member(group.members[action.member]).core->log().membership_index().value;
+  group.chosen = static_cast<std::uint16_t>(group.chosen << 8U | (action.argument + 1) << 4U | place);
+}
+
 std::string_view check_leaders(const Steps& steps, Group& group) {
   for (std::size_t member = 0; member < steps.bounds().members; ++member) {
     const Facts& facts = steps.facts(group.members[member]);
@@ -147,6 +158,7 @@ Outcome take(Steps& steps, Group& group, Action action) {
   const auto number = static_cast<std::size_t>(action.kind);
   if (number < budgets && !is_free && group.left[number] > 0) --group.left[number];
   note_vote(steps, group, action.member);
+  note_change(steps, group, action);
   if (action.kind == Kind::read) group.reads[action.argument] = group.commit;
   if (action.kind == Kind::restore && bounds.is_loss_unnoticed) group.outdated |= only(action.member);
   std::uint8_t& began = group.changes[action.member];

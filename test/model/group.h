@@ -29,6 +29,7 @@ using Set = std::uint8_t;  // of members, a bit for each
 struct Group {
   Members members{};
   std::array<std::uint16_t, terms_max + 1> votes{};  // see note_vote()
+  std::uint16_t chosen = 0;                          // see note_change()
   Budget left{};
   Set stopped = 0;  // for good
   // The past, which only the laws read.
