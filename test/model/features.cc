@@ -114,7 +114,7 @@ class Plan {
   // To the same members; without the first voter; with one more voter; without the last one, who goes or only learns.
   [[nodiscard]] std::string changes() const {
     std::string text = " to=" + digits(1, voters_) + others();
-    if (members_ > 1) text += " to=" + digits(2, members_);
+    if (members_ > (voters_ > 1 ? 1 + count("reluctant") : 1)) text += " to=" + digits(2, members_);
     if (members_ < members_max) text += " to=" + digits(1, voters_) + ">" + std::to_string(members_ + 1);
     if (voters_ > 1)
       text += " to=" + digits(1, voters_ - 1) + " to=" + digits(1, voters_ - 1) + "+" + digits(voters_, members_);

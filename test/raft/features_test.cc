@@ -27,6 +27,10 @@ TEST(Features, EachActionHappensAndEachInputOfTheCoreIsGiven) {
   EXPECT_TRUE(inputs.all()) << "an input needs an action in test/model/bounds.h; from the last one on: " << inputs;
 }
 
+TEST(Features, AllTriplesHaveValidBounds) {
+  for (const Profile& profile : combinations(3, 1)) EXPECT_TRUE(parse_bounds(profile.bounds)) << profile.name;
+}
+
 TEST(Features, OnlyMembersAndClocksExcludeEachOther) {
   const std::vector<std::string> all = features();
   const std::vector<std::string> rigid = {"one_voter", "two_voters", "five_voters", "own_clocks"};
