@@ -18,12 +18,8 @@ Leaps::Leaps(Bounds bounds, std::vector<std::string> start)
     : steps_(std::move(bounds)), liveness_(steps_), start_(std::move(start)) {}
 
 End Leaps::run(const std::function<bool()>& must_stop) {
-  Script script(steps_);
-  for (const std::string& command : start_) {
-    if (broken_ = script.play(command); !broken_.empty()) return End::failed;
-  }
-  Group first = script.group();
-  first.left = steps_.bounds().budget;
+  Group first;
+  if (broken_ = play_start(steps_, start_, first); !broken_.empty()) return End::failed;
   if (!add(first, 0)) return End::failed;
   for (parent_ = 0; parent_ < states_.size() && states_.size() < steps_.bounds().states; ++parent_) {
     if (parent_ % 256 == 0 && must_stop()) return End::stopped;
@@ -81,12 +77,8 @@ bool Leaps::add(const Group& group, std::size_t depth) {
   const auto [place, is_new] = groups_.insert(group);
   if (!is_new) return true;
   states_.push_back({.group = &*place, .parent = parent_, .depth = depth, .leap = taken_});
-  for (const Failure failure : liveness_.failures(group)) {
-    failure_ = failure;
-    if (broken_ = liveness_.check(group, failure); !broken_.empty()) return false;
-  }
-  failure_.reset();
-  return true;
+  broken_ = liveness_.check_all(group, failure_);
+  return broken_.empty();
 }
 
 std::string Leaps::transcript() {

@@ -165,6 +165,15 @@ std::string_view Liveness::reason_to_wait(const Run& run, std::size_t& leader) c
   return {};
 }
 
+std::string_view Liveness::check_all(const Group& group, std::optional<Failure>& current) {
+  for (const Failure failure : failures(group)) {
+    current = failure;
+    if (const std::string_view broken = check(group, failure); !broken.empty()) return broken;
+  }
+  current.reset();
+  return {};
+}
+
 std::string_view Liveness::check(const Group& group, Failure failure) {
   Run run{.members = group.members, .dead = failure.dead, .stalled = failure.stalled, .awaited = 0};
   for (std::size_t member = 0; member < steps_.bounds().members; ++member) {

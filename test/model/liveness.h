@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string_view>
 #include <unordered_set>
 #include <vector>
@@ -40,6 +41,8 @@ class Liveness {
   [[nodiscard]] std::vector<Failure> failures(const Group& group);
   // Returns what the group does not achieve. Empty: it goes on.
   [[nodiscard]] std::string_view check(const Group& group, Failure failure);
+  // The same for each of failures(). `current` is the one in progress, so it is known even if a CHECK fails.
+  [[nodiscard]] std::string_view check_all(const Group& group, std::optional<Failure>& current);
 
  private:
   struct Run {

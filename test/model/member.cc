@@ -87,7 +87,7 @@ class Turn {
   raft::Core& core() { return *member_.core; }
   static raft::NodeId member_id(const Details& details) { return {details.number}; }
   void expect(bool holds, const char* what) {
-    if (!holds && effects.broken.empty()) effects.broken = what;
+    if (!holds) obey(what);
   }
 
   void obey(std::string_view broken) {

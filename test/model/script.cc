@@ -128,6 +128,16 @@ std::string Script::heal(const std::vector<std::string>& words) {
   return broken.empty() ? "" : "BROKEN: " + std::string(broken);
 }
 
+std::string play_start(Steps& steps, const std::vector<std::string>& start, Group& first) {
+  Script script(steps);
+  for (const std::string& command : start) {
+    if (std::string broken = script.play(command); !broken.empty()) return broken;
+  }
+  first = script.group();
+  first.left = steps.bounds().budget;
+  return {};
+}
+
 std::string transcript_of(Steps& steps, const std::string& broken, const std::vector<std::string>& start,
                           const std::vector<Action>& actions, std::optional<Failure> failure) {
   std::string text = "# " + broken + "\nmodel " + steps.bounds().text + "\n";

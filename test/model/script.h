@@ -41,6 +41,9 @@ class Script {
   std::vector<Id> pending_;  // since the last `settle`
 };
 
+// Sets `first` to the state after these commands, with its whole budget. Returns what Script::play() returns.
+[[nodiscard]] std::string play_start(Steps& steps, const std::vector<std::string>& start, Group& first);
+
 // A file for test/scripts. The last of the actions is not played, because it may fail a CHECK.
 [[nodiscard]] std::string transcript_of(Steps& steps, const std::string& broken, const std::vector<std::string>& start,
                                         const std::vector<Action>& actions, std::optional<Failure> failure);

@@ -31,12 +31,8 @@ Search::Search(Bounds bounds, std::vector<std::string> start, Networks networks)
     : steps_(std::move(bounds)), liveness_(steps_), start_(std::move(start)), networks_(networks) {}
 
 End Search::run(const std::function<bool()>& must_stop) {
-  Script script(steps_);
-  for (const std::string& command : start_) {
-    if (broken_ = script.play(command); !broken_.empty()) return End::failed;
-  }
-  Group first = script.group();
-  first.left = steps_.bounds().budget;
+  Group first;
+  if (broken_ = play_start(steps_, start_, first); !broken_.empty()) return End::failed;
   if (!saturate(first, network_, everybody, {}, nullptr) || !add(first, network_, {}, 0)) return End::failed;
   for (std::size_t visits = 0; !queue_.empty(); ++visits, queue_.pop_front()) {
     if (visits % 256 == 0 && must_stop()) return End::stopped;
@@ -178,12 +174,8 @@ bool Search::add(const Group& group, const Network& network, Action action, std:
   place->second = static_cast<Id>(states_.size() - 1);
   queue_.push_back(place->second);
   if (!is_new) return true;
-  for (const Failure failure : liveness_.failures(group)) {
-    failure_ = failure;
-    if (broken_ = liveness_.check(group, failure); !broken_.empty()) return false;
-  }
-  failure_.reset();
-  return true;
+  broken_ = liveness_.check_all(group, failure_);
+  return broken_.empty();
 }
 
 // The actions up to the step in progress, with those that only send if a later one needs their message. Computes no
