@@ -535,9 +535,7 @@ TEST_F(PeerMeshTest, LanesComeUpAndFailTogether) {
   EXPECT_EQ(events_, (std::vector<std::string>{"b:1 up", "b:1 down: reset"}));
 }
 
-TEST_F(PeerMeshTest, ReplacesALaneOfEntriesThatIsInUseAndDoesNotAnswer) {
-  connect_to_b();
-  agree(b());
+TEST_F(PeerMeshTest, ReplacesALaneThatIsInUseAndDoesNotAnswer) {
   const auto survives = [this](const std::function<void()>& between_beats) {
     for (int count = 0; count < 100 && mesh_->links().at(0).is_up; ++count) {
       between_beats();
@@ -545,12 +543,18 @@ TEST_F(PeerMeshTest, ReplacesALaneOfEntriesThatIsInUseAndDoesNotAnswer) {
     }
     return mesh_->links().at(0).is_up;
   };
-  EXPECT_TRUE(survives([] {}));
-  EXPECT_TRUE(survives([this] {
-    entries_of(b()).bring(FrameKind::reply, encode(Reply{}));
-    transport_->send(append(1));
-  }));
-  EXPECT_FALSE(survives([] {}));
+  const auto use = [this](bool is_for_entries) {
+    (is_for_entries ? entries_of(b()) : b()).bring(FrameKind::reply, encode(Reply{}));
+    transport_->send(is_for_entries ? append(1) : heartbeat(NodeId{2}));
+  };
+  for (const bool is_for_entries : {true, false}) {
+    start({.name = "me"});
+    connect_to_b();
+    agree(b());
+    EXPECT_TRUE(survives([] {}));
+    EXPECT_TRUE(survives([&] { use(is_for_entries); }));
+    EXPECT_FALSE(survives([&] { use(!is_for_entries); }));
+  }
 }
 
 TEST_F(PeerMeshTest, LanesMustReachTheSameProcess) {

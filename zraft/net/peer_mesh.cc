@@ -92,7 +92,7 @@ class PeerMesh::HostLink {
 
   void send(PeerFrame&& frame);
   void forward(Forwarder::Sender sender, Forwarder::Lane lane, Request&& request, Forwarder::Answer answer) {
-    doubt_.has_sent |= lane == Forwarder::Lane::entries;
+    (lane == Forwarder::Lane::entries ? entries_ : control_).silence.has_sent = true;
     forwarder_.send(sender, lane, std::move(request), std::move(answer));
   }
   void give_up(Forwarder::Sender sender, const char* why) { forwarder_.give_up(sender, why); }
@@ -128,6 +128,11 @@ class PeerMesh::HostLink {
     std::unique_ptr<node::Link> link;  // null: paused
     std::optional<std::uint64_t> run;  // from the hello of the other side; empty: it has not arrived
     Bytes shared;                      // the messages of this turn that share a frame
+    struct {
+      bool has_sent = false;   // since the last reply on this lane
+      std::int64_t beats = 0;  // since that sending, or since the last progress of the connection
+      std::uint64_t progress = 0;
+    } silence;
   };
 
   [[nodiscard]] std::array<Lane*, 2> lanes() { return {&control_, &entries_}; }
@@ -135,7 +140,7 @@ class PeerMesh::HostLink {
   [[nodiscard]] Result<> take_turned_away(const SharedBytes& body);
   [[nodiscard]] bool has_room(const Lane& lane, std::size_t size) const;
   void share(Lane& lane, const PeerFrame& frame, std::size_t size);
-  void probe_entries();
+  void probe(Lane& lane);
 
   [[nodiscard]] bool is_paused() const { return control_.link == nullptr; }
   [[nodiscard]] std::uint16_t common_version() const { return std::min(version_, mesh_.settings_.version); }
@@ -162,11 +167,6 @@ class PeerMesh::HostLink {
   Lane control_{*this};
   Lane entries_{*this};
   Forwarder forwarder_;
-  struct {
-    bool has_sent = false;   // over the lane of entries, since its last reply
-    std::int64_t beats = 0;  // since then, or since its last progress
-    std::uint64_t progress = 0;
-  } doubt_;
   Duration pause_;                    // base of the next pause
   Instant began_;                     // start of the last attempt
   node::TimerId timer_;
@@ -274,7 +274,7 @@ Result<Hello> PeerMesh::HostLink::check_hello(const Lane& lane, node::FrameKind 
 
 void PeerMesh::HostLink::on_frame(Lane& lane, node::FrameKind kind, const SharedBytes& body) {
   if (lane.run && (kind == node::FrameKind::turned_away || kind == node::FrameKind::reply)) {
-    if (kind == node::FrameKind::reply && &lane == &entries_) doubt_ = {.progress = doubt_.progress};
+    if (kind == node::FrameKind::reply) lane.silence = {.progress = lane.silence.progress};
     const Result<> taken = kind == node::FrameKind::reply ? forwarder_.take(body) : take_turned_away(body);
     if (!taken) pause(taken.error());
     return;
@@ -294,7 +294,7 @@ void PeerMesh::HostLink::on_frame(Lane& lane, node::FrameKind kind, const Shared
   pause_ = mesh_.settings_.pause_min;
   told_.reset();
   forwarder_.open(*entries_.link, *control_.link, common_version());
-  doubt_ = {};
+  for (Lane* one : lanes()) one->silence = {};
   for (PeerFrame& frame : std::exchange(early_, {})) send(std::move(frame));
   if (mesh_.on_event_) mesh_.on_event_({.address = status_.address, .is_up = true, .why = {}});
 }
@@ -339,7 +339,7 @@ void PeerMesh::HostLink::send(PeerFrame&& frame) {
     ++status_.dropped;
     return;
   }
-  doubt_.has_sent |= &lane == &entries_;
+  lane.silence.has_sent = true;
   ++status_.sent;
   status_.sent_bytes += size;
   const bool may_share = is_up() && common_version() >= versions::v11;
@@ -378,21 +378,25 @@ void PeerMesh::HostLink::beat(Beat beat) {
   for (Lane* lane : lanes()) {
     if (has_room(*lane, body.bytes.size())) lane->link->send(node::FrameKind::beat, {body});
   }
-  if (doubt_.has_sent && common_version() >= versions::v12) probe_entries();
+  for (Lane* lane : lanes()) {
+    if (is_up() && lane->silence.has_sent && common_version() >= versions::v12) probe(*lane);
+  }
 }
 
-// A proxy may stop one connection, and still acknowledge its packets. Heartbeats would then keep a leader whose entries
-// reach nobody. So a lane that is in use must answer an empty request. Beats measure the time, because they stop while
-// this loop is late.
-void PeerMesh::HostLink::probe_entries() {
-  const std::uint64_t progress = entries_.link->progress();
-  if (std::exchange(doubt_.progress, progress) != progress) doubt_.beats = 0;
+// A proxy may stop one connection, and still acknowledge its packets. The beats on the other lane would then hide that
+// entries or their acknowledgements reach nobody. So a lane that is in use must answer an empty request. Beats measure
+// the time, because they stop while this loop is late.
+void PeerMesh::HostLink::probe(Lane& lane) {
+  const bool is_for_entries = &lane == &entries_;
+  const std::uint64_t progress = lane.link->progress();
+  if (std::exchange(lane.silence.progress, progress) != progress) lane.silence.beats = 0;
   const Duration timeout = mesh_.settings_.lost_after;
-  if (timeout / 3 * doubt_.beats++ >= std::max(lane_patience_min, timeout * 3)) {
-    return pause({Code::timeout, status_.address + " does not answer on the connection for entries"});
+  if (timeout / 3 * lane.silence.beats++ >= std::max(lane_patience_min, timeout * 3)) {
+    return pause({Code::timeout, status_.address + " does not answer on the connection for " +
+                                     (is_for_entries ? "entries" : "control messages")});
   }
-  forwarder_.send(Forwarder::Sender{}, Forwarder::Lane::entries, {.body = CancelWatch{}},
-                  [](const Reply& /*reply*/) {});
+  forwarder_.send(Forwarder::Sender{}, is_for_entries ? Forwarder::Lane::entries : Forwarder::Lane::control,
+                  {.body = CancelWatch{}}, [](const Reply& /*reply*/) {});
 }
 
 bool PeerMesh::HostLink::review() {
