@@ -30,6 +30,7 @@ using Remedy = Advice::Action;
 using Line = client::CommandWords;
 
 constexpr std::uint64_t small_write_bytes = 256;
+constexpr std::uint64_t notable_memory_bytes = std::uint64_t{64} << 20;
 constexpr const char* rejoining_of_etcd =
     "stop the node, move its data directory away, and start it with --initial-cluster-state existing";
 
@@ -67,7 +68,10 @@ class GroupHealth {
     for (const MemberStatus* row : members_) {
       if (row->status.group_id == id_) check_member(*row);
     }
-    if (const net::PeerStatus* best = client::best_informed(reports_, id_)) check_quota(*best);
+    if (const net::PeerStatus* best = client::best_informed(reports_, id_)) {
+      check_memory(*best);
+      check_quota(*best);
+    }
     for (const MemberStatus* row : forming_) check_forming(*row);
     for (const raft::Member& member : membership_.members) {
       if (find(member.id) == nullptr) check_absent(member);
@@ -243,6 +247,20 @@ class GroupHealth {
     tell(row.peer + ": " + problem, {member.problem.empty() ? Remedy::wait : Remedy::decide, row.peer});
   }
 
+  void check_memory(const net::PeerStatus& store) {
+    for (const raft::Member& member : store.membership.members) {
+      if (std::ranges::count(store.too_small, member.id) == 0) continue;
+      tell(client::problem_of_small(member.peer, store.memory_needed), {Remedy::decide, member.peer});
+    }
+  }
+
+  // A node that is killed while it loads its store has not told anybody how little memory it has.
+  [[nodiscard]] std::string with_memory() const {
+    const net::PeerStatus* const best = client::best_informed(reports_, id_);
+    if (best == nullptr || best->memory_needed < notable_memory_bytes) return {};
+    return ", with at least " + std::to_string(best->memory_needed >> 20) + " MiB of memory";
+  }
+
   // The status does not say whether a chosen quota or the memory is the limit.
   void check_quota(const net::PeerStatus& store) {
     const bool is_full = store.quota_bytes != 0 && store.quota_bytes < store.data_bytes + small_write_bytes;
@@ -287,7 +305,7 @@ class GroupHealth {
       // Without a leader, a learner may have the newest copy.
       if (!is_voter && led_ != nullptr) return;
       if (silence->error.code == Code::loading) return tell(member.peer + ": " + silence->error.text, {Remedy::wait});
-      return tell(member.peer + " does not answer (" + silence->error.text + "): start this node" + if_lost(member),
+      return tell(member.peer + " does not answer (" + silence->error.text + "): start this node" + with_memory() + if_lost(member),
                   {Remedy::start, member.peer});
     }
     const auto is_its_node = [&member](const MemberStatus* row) {

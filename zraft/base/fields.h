@@ -75,10 +75,10 @@ class FieldWriter {
   void ending(const Field& field, IsThere is_there) {
     if (is_there(field)) put(field);
   }
-  // Like ending(), for two numbers. Trailing zeros are left out.
-  void endings(std::uint64_t first, std::uint64_t second) {
-    if (first != 0 || second != 0) put(first);
-    if (second != 0) put(second);
+  // Like ending(), for several numbers. Trailing zeros are left out.
+  void endings(std::unsigned_integral auto first, std::unsigned_integral auto... later) {
+    if (((first != 0) || ... || (later != 0))) put(first);
+    if constexpr (sizeof...(later) != 0) endings(later...);
   }
   // A list. FieldReader refuses one with more than `count_max` elements, before it takes memory for them.
   template <class Value>
@@ -150,9 +150,9 @@ class FieldReader {
     take(field);
     check(is_there(field));
   }
-  void endings(std::uint64_t& first, std::uint64_t& second) {
-    ending(first, [this](std::uint64_t number) { return number != 0 || in_.left() != 0; });
-    ending(second, [](std::uint64_t number) { return number != 0; });
+  void endings(std::unsigned_integral auto&... numbers) {
+    const auto is_there = [this](std::uint64_t number) { return number != 0 || in_.left() != 0; };
+    (ending(numbers, is_there), ...);
   }
   // Does not reserve memory for the claimed number of elements, because a short input could then allocate much memory.
   template <class Value>

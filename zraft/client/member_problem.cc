@@ -25,4 +25,9 @@ std::string problem_of_lost(const std::string& group, const std::string& peer, b
          (has_leader ? "run: " + shell_line(renewal_of({}, group, peer)) : "see zraft health");
 }
 
+std::string problem_of_small(const std::string& peer, std::uint64_t needed) {
+  return peer + " has too little memory for the store, and may be killed: give its node " +
+         (needed == 0 ? "more" : "at least " + std::to_string(needed >> 20) + " MiB") + ", or remove the member";
+}
+
 }  // namespace zraft::client

@@ -15,5 +15,7 @@ namespace zraft::client {
 
 // Describes a member that the group lists, but that is missing from its running node.
 [[nodiscard]] std::string problem_of_lost(const std::string& group, const std::string& peer, bool has_leader);
+// For a member whose node cannot hold the store. `needed`: net::PeerStatus::memory_needed.
+[[nodiscard]] std::string problem_of_small(const std::string& peer, std::uint64_t needed);
 
 }  // namespace zraft::client

@@ -295,7 +295,9 @@ net::PeerStatus Group::status(Instant now) const {
           .program_version = parts_.machine->program_version(),
           .has_revisions = usage_.has_revisions,
           .last_term = core.log().last().term,
-          .has_alarm = usage_.has_alarm};
+          .has_alarm = usage_.has_alarm,
+          .memory_needed = store_keeper_.memory_needed(),
+          .too_small = core.is_leader() ? store_keeper_.too_small() : std::vector<raft::NodeId>()};
 }
 
 // Afterwards, the core has noticed by itself that the member no longer answers.

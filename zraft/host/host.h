@@ -149,6 +149,8 @@ class Host {
   void on_failed(const Error& why);
   [[nodiscard]] Result<> admit(std::uint64_t inbound, const net::Hello& theirs, bool has_tls);
   void drop(std::uint64_t inbound);
+  void shed_clients_later();
+  void shed_clients();
   void route(net::PeerFrame frame, std::uint64_t link, const Shard::Sender& sender);
   void open_snapshot(const net::FetchSnapshot& asked, std::shared_ptr<const node::Principal> outsider,
                      snapshots::SnapshotSender::Found found);
@@ -215,6 +217,7 @@ class Host {
   std::uint64_t last_inbound_ = 0;
   std::set<std::uint64_t> greeting_;      // links without a hello yet
   std::map<std::uint64_t, std::shared_ptr<const void>> client_links_;  // links of clients, with their memory
+  bool will_shed_clients_ = false;
   std::optional<Ports> ports_;
   std::unique_ptr<Formations> formations_;
   std::set<directories::PeerKey> being_destroyed_;

@@ -2,6 +2,7 @@
 //
 // Incoming connections: which are admitted, and the snapshots that are sent and received over them.
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "zraft/host/formations.h"
@@ -13,6 +14,8 @@
 
 namespace zraft::host {
 namespace {
+
+constexpr Duration shedding_interval = Duration::seconds(1);
 
 // A front end sends the requests of its clients with the rights of a node.
 roles::Rights rights_at_front_end(const roles::KnownRoles& known, const node::Principal& client) {
@@ -46,9 +49,37 @@ Result<> Host::admit(std::uint64_t inbound, const net::Hello& theirs, bool has_t
   if (options_.memory != nullptr && theirs.origin == net::Origin::outside) {
     memory = options_.memory->connections.take(net::connection_bytes + (has_tls ? net::tls_connection_bytes : 0));
     if (memory == nullptr) return fail(Code::busy, "this node has no memory for more connections");
+    shed_clients_later();
   }
   client_links_.emplace(inbound, std::move(memory));
   return {};
+}
+
+void Host::shed_clients_later() {
+  if (std::exchange(will_shed_clients_, true)) return;
+  loop().wake_at(loop().now() + shedding_interval, [this, life = lifetime_.watch()] {
+    if (!life.is_over()) shed_clients();
+  });
+}
+
+// Closes the newest connections of outside clients while they, or their watches, hold memory that the stores need.
+void Host::shed_clients() {
+  will_shed_clients_ = false;
+  const HostMemory& memory = *options_.memory;
+  auto outsiders = client_links_ | std::views::filter([](const auto& one) { return one.second != nullptr; }) |
+                   std::views::keys;
+  if (!outsiders.empty()) shed_clients_later();
+  if (memory.connections.surplus() == 0 && memory.watches.surplus() == 0) return;
+  const std::vector<std::uint64_t> ids(outsiders.begin(), outsiders.end());
+  for (const std::uint64_t id : ids | std::views::reverse) {
+    if (memory.connections.surplus() > 0) {
+      inbound_.at(id)->refuse(net::stores_need_memory);
+      continue;
+    }
+    inbound_.at(id)->with_watches([all = memory.watches](LinkWatches* watches) {
+      if (watches != nullptr && all.surplus() > 0) watches->close_if_any(net::stores_need_memory);
+    });
+  }
 }
 
 // The object is deleted in a later task, because one of its methods may be the caller.

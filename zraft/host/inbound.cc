@@ -294,7 +294,7 @@ void Host::Inbound::update_rights() {
   if (!were_known) return;
   if (snapshots_ != nullptr) return refuse(roles_have_changed);
   with_watches([](LinkWatches* watches) {
-    if (watches != nullptr) watches->on_rights_changed();
+    if (watches != nullptr) watches->close_if_any(roles_have_changed);
   });
 }
 

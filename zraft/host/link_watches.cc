@@ -81,8 +81,8 @@ void Host::LinkWatches::cancel(std::uint64_t watch) {
   });
 }
 
-void Host::LinkWatches::on_rights_changed() {
-  if (!places_.empty() || unanswered_ > 0) connection_.refuse(roles_have_changed);
+void Host::LinkWatches::close_if_any(const std::string& why) {
+  if (!places_.empty() || unanswered_ > 0) connection_.refuse(why);
 }
 
 void Host::LinkWatches::end_all() {

@@ -41,8 +41,8 @@ class Host::LinkWatches {
   // Serves and answers a Watch. `shard`: the shard of the watched group. `memory` is held until the watch ends.
   void set(net::Request request, std::size_t shard, std::shared_ptr<const void> memory);
   void cancel(std::uint64_t watch);
-  // Closes the connection if it has watches, which were admitted under the old roles. The client sets them again.
-  void on_rights_changed();
+  // Closes the connection if it has watches. The client sets them again, and each is admitted anew.
+  void close_if_any(const std::string& why);
   void end_all();
 
  private:

@@ -6,12 +6,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/client/member_problem.h"
+
 namespace zraft::host {
 namespace {
 
 constexpr auto share = static_cast<std::int64_t>(kv::history_share);
-constexpr std::int64_t room_max = INT64_MAX / 16;
-constexpr std::uint64_t quota_steps = 16;
+constexpr std::uint64_t empty_node_bytes = std::uint64_t{48} << 20;  // the program, and its least headroom
 constexpr std::uint64_t small_quota_bytes = std::uint64_t{512} << 20;  // from here on, results have their full 32 MiB
 constexpr std::uint64_t small_store_bytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t nearly_full_tenths = 8;
@@ -39,9 +40,21 @@ node::Room SharedRoom::now() const {
   if (account == nullptr) return {.total = first_total, .left = first_total - taken};
   const double growth = static_cast<double>(account->limit()) / static_cast<double>(first_limit);
   const auto total = static_cast<std::int64_t>(static_cast<double>(first_total) * growth);
-  const std::int64_t free = account->free_for_good();
   const std::int64_t twice = doubled.load(std::memory_order_relaxed);
-  return {.total = total, .left = std::min(total - taken, twice == 0 ? free : (free - twice) / 2)};
+  const auto left_of = [&](std::int64_t free) { return std::min(total - taken, twice == 0 ? free : (free - twice) / 2); };
+  const std::int64_t free = account->free_for_stores();
+  const std::int64_t unaccounted = account->unaccounted();
+  return {.total = total,
+          .left = left_of(free),
+          .unaccounted = static_cast<std::uint64_t>(unaccounted),
+          .lost = static_cast<std::uint64_t>(left_of(free + unaccounted) - left_of(free))};
+}
+
+std::uint64_t SharedRoom::memory_needed() const {
+  if (account == nullptr || first_total == 0) return 0;
+  const std::int64_t total = quota_with_margin(std::max<std::int64_t>(used - (doubled / 2), 0)) / share * (share + 1);
+  const double factor = static_cast<double>(first_limit) / static_cast<double>(first_total);
+  return empty_node_bytes + static_cast<std::uint64_t>(static_cast<double>(total) * factor);
 }
 
 StoreKeeper::StoreKeeper(node::Loop& loop, node::Node& node, const kv::StoreUsage& usage,
@@ -94,37 +107,33 @@ void StoreKeeper::count(std::uint64_t bytes, bool is_doubled) {
   set(doubled_, is_doubled ? bytes : 0, room_ == nullptr ? nullptr : &room_->doubled);
 }
 
-std::optional<std::uint64_t> StoreKeeper::default_quota() const {
-  const std::optional<std::uint64_t> named = usage_.default_quota;
-  if (!named) return std::nullopt;
-  const auto own = static_cast<std::int64_t>(bytes_);
+// Returns the report of a member as if this store had recent_bytes() there.
+std::optional<node::Room> StoreKeeper::room_of(raft::NodeId member) const {
   const auto recent = static_cast<std::int64_t>(recent_bytes());
-  const raft::Membership& membership = node_.core().membership();
-  node::Room room = room_ == nullptr ? node::Room{} : room_->now();
-  if (room.left != node::Room::unlimited) room.left -= recent - own;  // it is never out of date
-  bool is_complete = true;
-  for (const raft::Member& member : membership.members) {
-    std::optional<node::Room> there = transport_.room_of(member.id);
-    if (const auto old = reports_.find(member.id); there && old != reports_.end() && old->second.left == there->left) {
-      there->left = std::min(there->left, room_max) +
-                    std::max<std::int64_t>(static_cast<std::int64_t>(old->second.bytes) - recent, 0);
-    }
-    is_complete = is_complete && there;
-    // Ignores a learner that is too small for the store: that member fails by itself, and must not stop the others.
-    if (there && (membership.is_voter(member.id) || there->total >= own)) room = room.least(*there);
+  if (member == node_.core().config().self) {
+    node::Room own = room_ == nullptr ? node::Room{} : room_->now();
+    own.left -= recent - static_cast<std::int64_t>(bytes_);  // it is never out of date
+    return own;
   }
-  if (room.total == node::Room::unlimited && *named == 0) return std::nullopt;
-  // `left` is clamped, because a member that is down or lags holds less of this store and so reports too much room.
-  const std::int64_t total = std::clamp<std::int64_t>(room.total, 0, room_max);
-  const auto quota = static_cast<std::uint64_t>(
-      std::max<std::int64_t>((recent + std::clamp(room.left, -recent, total - recent)) / (share + 1) * share, 1));
-  // While a member is silent, the quota never rises: an earlier leader may have known that member's room.
-  return is_complete || *named == 0 ? quota : std::min(quota, *named);
+  std::optional<node::Room> there = transport_.room_of(member);
+  if (const auto old = reports_.find(member); there && old != reports_.end() && old->second.left == there->left) {
+    there->left = std::min(there->left, room_max) +
+                  std::max<std::int64_t>(static_cast<std::int64_t>(old->second.bytes) - recent, 0);
+  }
+  return there;
+}
+
+DefaultQuota StoreKeeper::default_quota() const {
+  if (!usage_.default_quota) return {};
+  const StoreSize size{.bytes = static_cast<std::int64_t>(recent_bytes()),
+                       .needed = static_cast<std::int64_t>(bytes_ - (doubled_ / 2)),
+                       .quota = *usage_.default_quota};
+  return default_quota_for(size, node_.core().membership(), [this](raft::NodeId member) { return room_of(member); });
 }
 
 std::uint64_t StoreKeeper::quota() const {
   const std::uint64_t quota = usage_.quota_bytes;
-  return quota != 0 ? quota : default_quota().value_or(0);
+  return quota != 0 ? quota : default_quota().bytes.value_or(0);
 }
 
 void StoreKeeper::warn(const kv::StoreUsage& usage) {
@@ -140,11 +149,21 @@ void StoreKeeper::warn(const kv::StoreUsage& usage) {
                               "raise the quota, or give each node more memory if the quota is the default");
 }
 
+void StoreKeeper::warn_of(std::vector<raft::NodeId> too_small) {
+  for (const raft::NodeId id : too_small) {
+    if (std::ranges::count(told_small_, id) != 0) continue;
+    say_(LogLevel::warning, client::problem_of_small(node_.core().membership().find(id)->peer, memory_needed()));
+  }
+  told_small_ = std::move(too_small);
+}
+
 void StoreKeeper::tend() {
   const std::optional<ClusterTime> now = node_.core().cluster_time(loop_.now());
   if (!now || is_proposing_) return;
   const kv::StoreUsage& usage = usage_;
-  if (const std::optional<std::uint64_t> wanted = default_quota()) {
+  auto [wanted, too_small] = default_quota();
+  warn_of(std::move(too_small));
+  if (wanted) {
     const std::uint64_t named = usage.default_quota.value_or(0);
     const std::uint64_t bytes = usage.data_bytes + usage.history_bytes;
     // The quota also limits results, which can be many times as large as the store.

@@ -3,9 +3,8 @@
 // Keeps the store of one member within the memory of all members (kv/store.h).
 //
 // All stores of a host share Options::quota_bytes, plus a quarter for their histories. A host's beats tell the other
-// hosts how much room it has left. A group may use its current size plus the least room among its members. The leader
-// writes the resulting default quota to the log, so that all members refuse the same writes. The leader writes no quota
-// for a small store, and updates the quota only when it has changed by a sixteenth.
+// hosts how much room it has left. The leader writes the resulting default quota (default_quota.h) to the log, so that
+// all members refuse the same writes. It writes no quota for a small store.
 //
 // A store drops old history only when it applies a command. So the leader of an idle group proposes a command when a
 // compaction is due. Every member logs a warning when its store is nearly full.
@@ -18,8 +17,10 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "zraft/base/log_sink.h"
+#include "zraft/host/default_quota.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/kv/store.h"
 #include "zraft/node/memory_account.h"
@@ -29,9 +30,11 @@ namespace zraft::host {
 
 // The memory for the stores of a host, shared by its shards. A null StoreRoom means that there is no limit.
 struct SharedRoom {
-  // With an account, the room follows its limit, and is less while clients and the reserve need the memory.
+  // With an account, the room follows its limit, and is less while the reserve needs the memory.
   explicit SharedRoom(std::uint64_t quota_bytes, std::shared_ptr<const node::MemoryAccount> its_account = nullptr);
   [[nodiscard]] node::Room now() const;
+  // The limit of memory with which a node holds these stores well. 0 without an account.
+  [[nodiscard]] std::uint64_t memory_needed() const;
 
   const std::shared_ptr<const node::MemoryAccount> account;
   const std::int64_t first_limit;  // of the account
@@ -59,6 +62,8 @@ class StoreKeeper {
   void on_applied();
   // The quota of the store, or the default that the leader would set. 0: none.
   [[nodiscard]] std::uint64_t quota() const;
+  [[nodiscard]] std::vector<raft::NodeId> too_small() const { return default_quota().too_small; }
+  [[nodiscard]] std::uint64_t memory_needed() const { return room_ == nullptr ? 0 : room_->memory_needed(); }
 
  private:
   struct Report {
@@ -66,11 +71,13 @@ class StoreKeeper {
     std::uint64_t bytes = 0;  // of this store, at that time
   };
 
-  [[nodiscard]] std::optional<std::uint64_t> default_quota() const;
+  [[nodiscard]] DefaultQuota default_quota() const;
+  [[nodiscard]] std::optional<node::Room> room_of(raft::NodeId member) const;
   [[nodiscard]] std::uint64_t recent_bytes() const;
   void note_reports(bool shrinks);
   void count(std::uint64_t bytes, bool is_doubled);
   void warn(const kv::StoreUsage& usage);
+  void warn_of(std::vector<raft::NodeId> too_small);
   void tend();
   void propose(const kv::RevisionCommand& command);
 
@@ -85,6 +92,7 @@ class StoreKeeper {
   std::uint64_t peak_bytes_ = 0;  // the size before the store shrank; counts until `peak_until_`
   Instant peak_until_;
   std::map<raft::NodeId, Report> reports_;  // those that have not changed since the store shrank
+  std::vector<raft::NodeId> told_small_;
   bool has_warned_ = false;
   bool is_proposing_ = false;
   node::TimerId timer_;

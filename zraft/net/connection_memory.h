@@ -11,4 +11,7 @@ constexpr std::size_t connection_bytes = std::size_t{6} << 10;
 constexpr std::size_t tls_connection_bytes = std::size_t{24} << 10;    // in addition
 constexpr std::size_t http2_connection_bytes = std::size_t{24} << 10;  // in addition
 
+// Why a connection or a watch is ended (node::Allowance::surplus).
+constexpr const char* stores_need_memory = "the stores need its memory; give this node more, or use another node";
+
 }  // namespace zraft::net

@@ -117,11 +117,13 @@ struct PeerStatus {
   std::uint32_t program_version = 0;
   std::uint32_t program_version_newest = 0;
   bool has_revisions = false;  // the state machine can serve clients of etcd
-  // These four since version 13.
+  // These since version 13.
   raft::Term last_term = {};        // of the last entry
   bool serves_only_peers = false;   // its node refuses the commands of `zraft`, as with etcd's flags
   bool is_being_destroyed = false;  // its node is about to delete it
   bool has_alarm = false;           // of etcd, with which the store refuses writes
+  std::uint64_t memory_needed = 0;  // with so many bytes, a node holds the stores of this one well; 0: unknown
+  std::vector<raft::NodeId> too_small = {};  // of a leader: the members whose nodes have too little memory
 
   // True if the member has one of these roles.
   [[nodiscard]] bool is(std::same_as<MemberRole> auto... roles) const { return ((role == name_of(roles)) || ...); }

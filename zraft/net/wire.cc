@@ -29,7 +29,8 @@ struct PeerFields : raft::MessageFields {
   static void list(Is<Beat> auto& self, auto& fields) {
     fields(self.run, self.number);
     fields.ending(self.room, [](const auto& room) { return room.has_value(); });
-    if (self.room) fields.ending(self.program_version, [](std::uint32_t version) { return version != 0; });
+    if (!self.room) return;
+    fields.endings(self.program_version, self.room->unaccounted, self.room->lost);
   }
 };
 

@@ -205,8 +205,9 @@ struct ServiceFields {
       if (version >= versions::v5) fields(peer.etcd_address);
       if (version >= versions::v10) fields(peer.data_bytes, peer.history_bytes, peer.quota_bytes, peer.contacts);
       if (version >= versions::v11) fields(peer.program_version, peer.program_version_newest, peer.has_revisions);
-      if (version >= versions::v13)
-        fields(peer.last_term, peer.serves_only_peers, peer.is_being_destroyed, peer.has_alarm);
+      if (version < versions::v13) continue;
+      fields(peer.last_term, peer.serves_only_peers, peer.is_being_destroyed, peer.has_alarm);
+      fields(peer.memory_needed, peer.too_small);
     }
   }
 };

@@ -22,7 +22,7 @@ void Allowance::State::add(std::size_t bytes) {
   if (account != nullptr) account->add(terms.kind, static_cast<std::int64_t>(bytes));
 }
 
-// What lasts is not refused for a reserve that is free now: the quota of the stores gives way instead.
+// What lasts leaves room for the reserve. But it is not refused while something that passes uses that room.
 std::size_t Allowance::size() const {
   const Terms& terms = state_->terms;
   const MemoryAccount* const account = state_->account.get();
@@ -44,6 +44,13 @@ bool Allowance::has_room(std::size_t amount, std::size_t own) const {
 
 Allowance::Share Allowance::take(std::size_t amount, std::size_t own) const {
   return has_room(amount, own) ? std::make_shared<const Charge>(*this, amount) : nullptr;
+}
+
+std::size_t Allowance::surplus() const {
+  const std::int64_t missing = account() == nullptr ? 0 : -account()->free_for_good();
+  if (missing <= 0) return 0;
+  const std::size_t held = used();
+  return std::min(static_cast<std::size_t>(missing), held - std::min(held, size()));
 }
 
 void Allowance::Charge::set(std::size_t bytes) {

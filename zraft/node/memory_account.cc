@@ -10,7 +10,9 @@ namespace zraft::node {
 namespace {
 
 constexpr std::uint64_t account_limit_max = std::uint64_t{1} << 56;  // so that no product overflows
-constexpr std::int64_t program_bytes = std::int64_t{16} << 20;       // `other`, in a node at rest
+
+// What `other` holds in a node at rest.
+std::int64_t program_bytes_of(std::int64_t limit) { return std::min(std::int64_t{16} << 20, limit / 4); }
 
 // What the kinds that last leave to the others. In a small node, these have least sizes that do not shrink with it.
 std::int64_t headroom_of(std::int64_t limit) {
@@ -58,9 +60,15 @@ void MemoryAccount::end_period() { lasting_other_ = std::exchange(least_other_, 
 std::int64_t MemoryAccount::free() const { return limit() - headroom_of(limit()) / 2 - held_up_to(MemoryKind::other); }
 
 std::int64_t MemoryAccount::free_for_good() const {
-  const std::int64_t other =
-      std::max(std::min(program_bytes, limit() / 4), lasting_other_.load(std::memory_order_relaxed));
-  return limit() - headroom_of(limit()) - other - held_up_to(MemoryKind::watches);
+  return free_for_stores() - held(MemoryKind::connections) - held(MemoryKind::watches);
+}
+
+std::int64_t MemoryAccount::free_for_stores() const {
+  return limit() - headroom_of(limit()) - program_bytes_of(limit()) - unaccounted() - held_up_to(MemoryKind::reserve);
+}
+
+std::int64_t MemoryAccount::unaccounted() const {
+  return std::max<std::int64_t>(lasting_other_.load(std::memory_order_relaxed) - program_bytes_of(limit()), 0);
 }
 
 }  // namespace zraft::node

@@ -57,6 +57,10 @@ class MemoryAccount {
   [[nodiscard]] std::int64_t free() const;
   // The same for the kinds that last, if the others give way. It does not change with the load.
   [[nodiscard]] std::int64_t free_for_good() const;
+  // The same for the stores, if connections and watches give way too (Allowance::surplus).
+  [[nodiscard]] std::int64_t free_for_stores() const;
+  // The lasting part of `other`, beyond that of a node at rest.
+  [[nodiscard]] std::int64_t unaccounted() const;
 
  private:
   [[nodiscard]] std::int64_t held_up_to(MemoryKind last) const;

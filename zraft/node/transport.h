@@ -19,10 +19,11 @@ struct Room {
   static constexpr std::int64_t unlimited = INT64_MAX;
   std::int64_t total = unlimited;
   std::int64_t left = unlimited;  // negative if the stores use more than they should
-
-  [[nodiscard]] Room least(const Room& other) const {
-    return {.total = std::min(total, other.total), .left = std::min(left, other.left)};
-  }
+  // The memory that the process holds beyond its account, and by how much that has lowered `left`.
+  std::uint64_t unaccounted = 0;
+  std::uint64_t lost = 0;
+  // By how much `total` has fallen lately, which may be a mistake that passes. The receiver of the report sets this.
+  std::int64_t reduction = 0;
 };
 
 class Transport {

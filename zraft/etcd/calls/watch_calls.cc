@@ -15,8 +15,10 @@
 #include "zraft/etcd/calls/event_order.h"
 #include "zraft/etcd/calls/outbox.h"
 #include "zraft/etcd/calls/unary_call.h"
+#include "zraft/etcd/calls/watch_shedder.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/messages.h"
+#include "zraft/etcd/transport/service.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/allowance.h"
 
@@ -38,7 +40,12 @@ struct Allowances {
   node::Allowance watches;
   node::Allowance requests;
   Duration progress_interval;
+  std::shared_ptr<WatchShedder> shedder = std::make_shared<WatchShedder>(watches);
 };
+
+std::size_t memory_of_watch(const kv::KeyRange& keys) {
+  return watch_overhead + (copies_of_keys * (keys.key.size() + keys.end.size()));
+}
 
 // An empty key stands for the smallest one.
 kv::KeyRange keys_of(const pb::WatchCreateRequest& request) {
@@ -103,14 +110,16 @@ class OneWatch final : public WatchHub::Watcher {
   kv::Revision last_kept_ = 0;     // revision of the last held event
 };
 
-class WatchCall final : public Call, private AccountCopy::Reader {
+class WatchCall final : public Call, private AccountCopy::Reader, private WatchShedder::Stream {
  public:
   WatchCall(GroupClient& group, WatchHub& hub, Allowances allowances, std::shared_ptr<Answers> answers)
       : group_(group), hub_(hub), allowances_(std::move(allowances)), answers_(std::move(answers)) {
     arm_progress();
     hub_.accounts().add_reader(*this);
+    allowances_.shedder->add(group_.loop(), *this);
   }
   ~WatchCall() override {
+    allowances_.shedder->remove(*this);
     hub_.accounts().remove_reader(*this);
     group_.loop().cancel(progress_timer_);
     group_.loop().cancel(stall_timer_);
@@ -169,6 +178,15 @@ class WatchCall final : public Call, private AccountCopy::Reader {
     Result<> may = {};
   };
 
+  [[nodiscard]] std::size_t memory() const override {
+    std::size_t bytes = streaming_call_bytes;
+    for (const auto& [id, watch] : watches_) bytes += memory_of_watch(watch->keys());
+    return bytes;
+  }
+  void shed(const Status& why) override {
+    finish(why);
+    watches_.clear();
+  }
   void complete(pb::WatchResponse& response, kv::Revision revision) const {
     response.mutable_header()->set_revision(revision.value);
     group_.complete(*response.mutable_header());
@@ -341,7 +359,7 @@ void WatchCall::create(const pb::WatchCreateRequest& request, kv::Revision revis
   if (request.watch_id() != 0 && watches_.contains(request.watch_id())) {
     return refuse("mvcc: duplicate watch ID provided on the WatchStream", revision);
   }
-  const std::size_t bytes = watch_overhead + copies_of_keys * (keys.key.size() + keys.end.size());
+  const std::size_t bytes = memory_of_watch(keys);
   node::Allowance::Share share = allowances_.watches.take(bytes, watches_.size() * bytes);
   if (share == nullptr) return refuse("this node has too many watches; cancel some, or ask another node", revision);
   std::int64_t id = request.watch_id();

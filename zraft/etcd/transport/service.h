@@ -133,6 +133,9 @@ class Service final : public http::Application {
   http::Admission admission_{loop_, limits().admitted_bytes, limits().waiting_bytes};
 };
 
+// The memory of a streaming call, with what it may queue while the port has no room.
+constexpr std::size_t streaming_call_bytes = std::size_t{8} << 10;
+
 // The flow-control window of a stream whose request is admitted.
 constexpr std::uint32_t stream_window = 1 << 20;
 
