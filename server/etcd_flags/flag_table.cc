@@ -53,6 +53,8 @@ std::vector<FlagGroup> flags_of_member() {
       becomes("etcd_operations_max", {amount("max-txn-ops")}),
       becomes("etcd_streams_max etcd_calls_max", {amount("max-concurrent-streams")}),
       becomes("etcd_progress_interval", {once_experimental(period("watch-progress-notify-interval"))}),
+      becomes("etcd_lease_checkpoints", {word("feature-gates"), toggle("experimental-enable-lease-checkpoint"),
+           toggle("experimental-enable-lease-checkpoint-persist")}),
       becomes("etcd_json", {toggle("enable-grpc-gateway", "true")}),
       becomes("log_level", {word("log-level", "info"), toggle("debug")}),
       becomes("log_format", {word("log-format", "json"), word("logger", "zap")}),
@@ -112,8 +114,7 @@ std::vector<FlagGroup> needless_flags() {
                 word("log-rotation-config-json"), once_experimental(period("warning-apply-duration"))}),
       needless(
           "zraft does not have these variants of etcd",
-          {word("feature-gates"), toggle("experimental-enable-lease-checkpoint"),
-           toggle("experimental-enable-lease-checkpoint-persist"), toggle("experimental-stop-grpc-service-on-defrag"),
+          {toggle("experimental-stop-grpc-service-on-defrag"),
            toggle("experimental-txn-mode-write-with-shared-buffer"),
            once_experimental(period("downgrade-check-time"))}),
       needless("zraft does not serve the API v2",

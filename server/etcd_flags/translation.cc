@@ -4,6 +4,7 @@
 #include "server/etcd_flags/translation.h"
 
 #include <algorithm>
+#include <map>
 #include <cstdint>
 
 #include "server/etcd_flags/go_values.h"
@@ -171,14 +172,21 @@ void translate_log(Translator& to) {
   if (!outputs.empty()) to.set("log_output", net::join_list(outputs));
 }
 
-void check_feature_gates(Translator& to) {
+// zraft has none of the other variants of etcd.
+void translate_feature_gates(Translator& to) {
+  std::map<std::string, bool> gates;
   for (const std::string& gate : net::split_list(to.given().text("feature-gates"))) {
     std::string pair = gate;
     std::ranges::replace(pair, '=', ',');
     const std::vector<std::string> parts = net::split_list(pair);
-    if (parts.size() == 2 && is_feature_gate(parts[0]) && parse_boolean(parts[1])) continue;
+    if (parts.size() == 2 && is_feature_gate(parts[0]) && parse_boolean(parts[1])) {
+      gates[parts[0]] = parse_boolean(parts[1]) == true;
+      continue;
+    }
     to.refuse("--feature-gates: invalid gate \"" + gate + "\": use GATE=true or GATE=false, with a gate of etcd 3.7");
   }
+  gates.try_emplace("LeaseCheckpoint", gates["AllAlpha"] || to.given().is_on("experimental-enable-lease-checkpoint"));
+  if (gates["LeaseCheckpoint"]) to.set("etcd_lease_checkpoints", "true");
 }
 
 bool has_default(const GivenFlags& given, const Flag& flag) {
@@ -218,7 +226,7 @@ CommandLine translate(const std::vector<std::string>& arguments, const std::vect
   translate_directories(to);
   translate_cluster(to);
   name_other_flags(to);
-  check_feature_gates(to);
+  translate_feature_gates(to);
   translate_addresses(to);
   translate_tls(to);
   translate_logins(to);

@@ -36,7 +36,8 @@ constexpr std::uint16_t v11 = 11;
 // Bookmarks may leave sessions to a journal. Replies have a cause, and hellos an origin.
 constexpr std::uint16_t v12 = 12;
 
-// A node can be asked to form or join a group by itself.
+// A node can be asked to form or join a group by itself. Leases have checkpoints. A member admits the writes that it
+// forwards, and tells more of its memory.
 constexpr std::uint16_t v13 = 13;
 
 constexpr std::uint16_t newest = v13;

@@ -5,7 +5,8 @@
 //
 // A lease lives longer rather than shorter:
 //   - Its time begins when the leader answers the renewal, because clients of etcd count from that answer.
-//   - A new leader starts the full time to live of each lease again, once it has applied all earlier entries.
+//   - A new leader starts the full time to live of each lease again, once it has applied all earlier entries. With a
+//     checkpoint (kv::CheckpointLeases), it starts only the rest.
 //   - Before it ends a lease, the leader waits for the writes in progress, and then a moment more. Their clients may
 //     have renewals that wait behind them. It waits longer after its process has stood still.
 //   - The entry that ends a lease has no effect if the lease was renewed meanwhile (kv::EndLeases).

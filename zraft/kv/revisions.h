@@ -250,6 +250,20 @@ struct EndLeases {
   static void list(auto& self, auto& fields) { fields(self.leases); }
   friend bool operator==(const EndLeases&, const EndLeases&) = default;
 };
+// Records how much of its time to live each lease has used, unless it was renewed after `renewed`. A later leader gives
+// it only the rest. Its next renewal needs the command, and not the query. Since group version 13.
+struct CheckpointLeases {
+  struct Running {
+    std::int64_t lease = 0;
+    Renewal renewed = 0;
+    ClusterTime start = {};  // of its time to live
+    static void list(auto& self, auto& fields) { fields(self.lease, self.renewed, self.start); }
+    friend bool operator==(const Running&, const Running&) = default;
+  };
+  std::vector<Running> leases = {};
+  static void list(auto& self, auto& fields) { fields(self.leases); }
+  friend bool operator==(const CheckpointLeases&, const CheckpointLeases&) = default;
+};
 // Drops the history before `revision`. Earlier revisions can no longer be read.
 struct Compact {
   Revision revision = 0;
@@ -284,7 +298,7 @@ struct SetAlarm {
 };
 
 using RevisionCommand = std::variant<Txn, GrantLease, RevokeLease, RenewLeases, EndLeases, Compact, KeepHistory,
-                                     Configure, SetAlarm, ChangeAccounts, LogIn, RenewTokens>;
+                                     Configure, SetAlarm, ChangeAccounts, LogIn, RenewTokens, CheckpointLeases>;
 
 // Why a command changed nothing, or a query has no answer.
 struct Refusal {
@@ -315,7 +329,7 @@ struct Granted {
 };
 // The time to live of each lease, 0 if it does not exist.
 struct Renewed {
-  static constexpr std::int64_t needs_command = -1;  // the query is too late: the end of the lease may be in the log
+  static constexpr std::int64_t needs_command = -1;  // the log may have the end of the lease, or a checkpoint
   Revision revision = 0;
   std::vector<std::int64_t> seconds = {};
   static void list(auto& self, auto& fields) { fields(self.revision, self.seconds); }
@@ -448,6 +462,7 @@ struct LeaseState {
   std::int64_t lease = 0;
   std::int64_t seconds = 0;
   Renewal renewed = 0;
+  Duration used = {};  // at its last checkpoint. Only snapshots have this field, and no message
   static void list(auto& self, auto& fields) { fields(self.lease, self.seconds, self.renewed); }
   friend bool operator==(const LeaseState&, const LeaseState&) = default;
 };
@@ -474,7 +489,7 @@ struct Overview {
 };
 struct LeaseStart {
   Revision revision = 0;
-  ClusterTime time = {};  // start of the time to live: the last renewal, or the start of the term if that is later
+  ClusterTime time = {};  // start of the time to live: see machines::LeaseTable::start_of()
   static void list(auto& self, auto& fields) { fields(self.revision, self.time); }
   friend bool operator==(const LeaseStart&, const LeaseStart&) = default;
 };
@@ -520,6 +535,7 @@ using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overvie
 [[nodiscard]] bool is_configure(BytesView bytes);
 [[nodiscard]] bool is_set_alarm(BytesView bytes);
 [[nodiscard]] bool is_account_command(BytesView bytes);
+[[nodiscard]] bool is_checkpoint(BytesView bytes);
 [[nodiscard]] bool is_hold(BytesView bytes);
 [[nodiscard]] bool is_renewing_query(BytesView bytes);
 

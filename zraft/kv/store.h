@@ -26,7 +26,7 @@ struct StoreUsage {
   std::optional<std::uint64_t> default_quota;  // empty: the group has no settings yet
   std::optional<std::uint64_t> revision;       // set if the store counts revisions instead of using log indexes
   std::optional<ClusterTime> upkeep_at;        // from this time on, applying a command would free memory
-  std::optional<ClusterTime> lease_due;        // before this time, no lease is overdue
+  std::optional<ClusterTime> lease_due;        // before this time, no lease is overdue or needs a checkpoint
   std::uint64_t keys = 0;
   std::uint64_t puts = 0;  // keys put since this process started or restored the state
   std::uint64_t deletions = 0;
@@ -47,7 +47,8 @@ class Store {
   // live from its answer.
   virtual void on_answered(std::uint64_t first, ClusterTime now) = 0;
   // Returns commands for some of the leases that are overdue at `now`, if no time to live began before `since`. Each
-  // ends its lease, unless that is renewed first. May postpone StoreUsage::lease_due. Requires: `since` never falls.
+  // ends its lease, unless that is renewed first. A further command may have checkpoints of other leases.
+  // May postpone StoreUsage::lease_due. Requires: `since` never falls.
   [[nodiscard]] virtual std::vector<Bytes> ends_of_leases(ClusterTime now, ClusterTime since) = 0;
 };
 

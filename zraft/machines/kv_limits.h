@@ -20,6 +20,9 @@ struct KvLimits {
   // The backend `memory` cuts its snapshots into files of about this size, which later snapshots share.
   std::size_t snapshot_part_bytes = std::size_t{64} << 20;
   std::size_t operations_max = SIZE_MAX;  // conditions and writes of a kv::Transaction; beyond: too_large
+  // As a leader, the backend `memory` records every five minutes how much time the leases have used since their last
+  // renewal. A later leader gives them only the rest.
+  bool has_lease_checkpoints = false;
 
   // Errors: bad_request; the text names a limit that is 0, or larger than an entry of the log.
   [[nodiscard]] Result<> valid() const;

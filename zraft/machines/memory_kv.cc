@@ -37,7 +37,7 @@ MemoryKv::MemoryKv(KvLimits limits, Revisions revisions, std::shared_ptr<ValueCa
                                            std::make_shared<ValueDisk>(std::move(cache)))),
       holds_(std::make_unique<HeldStates>(*store_, for_long_reads)),
       values_(std::make_unique<ValueReader>()),
-      work_(std::make_unique<LongWork>(*store_, *holds_, *values_, limits.steps_on_loop_max)) {}
+      work_(std::make_unique<LongWork>(*store_, *holds_, *values_, limits)) {}
 
 MemoryKv::~MemoryKv() = default;
 
@@ -98,7 +98,9 @@ Result<> MemoryKv::restore(node::SnapshotReader& reader) {
 }
 
 std::uint16_t MemoryKv::version_needed(BytesView command) const {
-  if (const BytesView message = kv::split_signed(command).message; kv::is_configure(message)) {
+  const BytesView message = kv::split_signed(command).message;
+  if (kv::is_checkpoint(message)) return versions::v13;
+  if (kv::is_configure(message)) {
     const auto wanted = kv::decode_revision_command(message);
     if (wanted && std::get<kv::Configure>(*wanted).is_of_etcd) return versions::v11;
   }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See replay.h. Lease checkpoints are skipped, because a new leader gives each lease its whole time to live again.
+// See replay.h. Lease checkpoints are skipped: an imported lease gets its whole time to live again.
 #include "zraft/etcd/files/replay.h"
 
 #include <google/protobuf/io/coded_stream.h>

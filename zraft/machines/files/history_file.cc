@@ -22,9 +22,9 @@ class RecordWriter {
  public:
   explicit RecordWriter(node::SnapshotWriter& writer) : out_(writer) {}
 
-  Result<> begin() {
+  Result<> begin(bool has_checkpoints) {
     Bytes header(history_file_magic);
-    Encoder(header).u16(history_file_version);
+    Encoder(header).u16(has_checkpoints ? history_file_version_with_checkpoints : history_file_version);
     return out_.append(header);
   }
   // `write` receives an encoder for the rest of the record. Returns false after an error.
@@ -61,6 +61,8 @@ class RecordWriter {
 
 class RecordReader {
  public:
+  explicit RecordReader(std::uint16_t version) : version_(version) {}
+
   // Adds the records of a block. Returns false if one is invalid.
   bool take(BytesView block) {
     Decoder in(block);
@@ -100,6 +102,7 @@ class RecordReader {
         lease.lease = in.i64();
         lease.seconds = in.i64();
         lease.renewed = in.i64();
+        if (version_ == history_file_version_with_checkpoints) lease.used.ns = in.i64();
         if (leases_.find(lease.lease)) return false;
         leases_.grant(lease);
         return true;
@@ -147,6 +150,7 @@ class RecordReader {
     return true;
   }
 
+  const std::uint16_t version_;
   VersionedMap values_;
   LeaseTable leases_;
   VersionedMap::Numbers numbers_;
@@ -157,15 +161,16 @@ class RecordReader {
   std::uint64_t count_ = 0;
 };
 
-Result<> take_history_header(CheckedReader& in) {
+// Returns the version of the format.
+Result<std::uint16_t> take_history_header(CheckedReader& in) {
   const Result<Bytes> header = in.take(history_header_size);
   if (!header) return fail(header);
   Decoder decoder(*header);
   if (decoder.raw(history_file_magic.size()) != history_file_magic) return in.corrupt("it is not a history");
   const std::uint16_t version = decoder.u16();
-  if (version == history_file_version) return {};
+  if (version == history_file_version || version == history_file_version_with_checkpoints) return version;
   return fail(Code::unsupported, "the file history of the snapshot has version " + std::to_string(version) +
-                                     ", this build reads version " + std::to_string(history_file_version) +
+                                     ", this build reads version " + std::to_string(history_file_version_with_checkpoints) +
                                      ": run a newer build");
 }
 
@@ -175,7 +180,8 @@ Result<> write_history_file(const VersionedMap& values, std::span<const kv::Leas
                             node::SnapshotWriter& writer, HistoryKeys keys) {
   if (auto ok = writer.begin(history_file_name); !ok) return ok;
   RecordWriter out(writer);
-  if (auto ok = out.begin(); !ok) return ok;
+  const bool has_checkpoints = std::ranges::any_of(leases, [](const auto& lease) { return lease.used != Duration{}; });
+  if (auto ok = out.begin(has_checkpoints); !ok) return ok;
   const VersionedMap::Numbers& numbers = values.numbers();
   out.add(Kind::numbers, [&](Encoder& to) {
     to.i64(numbers.revision.value);
@@ -194,6 +200,7 @@ Result<> write_history_file(const VersionedMap& values, std::span<const kv::Leas
       to.i64(lease.lease);
       to.i64(lease.seconds);
       to.i64(lease.renewed);
+      if (has_checkpoints) to.i64(lease.used.ns);
     });
   }
   if (keys == HistoryKeys::in_parts) return out.end();
@@ -222,8 +229,9 @@ Result<Contents> read_history_file(node::SnapshotReader& reader) {
   const Result<std::uint64_t> size = reader.size(history_file_name);
   if (!size) return fail(size);
   CheckedReader in(reader, history_file_name, *size);
-  if (auto ok = take_history_header(in); !ok) return fail(ok);
-  RecordReader records;
+  const Result<std::uint16_t> version = take_history_header(in);
+  if (!version) return fail(version);
+  RecordReader records(*version);
   while (true) {
     const Result<Bytes> word = in.take(4);
     if (!word) return fail(word);

@@ -4,12 +4,13 @@
 // the file is that of kv_file.h. Its bytes depend only on the commands that were applied. Numbers are little-endian;
 // `bytes` is a u32 length followed by that many bytes.
 //
-//   header  "zraft-kh", u16 1 (the format's version)
+//   header  "zraft-kh", u16 the format's version: 2 if a lease has a checkpoint, otherwise 1
 //   block   as in checked_file.h: records of kv_block_bytes, or a little more
 //   end     u32 0, u64 number of records, checksum; nothing follows
 //   record  numbers  1, i64 revision, i64 compacted revision (-1: none), u64 size of all changes ever
 //           moment   2, i64 cluster time, i64 revision at that time, u64 size of all changes before
-//           lease    3, i64 lease, i64 time to live in seconds, i64 index of its last renewal
+//           lease    3, i64 lease, i64 time to live in seconds, i64 index of its last renewal,
+//                    in version 2: i64 nanoseconds that it had used at its last checkpoint
 //           item     4, u64 revision, u64 created, u64 writes, u64 owner, bytes key, bytes value
 //           put      5, u64 revision, u64 owner, bytes key, bytes value
 //           delete   6, u64 revision, bytes key
@@ -29,6 +30,7 @@ namespace zraft::machines {
 constexpr const char* history_file_name = "history";
 constexpr BytesView history_file_magic = "zraft-kh";
 constexpr std::uint16_t history_file_version = 1;
+constexpr std::uint16_t history_file_version_with_checkpoints = 2;
 
 // Says where a snapshot keeps the items and changes: in this file, or in the files of part_files.h.
 enum class HistoryKeys : std::uint8_t { here, in_parts };

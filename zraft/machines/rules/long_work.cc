@@ -187,9 +187,12 @@ bool LongWork::is_long_query(BytesView query) const {
 
 std::vector<Bytes> LongWork::ends_of_leases(ClusterTime now, ClusterTime since) {
   std::vector<Bytes> commands;
-  for (const kv::LeaseState& lease : store_.leases().overdue(now, since)) {
-    commands.push_back(encode(kv::RevisionCommand(kv::EndLeases{{{.lease = lease.lease, .renewed = lease.renewed}}})));
+  LeaseTable::Due due = store_.leases().due(now, since, has_checkpoints_ && store_.version() >= versions::v13);
+  commands.reserve(due.ends.size() + 1);
+  for (const kv::EndLeases::Overdue& lease : due.ends) {
+    commands.push_back(encode(kv::RevisionCommand(kv::EndLeases{{lease}})));
   }
+  if (!due.checkpoints.leases.empty()) commands.push_back(encode(kv::RevisionCommand(std::move(due.checkpoints))));
   return commands;
 }
 

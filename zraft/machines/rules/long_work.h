@@ -14,6 +14,7 @@
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/kv/store.h"
+#include "zraft/machines/kv_limits.h"
 #include "zraft/machines/rules/held_states.h"
 #include "zraft/machines/store/memory_store.h"
 #include "zraft/node/large_state.h"
@@ -23,8 +24,8 @@ namespace zraft::machines {
 class LongWork final : public node::LargeState, public kv::Store {
  public:
   // Requires: the store, its holds and its reader outlive this object, and the store keeps its disk.
-  LongWork(MemoryStore& store, HeldStates& holds, ValueReader& values, std::size_t steps_max)
-      : store_(store), holds_(holds), values_(values), disk_(store.disk()), steps_max_(steps_max) {}
+  LongWork(MemoryStore& store, HeldStates& holds, ValueReader& values, const KvLimits& limits)
+      : store_(store), holds_(holds), values_(values), disk_(store.disk()), steps_max_(limits.steps_on_loop_max), has_checkpoints_(limits.has_lease_checkpoints) {}
 
   [[nodiscard]] bool is_long_command(BytesView command) const override;
   [[nodiscard]] bool is_long_expiry(node::SessionId session) const override;
@@ -69,6 +70,7 @@ class LongWork final : public node::LargeState, public kv::Store {
   ValueReader& values_;
   const std::shared_ptr<ValueDisk> disk_;
   const std::size_t steps_max_;
+  const bool has_checkpoints_;
 };
 
 }  // namespace zraft::machines

@@ -104,6 +104,12 @@ RevisionOutcome carry_out(Entry& entry, const EndLeases& ends) {
   return kv::Applied{entry.store.values().revision()};
 }
 
+RevisionOutcome carry_out(Entry& entry, const CheckpointLeases& checkpoints) {
+  if (entry.store.entry().version < versions::v13) return refusal_of(Refusal::Why::no_revisions, entry.store.values());
+  for (const auto& lease : checkpoints.leases) entry.store.leases().checkpoint(lease, entry.store.entry().time);
+  return kv::Applied{entry.store.values().revision()};
+}
+
 RevisionOutcome carry_out(Entry& entry, const Compact& compact) {
   VersionedMap& values = entry.store.values();
   if (compact.revision <= values.compacted()) return refusal_of(Refusal::Why::compacted, values);
@@ -253,7 +259,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadLeaseStart& query) {
     return refusal_of(Refusal::Why::lease_not_found, values);
   }
   return LeaseStart{.revision = values.revision(),
-                    .time = std::max(store.leases().renewed_at(query.lease), store.term_began())};
+                    .time = store.leases().start_of(query.lease, store.term_began())};
 }
 
 RevisionAnswer answer(const MemoryStore& store, const ReadLeases& query) {
