@@ -190,8 +190,8 @@ void FrontEnd::write_and_give_up() {
 }
 
 void FrontEnd::read_here() {
-  const kv::Revision least = std::max(life_->shown, shown_by_member_[node_]);
-  life_->group.read_here(nullptr, kv::ReadOverview{}, [this, least](const auto& answer) {
+  life_->group.read_here(nullptr, kv::ReadOverview{}, [this, shown = life_->shown, by_member = shown_by_member_[node_]](const auto& answer) {
+    const kv::Revision least = life_->group.status().is_cut_off() ? by_member : std::max(shown, by_member);
     const auto* overview = answer ? std::get_if<kv::Overview>(&*answer) : nullptr;
     ++counts_[overview == nullptr ? "revisions: local reads refused" : "revisions: local reads"];
     if (overview == nullptr) return;

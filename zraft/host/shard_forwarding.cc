@@ -15,7 +15,7 @@ namespace zraft::host {
 namespace {
 
 constexpr std::size_t signature_room = std::size_t{16} << 10;
-constexpr std::size_t renewals_bytes_max = (kv::RenewLeases::at_once * sizeof(std::int64_t)) + signature_room;
+constexpr std::size_t renewals_bytes_max = (kv::RenewLeases::at_once * sizeof(kv::LeaseUse)) + signature_room;
 
 // The last entry of the writes that a reply reports.
 raft::Index last_written(const net::Reply& reply) {
@@ -36,12 +36,15 @@ bool translate_refusal(net::Reply& reply) {
   return true;
 }
 
-// Otherwise a lease or a session would expire while its renewal waits behind large writes.
+// Otherwise a lease or a session would expire while a step of its renewal waits behind large writes.
 net::Forwarder::Lane lane_for(const net::RequestBody& request, const kv::StoreUsage& state) {
-  const auto* query = std::get_if<net::Query>(&request);
-  const bool renews = query != nullptr && state.has_revisions && query->data.size() <= renewals_bytes_max &&
-                      kv::is_renewing_query(kv::split_signed(query->data).message);
-  const bool is_urgent = renews || std::holds_alternative<net::KeepAlive>(request);
+  const auto is_for_lease = [&state](const auto* body) {
+    return body != nullptr && state.has_revisions && body->data.size() <= renewals_bytes_max &&
+           kv::is_urgent(kv::split_signed(body->data).message);
+  };
+  const bool is_urgent = std::holds_alternative<net::KeepAlive>(request) ||
+                         is_for_lease(std::get_if<net::Query>(&request)) ||
+                         is_for_lease(std::get_if<net::Propose>(&request));
   return is_urgent ? net::Forwarder::Lane::control : net::Forwarder::Lane::entries;
 }
 

@@ -167,6 +167,18 @@ bool is_renewing_query(BytesView bytes) {
   return is_revision_query(bytes) && bytes.substr(1).starts_with(renewal_number);
 }
 
+bool is_urgent(BytesView bytes) {
+  constexpr char renewal_number = 4;
+  static_assert(is_alternative<renewal_number, RevisionCommand, RenewLeases>);
+  if (!is_revision_query(bytes)) return is_revision_command(bytes) && bytes.substr(1).starts_with(renewal_number);
+  const auto is_one = []<class Kind>([[maybe_unused]] const Kind& any) {
+    if constexpr (Is<Kind, ReadLease>) return !any.wants_keys;
+    return Is<Kind, RenewLeases, Needs, ReadLeaseStart, ReadOverview>;
+  };
+  const Result<RevisionQuery> query = decode_revision_query(bytes);
+  return query && std::visit(is_one, *query);
+}
+
 bool is_revision_command(BytesView bytes) { return bytes.starts_with(command_tag); }
 bool is_revision_query(BytesView bytes) { return bytes.starts_with(query_tag); }
 

@@ -538,6 +538,8 @@ using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overvie
 [[nodiscard]] bool is_checkpoint(BytesView bytes);
 [[nodiscard]] bool is_hold(BytesView bytes);
 [[nodiscard]] bool is_renewing_query(BytesView bytes);
+// True for the commands and queries that renew a lease, precede that, or read its time. Their answers are small.
+[[nodiscard]] bool is_urgent(BytesView bytes);
 
 // Errors: bad_request for messages from a client, corrupt for messages from a server.
 [[nodiscard]] Result<RevisionCommand> decode_revision_command(BytesView bytes);

@@ -112,7 +112,7 @@ void Credentials::check_password_of_jwt(const Answers& call, bool asks_leader, T
     then(std::unexpected(status_of(kv::Denial::old_revision)));
   };
   group_.read_allowed(nullptr, kv::ReadAccounts{kv::ReadAccounts::Part::password, claims.user}, std::move(judge),
-                      asks_leader ? &MemberReads::ask_newest : &MemberReads::ask_here);
+                      asks_leader ? &MemberReads::ask_newest : &MemberReads::ask_local);
 }
 
 // --- simple tokens ---

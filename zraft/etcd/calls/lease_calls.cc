@@ -97,13 +97,14 @@ void tell_time_to_live(GroupClient& group, pb::LeaseTimeToLiveResponse answer,
 // The lease and its time are read together. If only the first read finds the lease, it has begun or ended in between.
 void time_to_live(ServedGroup& served, const pb::LeaseTimeToLiveRequest& request,
                   const Reply<pb::LeaseTimeToLiveResponse>& reply) {
+  using Passed = std::expected<LeaseRenewals::Passed, Status>;
   struct Time {
-    std::optional<LeaseRenewals::Passed> passed;         // empty: it is on its way
-    MoveOnlyFunction<void(LeaseRenewals::Passed)> then;  // waits for it
+    std::optional<Passed> passed;      // empty: it is on its way
+    Then<LeaseRenewals::Passed> then;  // waits for it
   };
   const std::int64_t id = request.id();
   const auto time = std::make_shared<Time>();
-  served.leases.ask_passed(id, [time](LeaseRenewals::Passed passed) {
+  served.leases.ask_passed(id, [time](const Passed& passed) {
     time->passed = passed;
     if (time->then) time->then(passed);
   });
@@ -119,15 +120,16 @@ void time_to_live(ServedGroup& served, const pb::LeaseTimeToLiveRequest& request
         const auto* found = std::get_if<kv::Leases>(&*read);
         if (found == nullptr) return tell_time_to_live(group, std::move(answer), keys, reply);
         answer.set_grantedttl(found->leases.at(0).seconds);
-        auto tell = [&group, answer, lease = found->leases.at(0), keys, reply](LeaseRenewals::Passed passed) mutable {
-          answer.set_ttl(LeaseRenewals::seconds_left(lease, passed));
+        auto tell = [&group, answer, lease = found->leases.at(0), keys, reply](const Passed& passed) mutable {
+          if (!passed) return reply.refuse(passed.error());
+          answer.set_ttl(LeaseRenewals::seconds_left(lease, *passed));
           tell_time_to_live(group, std::move(answer), keys, reply);
         };
-        time->then = [&leases, id, tell](LeaseRenewals::Passed passed) mutable {
-          passed ? tell(passed) : leases.ask_passed(id, tell);
+        time->then = [&leases, id, tell](const Passed& passed) mutable {
+          passed && !*passed ? leases.ask_passed(id, tell) : tell(passed);
         };
         if (time->passed) time->then(*time->passed);
-      });
+      }, request.keys() ? &MemberReads::ask_newest : &MemberReads::ask_leader_keyless);
 }
 
 struct LeaseList {
@@ -185,7 +187,7 @@ class KeepAliveCall final : public Call {
     return command;
   }
   // The node renews the leases of all clients in one request under its own name, so it checks each client's rights
-  // first.
+  // first. Neither check waits for entries that this node's member lacks.
   void check_waiting() {
     const auto next = unchecked_ | std::views::take(checked_at_once);
     const Renewals renewals(next.begin(), next.end());
@@ -193,7 +195,7 @@ class KeepAliveCall final : public Call {
                            [this, life = lifetime_.watch(), renewals](const Result<Audited>& may) {
                              if (life.is_over()) return;
                              may ? admit(renewals) : answers_->finish(status_of(may.error()));
-                           });
+                           }, &MemberReads::ask_even_if_lagging);
   }
   void admit(const Renewals& renewals) {
     group_.callers().admit(*answers_, kv::needs_of(command_of(renewals)),
@@ -204,7 +206,7 @@ class KeepAliveCall final : public Call {
                              for (const Renewal& one : renewals) renew(one.lease, one.share);
                              unchecked_.erase(unchecked_.begin(), unchecked_.begin() + std::ssize(renewals));
                              if (!unchecked_.empty()) check_waiting();
-                           });
+                           }, &MemberReads::ask_here_keyless);
   }
   void renew(std::int64_t id, const node::Allowance::Share& share) {
     leases_.renew(id, [this, life = lifetime_.watch(), id, share](auto seconds) {

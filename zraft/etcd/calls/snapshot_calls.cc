@@ -50,6 +50,8 @@ Bytes key_of_change(kv::Revision revision, std::uint32_t number) {
   return key;
 }
 
+const Status was_cut_off{Status::Code::unavailable, "this member lags, and has lost its leader; try again"};
+
 class SnapshotCall final : public Call {
  public:
   SnapshotCall(GroupClient& group, std::shared_ptr<Answers> answers, node::Allowance snapshots)
@@ -174,6 +176,7 @@ void SnapshotCall::read_accounts() {
   group_.read_here(answers_.get(), kv::ReadAccounts{}, [this, life = lifetime_.watch()](auto answer) {
     if (life.is_over()) return;
     if (!answer && !group_.callers().lacks_accounts(answer.error())) return answers_->finish(answer.error());
+    if (answer && revision_in(*answer) < revision_) return answers_->finish(was_cut_off);
     if (auto* found = answer ? std::get_if<kv::AccountsRead>(&*answer) : nullptr)
       accounts_ = std::move(found->accounts);
     read_leases(-1);
@@ -201,6 +204,7 @@ Bytes SnapshotCall::record_of(kv::MvccKeyValue&& item) {
 
 void SnapshotCall::read_leases(kv::Renewal after) {
   auto take = expect<kv::Leases>([this](const kv::Leases& page) {
+    if (page.revision < revision_) return answers_->finish(was_cut_off);
     for (const kv::LeaseState& lease : page.leases) leases_[static_cast<std::uint64_t>(lease.lease)] = lease.seconds;
     page.is_last_page() ? read_keys(Bytes(kv::no_end)) : read_leases(page.leases.back().renewed);
   });

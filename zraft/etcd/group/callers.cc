@@ -54,12 +54,12 @@ std::vector<std::int64_t> take_leases(net::RequestBody& request) {
 
 }  // namespace
 
-void Callers::check(const Answers* caller, net::RequestBody request, Checked then) {
+void Callers::check(const Answers* caller, net::RequestBody request, Checked then, MemberReads::Ask ask) {
   const node::Principal* client = caller == nullptr ? nullptr : caller->client();
   if (client == nullptr || options_.authorise == nullptr) return then(nullptr);
   std::vector<std::int64_t> leases = needs_check(caller) ? take_leases(request) : std::vector<std::int64_t>();
   if (leases.empty()) return options_.authorise(*client, caller->remote(), std::move(request), std::move(then));
-  const Sender sender{*client, caller->remote()};
+  const Sender sender{*client, caller->remote(), ask};
   Checked check_rest = [this, sender, request = std::move(request),
                         then = std::move(then)](Result<Audited> may) mutable {
     may ? options_.authorise(sender.client, sender.from, std::move(request), std::move(then)) : then(std::move(may));
@@ -125,7 +125,7 @@ void Callers::check_leases(const Sender& sender, std::vector<std::int64_t> lease
     check_portions(sender, *keys, /*deletes=*/true, std::move(go_on));
   };
   ask_as(identify(nullptr), encode(kv::RevisionQuery(query)), loop_.now() + options_.request_time(),
-         &MemberReads::ask_here, std::move(take));
+         sender.ask, std::move(take));
 }
 
 void Callers::check_portions(const Sender& sender, std::span<const Bytes> keys, bool deletes, Checked then) const {
@@ -181,9 +181,9 @@ void Callers::ask_as(const kv::Caller& who, Bytes&& query, Instant deadline, Mem
   send_as<kv::RevisionAnswer>(who, std::move(query), send, std::move(then));
 }
 
-void Callers::admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admitted> then) {
+void Callers::admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admitted> then, MemberReads::Ask ask) {
   ask_as(identify(&caller), encode(kv::RevisionQuery(needs)), options_.deadline_of(&caller, loop_.now()),
-         &MemberReads::ask_here, [this, then = std::move(then)](StoreAnswer answer) mutable {
+         ask, [this, then = std::move(then)](StoreAnswer answer) mutable {
            if (!answer && !lacks_accounts(answer.error())) return then(std::unexpected(std::move(answer.error())));
            const auto* admitted = answer ? std::get_if<kv::Admitted>(&*answer) : nullptr;
            if (admitted != nullptr) reads_.note_authentication(admitted->is_on);
@@ -196,7 +196,11 @@ void Callers::admit_to_status(const Answers& caller, Then<kv::Admitted> then) {
   const Bytes query = kv::signed_by(who, encode(kv::RevisionQuery(kv::Needs{.rank = kv::Needs::Rank::user})));
   reads_.ask_stale(Bytes(query), options_.deadline_of(&caller, loop_.now()),
                    [this, kind = who.kind, query, then = std::move(then)](StoreAnswer answer) mutable {
-                     if (answer || !answer.error().denial) return then(kv::Admitted());
+                     if (answer) return then(kv::Admitted());
+                     if (!answer.error().denial) {
+                       const bool is_unknown = status_.has_member() && reads_.may_have_authentication();
+                       return is_unknown ? then(std::unexpected(std::move(answer.error()))) : then(kv::Admitted());
+                     }
                      if (kind != kv::Caller::Kind::token) return then(std::unexpected(std::move(answer.error())));
                      // This member may lag and not know the token yet, so the leader decides.
                      reads_.ask_leader(Bytes(query), loop_.now() + options_.request_time(),

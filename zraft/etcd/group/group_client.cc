@@ -173,6 +173,20 @@ void GroupClient::write_patiently(const Answers* caller, const kv::RevisionComma
   send(nullptr, callers_.identify(caller), encode(command), loop_.now() + patient_time, nullptr, std::move(then));
 }
 
+void GroupClient::write_at_least_once(const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then) {
+  const Instant deadline = loop_.now() + options_.request_time();
+  const auto attempt = [this, deadline](Bytes&& message, Then<kv::RevisionOutcome>&& done) {
+    auto take = [this, done = std::move(done)](const client::Repeated& told) mutable {
+      const auto* data = std::get_if<net::Data>(&told.reply.body);
+      auto result = decode({.error = told.reply.error, .data = data == nullptr ? Bytes() : data->data});
+      if (result) std::visit([this](auto& any) { any.revision = reads_.told(); }, *result);
+      done(std::move(result));
+    };
+    client_.repeat({.body = net::Propose{options_.name, std::move(message)}, .deadline = deadline, .refresh = nullptr, .done = std::move(take)});
+  };
+  callers_.send_as<kv::RevisionOutcome>(callers_.identify(nullptr), encode(command), attempt, std::move(then));
+}
+
 void GroupClient::send(const Answers* caller, const kv::Caller& who, Bytes&& command, Instant deadline, Audited audited,
                        Then<kv::RevisionOutcome>&& then) {
   const bool has_left = caller != nullptr && caller->has_call_ended();
@@ -226,17 +240,23 @@ void GroupClient::close_session_later() {
   });
 }
 
-void GroupClient::take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome>& then) {
+std::expected<kv::RevisionOutcome, Status> GroupClient::decode(const client::Outcome& outcome) {
   if (outcome.error.code != Code::ok) {
     ++failed_writes_;
     // Clients of etcd know this error by its exact text.
-    if (outcome.error == client::WriteLimit::refusal()) return then(std::unexpected(statuses::too_many_requests));
+    if (outcome.error == client::WriteLimit::refusal()) return std::unexpected(statuses::too_many_requests);
     status_.doubt();
-    return then(std::unexpected(status_of(outcome.error)));
+    return std::unexpected(status_of(outcome.error));
   }
   auto result = kv::decode_revision_outcome(outcome.data);
-  if (!result) return then(std::unexpected(status_of(result.error())));
-  if (const auto* denied = std::get_if<kv::Denied>(&*result)) return then(std::unexpected(reads_.take_denial(*denied)));
+  if (!result) return std::unexpected(status_of(result.error()));
+  if (const auto* denied = std::get_if<kv::Denied>(&*result)) return std::unexpected(reads_.take_denial(*denied));
+  return std::move(*result);
+}
+
+void GroupClient::take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome>& then) {
+  auto result = decode(outcome);
+  if (!result) return then(std::move(result));
   reads_.note_told(revision_in(*result));
   const auto* refusal = std::get_if<kv::Refusal>(&*result);
   const bool needs_alarm = options_.raises_alarm && refusal != nullptr && refusal->why == kv::Refusal::Why::no_space;
@@ -262,12 +282,18 @@ void GroupClient::read_allowed(const Answers* caller, const kv::RevisionQuery& q
 }
 
 void GroupClient::read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
-  check_and_ask(caller, query, &MemberReads::ask_here, std::move(then));
+  check_and_ask(caller, query, &MemberReads::ask_local, std::move(then));
 }
 
+// A watch from now on must not get a write that was answered here, even if this member lacks it and is cut off.
 void GroupClient::read_start_of_watch(Then<kv::RevisionAnswer> then) {
   begin(loop_.now() + options_.request_time(), [this, then = std::move(then)](auto begun) mutable {
-    begun ? read_here(nullptr, kv::ReadOverview{}, std::move(then)) : then(std::unexpected(std::move(begun.error())));
+    if (!begun) return then(std::unexpected(std::move(begun.error())));
+    read_here(nullptr, kv::ReadOverview{}, [this, told = reads_.told(), then = std::move(then)](StoreAnswer answer) mutable {
+      auto* const overview = answer ? std::get_if<kv::Overview>(&*answer) : nullptr;
+      if (overview != nullptr && status_.is_cut_off()) overview->revision = std::max(overview->revision, told);
+      then(std::move(answer));
+    });
   });
 }
 
@@ -279,7 +305,7 @@ void GroupClient::ask_hold(const kv::Hold& hold, Then<kv::RevisionAnswer> then) 
 
 void GroupClient::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
   callers_.ask_as(callers_.identify(nullptr), encode_for_any_build(std::move(query)),
-                  loop_.now() + options_.request_time(), &MemberReads::ask_here, std::move(then));
+                  loop_.now() + options_.request_time(), &MemberReads::ask_local, std::move(then));
 }
 
 // Reads a known revision without waiting: a restarted member knows no entry with a change, and would wait in vain.
@@ -320,7 +346,7 @@ void GroupClient::check_and_ask(const Answers* caller, const kv::RevisionQuery& 
 // A local read does not begin the history, because that needs a leader.
 void GroupClient::begin_and_ask(const kv::Caller& who, Bytes&& query, Instant deadline, MemberReads::Ask ask,
                                 Then<kv::RevisionAnswer> then) {
-  if (history_ == History::begun || ask == &MemberReads::ask_here) {
+  if (history_ == History::begun || ask == &MemberReads::ask_here || ask == &MemberReads::ask_local) {
     return callers_.ask_as(who, std::move(query), deadline, ask, std::move(then));
   }
   begin(deadline, [this, who, query = std::move(query), deadline, ask, then = std::move(then)](auto begun) mutable {

@@ -32,13 +32,16 @@ class GroupClient {
                      Then<kv::RevisionOutcome> then);
   // Like write(), but retries after the call has ended and through a loss of quorum. `caller` only names the writer.
   void write_patiently(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
+  // For a command of this node that may be applied twice, and whose outcome has no keys. It needs no session, and so
+  // does not wait behind this node's other writes.
+  void write_at_least_once(const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
 
   // Linearizable read: sees every write that was acknowledged before.
   void read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
   // Like read(), or in another way, but skips Callers::check().
   void read_allowed(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
                     MemberReads::Ask ask = &MemberReads::ask_newest);
-  // Local read, which needs no leader: see MemberReads::ask_here().
+  // Local read, which needs no leader: see MemberReads::ask_local().
   void read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
   // Begins the history, and reads a kv::Overview here.
   void read_start_of_watch(Then<kv::RevisionAnswer> then);
@@ -100,6 +103,7 @@ class GroupClient {
                 Then<kv::RevisionOutcome>&& then);
   std::uint64_t submit(Bytes&& command, Instant deadline, bool is_own, client::Done done);
   void close_session_later();
+  [[nodiscard]] std::expected<kv::RevisionOutcome, Status> decode(const client::Outcome& outcome);
   void take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome>& then);
 
   void check_and_ask(const Answers* caller, const kv::RevisionQuery& query, MemberReads::Ask ask,

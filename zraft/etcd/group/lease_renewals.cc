@@ -60,30 +60,36 @@ void LeaseRenewals::renew_waiting() {
     renew_waiting();
   };
   if (!group_.status().store_has(versions::v12)) return group_.write(nullptr, std::move(request), std::move(then));
-  group_.read_allowed(nullptr, std::move(request), std::move(then), &MemberReads::ask_leader);
+  group_.read_allowed(nullptr, std::move(request), std::move(then), &MemberReads::ask_leader_keyless);
 }
 
 void LeaseRenewals::write_late(Renewals late) {
   if (late.empty()) return;
   kv::RenewLeases request = request_for(late);
-  group_.write(nullptr, std::move(request),
+  group_.write_at_least_once(std::move(request),
                [life = lifetime_.watch(), late = std::move(late)](const auto& outcome) mutable {
                  if (!life.is_over()) tell(std::move(late), outcome);
                });
 }
 
-void LeaseRenewals::ask_passed(std::int64_t lease, MoveOnlyFunction<void(Passed)> then) {
+void LeaseRenewals::ask_passed(std::int64_t lease, Then<Passed> then) {
   group_.client().repeat(
       {.body = net::Query{.group = group_.options().name, .data = encode(kv::RevisionQuery(kv::ReadLeaseStart{lease}))},
-       .deadline = group_.loop().now() + group_.options().patience() * 2,
+       .deadline = group_.loop().now() + group_.options().request_time(),
        .refresh = nullptr,
-       .done = [life = lifetime_.watch(), then = std::move(then)](const client::Repeated& told) mutable {
+       .done = [this, life = lifetime_.watch(), then = std::move(then)](const client::Repeated& told) mutable {
          if (life.is_over()) return;
+         const Error& error = told.reply.error;
+         if (error.code == Code::bad_request && !group_.status().store_has(versions::v10)) return then(Duration{});
          const auto* data = std::get_if<net::Data>(&told.reply.body);
-         const auto answer = kv::decode_revision_answer(data == nullptr ? BytesView() : BytesView(data->data));
-         if (!answer || data == nullptr) return then(Duration{});
+         if (error.code != Code::ok) return then(std::unexpected(status_of(error)));
+         if (data == nullptr) return then(std::unexpected(statuses::timed_out));
+         const auto answer = kv::decode_revision_answer(data->data);
+         if (!answer) return then(std::unexpected(status_of(answer.error())));
          const auto* start = std::get_if<kv::LeaseStart>(&*answer);
          if (start == nullptr) return then(std::nullopt);
+         // A member that has stopped leading since it confirmed the read tells no time.
+         if (data->time == ClusterTime{} && start->time != ClusterTime{}) return then(std::unexpected(statuses::timed_out));
          then(Duration::nanoseconds(std::max<std::int64_t>(data->time.ns - start->time.ns, 0)));
        }});
 }

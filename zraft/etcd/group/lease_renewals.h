@@ -24,10 +24,10 @@ class LeaseRenewals {
     std::int64_t seconds = 0;   // the time to live; 0: there is no such lease
   };
   void renew(std::int64_t lease, Then<Renewed> then);
-  // Asks the leader for the time since the last renewal. Empty: there is no such lease. 0 if the leader does not say
-  // when the time began, as one of version 5.
+  // Asks the leader for the time since the last renewal. Empty: there is no such lease. 0 from a leader of a build
+  // before version 10, which cannot tell.
   using Passed = std::optional<Duration>;
-  void ask_passed(std::int64_t lease, MoveOnlyFunction<void(Passed)> then);
+  void ask_passed(std::int64_t lease, Then<Passed> then);
   // The full seconds until the lease ends, if it is not renewed.
   [[nodiscard]] static std::int64_t seconds_left(const kv::LeaseState& lease, Passed passed);
 

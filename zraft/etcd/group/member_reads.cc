@@ -23,6 +23,15 @@ BytesView data_of(const net::Reply& reply) {
 
 }  // namespace
 
+MemberReads::MemberReads(node::Loop& loop, client::AsyncClient& client, const GroupOptions& options,
+                         MemberStatus& status)
+    : loop_(loop), client_(client), options_(options), status_(status) {
+  status_.listen(lifetime_.watch(), [this] {
+    if (!status_.is_cut_off()) return;
+    for (auto& [number, read] : forwarded_) take_back(number, read);
+  });
+}
+
 // How long this node's member may try, so that the leader has time to answer instead.
 Instant MemberReads::end_of_try(Instant deadline) const {
   const Instant now = loop_.now();
@@ -48,12 +57,70 @@ void MemberReads::ask_leader(Bytes&& query, Instant deadline, Then<kv::RevisionA
 
 // A bounded read with the longest bound contacts the leader only once after the member starts. An unknown token is
 // retried at the leader, because the member may lag.
+void MemberReads::ask_member_or(Ask other, Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then, bool may_lag) {
+  auto take = [this, other, deadline, query, then = std::move(then)](std::optional<StoreAnswer> answer) mutable {
+    const bool is_final = answer && (*answer || answer->error().denial != kv::Denial::invalid_token);
+    is_final ? then(std::move(*answer)) : (this->*other)(std::move(query), deadline, std::move(then));
+  };
+  ask_member(std::move(query), net::Consistency::bounded, end_of_try(deadline), std::move(take), may_lag);
+}
+
 void MemberReads::ask_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
-  ask_member(Bytes(query), net::Consistency::bounded, end_of_try(deadline),
-             [this, deadline, query, then = std::move(then)](std::optional<StoreAnswer> answer) mutable {
-               const bool is_final = answer && (*answer || answer->error().denial != kv::Denial::invalid_token);
-               is_final ? then(std::move(*answer)) : ask_leader(std::move(query), deadline, std::move(then));
-             });
+  ask_member_or(&MemberReads::ask_leader, std::move(query), deadline, std::move(then));
+}
+
+void MemberReads::ask_local(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  ask_member_or(&MemberReads::forward_local, std::move(query), deadline, std::move(then));
+}
+
+void MemberReads::ask_even_if_lagging(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  ask_member_or(&MemberReads::ask_leader, std::move(query), deadline, std::move(then), /*may_lag=*/true);
+}
+
+void MemberReads::ask_here_keyless(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  ask_member_or(&MemberReads::ask_leader_keyless, std::move(query), deadline, std::move(then));
+}
+
+// This node's member usually has the leader's revision when the answer arrives. It gets a moment to say so.
+void MemberReads::ask_leader_keyless(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  if (!status_.has_member() || status_.leads()) return ask_leader(std::move(query), deadline, std::move(then));
+  auto take = [this, then = std::move(then)](const client::Outcome& outcome) mutable {
+    if (outcome.error.code != Code::ok) status_.doubt();
+    StoreAnswer answer = decode(outcome.error, outcome.data);
+    if (!answer || revision_in(*answer) <= told()) return then(std::move(answer));
+    ask_member(encode(kv::RevisionQuery(kv::ReadOverview{})), net::Consistency::bounded,
+               loop_.now() + options_.patience() / share_of_lagging_member,
+               [this, answer = std::move(answer), then = std::move(then)](const auto& /*overview*/) mutable {
+                 std::visit([this](auto& any) { any.revision = told(); }, *answer);
+                 then(std::move(answer));
+               });
+  };
+  client_.query(std::move(query), net::Consistency::linearizable, deadline, std::move(take));
+}
+
+void MemberReads::forward_local(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  const std::uint64_t number = ++last_forwarded_;
+  Forwarded& read = forwarded_.try_emplace(number, query, std::move(then)).first->second;
+  read.request = client_.query(std::move(query), net::Consistency::linearizable, deadline,
+                               [this, number](const client::Outcome& outcome) {
+                                 auto ended = forwarded_.extract(number);
+                                 if (outcome.error.code != Code::ok) status_.doubt();
+                                 if (ended) ended.mapped().then(take_answer(outcome.error, outcome.data));
+                               });
+  if (status_.is_cut_off()) take_back(number, read);
+}
+
+// A refusal or denial may only show what the member lacks, such as a revision or a token. That needs the leader.
+void MemberReads::take_back(std::uint64_t number, Forwarded& read) {
+  if (std::exchange(read.asks_member, true)) return;
+  const auto take = [this, number](std::optional<StoreAnswer> answer) {
+    if (!status_.is_cut_off() || !answer || !*answer || std::holds_alternative<kv::Refusal>(**answer)) return;
+    auto ended = forwarded_.extract(number);
+    if (!ended) return;
+    client_.cancel(ended.mapped().request);
+    ended.mapped().then(std::move(*answer));
+  };
+  ask_member(std::move(read.query), net::Consistency::bounded, loop_.now() + options_.patience(), take, /*may_lag=*/true);
 }
 
 void MemberReads::ask_stale(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
@@ -83,20 +150,21 @@ void MemberReads::ask_after_change(Bytes&& query, Instant deadline, Then<kv::Rev
 }
 
 void MemberReads::ask_member(Bytes&& query, net::Consistency consistency, Instant deadline,
-                             MoveOnlyFunction<void(std::optional<StoreAnswer>)> then) {
+                             MoveOnlyFunction<void(std::optional<StoreAnswer>)> then, bool may_lag) {
   net::Query request{.group = options_.name,
                      .consistency = consistency,
                      .data = std::move(query),
                      .staleness_max_ms = consistency == net::Consistency::bounded ? UINT32_MAX : 0};
   client_.ask(options_.own_address, std::move(request), deadline,
-              [this, least = shown_.told, then = std::move(then)](const net::Reply& reply) mutable {
+              [this, may_lag, least = shown_.told, then = std::move(then)](const net::Reply& reply) mutable {
                 // An error of the state machine has Data too, and counts as an answer: every member would agree.
                 std::optional<StoreAnswer> answer;
                 if (std::holds_alternative<net::Data>(reply.body)) answer = take_answer(reply);
                 const kv::Revision revision = answer && *answer ? revision_in(**answer) : 0;
                 shown_.applied_here = std::max(shown_.applied_here, revision);
-                if (revision != 0 && revision < least) answer.reset();
-                answer ? status_.note_current() : status_.doubt();
+                const bool lags = revision != 0 && revision < least;
+                answer && !lags ? status_.note_current() : status_.doubt();
+                if (lags && !may_lag) answer.reset();
                 then(std::move(answer));
               });
 }

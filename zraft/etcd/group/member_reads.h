@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Chooses the member that answers a query, and remembers what the answers have shown of the store. The revision that
-// clients see at a node never falls, not even when the node restarts:
+// clients see at a node does not fall, not even when the node restarts:
 //   1. A member answers only after a leader has confirmed its state, once after each start.
 //   2. The answer to a write waits until this node's member has applied it too (host::Group::should_await). So this
 //      member can go on without a majority.
 //   3. If this node's member still lags, the leader answers, or the request fails.
+//   4. An answer of the leader that has no keys, such as that to a renewal, names no revision that this member lacks.
+// The one exception: if a member lags (3) and is then cut off, it serves local reads from the state that it has.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <variant>
 #include <vector>
@@ -30,8 +33,7 @@ template <class Message>
 class MemberReads {
  public:
   // Requires: the references outlive this object, and no callback of `client` runs after it.
-  MemberReads(node::Loop& loop, client::AsyncClient& client, const GroupOptions& options, MemberStatus& status)
-      : loop_(loop), client_(client), options_(options), status_(status) {}
+  MemberReads(node::Loop& loop, client::AsyncClient& client, const GroupOptions& options, MemberStatus& status);
 
   // --- the ways of a query ---
 
@@ -40,13 +42,20 @@ class MemberReads {
   void ask_leader(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Sees what this node has applied, and told(). If this node has no member, or its member lags, the leader answers.
   void ask_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  // Like ask_here(), but a member that is cut off answers even if it lags.
+  void ask_local(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  // Like ask_here(), but a member that lags answers too.
+  void ask_even_if_lagging(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  // Like ask_leader() and ask_here(), for an answer without keys: rule 4 above.
+  void ask_leader_keyless(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_here_keyless(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Asks this node's member, whatever its state, and nobody else. The revision of the answer does not count as told.
   void ask_stale(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Waits until halfway to the deadline for a change after answered(). If this node's member lags, waits at the leader.
   void ask_after_change(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  // `then` gets nothing if this node's member times out, or answers with a revision that is too old.
+  // `then` gets nothing if this node's member times out, or answers with a revision that is too old and not `may_lag`.
   void ask_member(Bytes&& query, net::Consistency consistency, Instant deadline,
-                  MoveOnlyFunction<void(std::optional<StoreAnswer>)> then);
+                  MoveOnlyFunction<void(std::optional<StoreAnswer>)> then, bool may_lag = false);
 
   // --- what the answers have shown ---
 
@@ -74,6 +83,17 @@ class MemberReads {
     bool may_have_authentication = false;
   };
 
+  // A local read that the leader is asked for.
+  struct Forwarded {
+    Bytes query;
+    Then<kv::RevisionAnswer> then;
+    client::RequestNumber request = {};
+    bool asks_member = false;
+  };
+
+  void ask_member_or(Ask other, Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then, bool may_lag = false);
+  void forward_local(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void take_back(std::uint64_t number, Forwarded& read);
   [[nodiscard]] StoreAnswer decode(const Error& error, BytesView data);
   [[nodiscard]] StoreAnswer take_answer(const Error& error, BytesView data);
   [[nodiscard]] StoreAnswer take_answer(const net::Reply& reply);
@@ -84,6 +104,9 @@ class MemberReads {
   const GroupOptions& options_;
   MemberStatus& status_;
   Shown shown_;
+  std::map<std::uint64_t, Forwarded> forwarded_;
+  std::uint64_t last_forwarded_ = 0;
+  node::Lifetime lifetime_;
 };
 
 }  // namespace zraft::etcd

@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "zraft/etcd/group/notes.h"
+#include "zraft/raft/quorum.h"
 
 namespace zraft::etcd {
 namespace {
@@ -14,6 +15,7 @@ constexpr Duration check_pause = Duration::seconds(1);
 constexpr Duration check_pause_while_lagging = Duration::milliseconds(200);
 constexpr Duration time_for_report = Duration::seconds(120);  // the host answers after half of it
 constexpr std::int64_t silent_requests_max = 3;
+constexpr std::int64_t timeouts_of_election = 3;
 
 }  // namespace
 
@@ -33,6 +35,15 @@ std::string MemberStatus::leader_problem() const {
 std::string MemberStatus::problem() const {
   if (std::string why = leader_problem(); !why.empty()) return why;
   return has_member() && !is_current_ ? "this member of the group " + options_.name + " is catching up" : "";
+}
+
+bool MemberStatus::is_cut_off() const {
+  if (!has_member() || !leaderless_since_) return false;
+  const auto is_reached = [this](raft::NodeId id) {
+    return id == member_.self || std::ranges::count(member_.contacts, id, &net::Contact::id) != 0;
+  };
+  return loop_.now() - *leaderless_since_ >= options_.patience() * timeouts_of_election ||
+         !raft::is_quorum(member_.membership, is_reached);
 }
 
 void MemberStatus::listen(node::Lifetime::Watch life, std::function<void()> listener) {
@@ -82,6 +93,7 @@ bool MemberStatus::take(const net::Reply& reply) {
     doubt();
   }
   member_ = there;
+  leaderless_since_ = there.leader.empty() ? std::optional(leaderless_since_.value_or(loop_.now())) : std::nullopt;
   cluster_id_ = cluster_note_of(there).id;
   if (reply.leader.empty()) client_.learn(*status);  // otherwise the leader is not where the membership says
   return true;

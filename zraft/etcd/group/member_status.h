@@ -47,6 +47,8 @@ class MemberStatus {
   [[nodiscard]] bool is_current() const { return is_current_; }
   // The member also applies what is committed.
   [[nodiscard]] bool follows() const { return has_member() && is_current_ && !is_stalled_ && member_.problem.empty(); }
+  // The member knows no leader, and not just for an election: it reaches no quorum, or has been without one for long.
+  [[nodiscard]] bool is_cut_off() const;
   // The store has the features of this version of a group (base/versions.h).
   [[nodiscard]] bool store_has(std::uint16_t version) const {
     return member_.has_revisions && member_.version >= version;
@@ -90,6 +92,7 @@ class MemberStatus {
   std::uint64_t cluster_id_ = 0;
   std::uint64_t generation_ = 0;
   std::optional<Instant> silent_since_;  // since when no member tells its status
+  std::optional<Instant> leaderless_since_;
   std::size_t others_failed_ = 0;        // requests in a row for the status of another node's member
 
   bool is_current_ = false;
