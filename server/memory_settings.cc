@@ -89,8 +89,7 @@ void leave_room_for_peers(host::EmbedOptions& fitted, const host::EmbedOptions& 
 
 std::uint64_t memory_for_store(std::uint64_t bytes) { return bytes * quota_share; }
 
-// A request is in memory up to five times on its way into the store. At a start, each shard reads one file of its
-// log at a time.
+// At a start, each shard reads one file of its log at a time.
 Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory, std::vector<std::string>& notes) {
   if (memory < memory_min) {
     return fail(Code::bad_request, "this node may use " + mebibytes_of(memory) + " of memory, and needs at least " +
@@ -99,11 +98,11 @@ Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory, std::v
   const Fitting fit(memory, notes);
   const Settings usual;
   const Settings configured = with_room_for_etcd(settings);
-  const std::uint64_t request = std::max(memory / 16, 2 * mebibyte);
+  const std::uint64_t request = host::request_bytes_for(memory);
   fit.limit("etcd_request_bytes_max", settings.etcd.request_bytes, usual.etcd.request_bytes, request);
   fit.limit("etcd_operations_max", settings.etcd.operations, usual.etcd.operations, etcd::operations_for(memory));
   host::Options& given = settings.host.host;
-  fit.limit("command_bytes_max", given.command_bytes_max, usual.host.host.command_bytes_max, request + 2 * mebibyte);
+  fit.limit("command_bytes_max", given.command_bytes_max, usual.host.host.command_bytes_max, host::command_bytes_for(memory));
   fit.limit(
       "max_segment_size", given.max_segment_size, usual.host.host.max_segment_size,
       std::max<std::uint64_t>(std::max(memory, small_memory / 2) / 8 / settings.host.shards / mebibyte, 1) * mebibyte);

@@ -159,8 +159,8 @@ Result<> ShardWorld::open(const EmbedOptions& options, std::size_t number, std::
   }
   // The links of other nodes count too: they need room for a command, and for the chunks of two snapshots.
   const HostMemory* const memory = options.host.memory.get();
-  const std::size_t command =
-      std::max(options.host.command_bytes_max, memory == nullptr ? 0 : memory->command_bytes_of_peers);
+  std::size_t command = options.host.command_bytes_max;
+  if (memory != nullptr) command = std::max({command, memory->command_bytes_of_peers, memory->command_bytes_max()});
   const node::Allowance inbound(memory == nullptr ? nullptr : memory->account,
                                 {.kind = node::MemoryKind::buffers,
                                  .eighths = 2,

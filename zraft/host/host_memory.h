@@ -7,6 +7,7 @@
 // that writes much delays no other, and a quiet one keeps no memory that is needed.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <memory>
@@ -37,8 +38,16 @@ struct HostMemory {
 
   [[nodiscard]] bool are_logs_long() const { return logs.used() > logs.size() / 2; }
   [[nodiscard]] bool has_room_for_member() const;
+  // The largest command that this node has the memory for, whatever its settings. 0 without an account.
+  [[nodiscard]] std::size_t command_bytes_max() const;
 };
 [[nodiscard]] std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAccount>& account);
+
+// A request is in memory up to five times on its way into the store.
+constexpr std::uint64_t request_bytes_for(std::uint64_t memory) { return std::max(memory / 16, std::uint64_t{2} << 20); }
+constexpr std::uint64_t command_bytes_for(std::uint64_t memory) {
+  return request_bytes_for(memory) + (std::uint64_t{2} << 20);
+}
 
 // Runs on the loop of the member.
 class MemberMemory {

@@ -222,6 +222,7 @@ class Shard {
 
   // --- shard_forwarding.cc ---
   [[nodiscard]] bool may_forward(const net::Request& request) const;
+  [[nodiscard]] bool can_carry(std::size_t command_bytes) const;
   void forward(Group& group, net::Request&& request, Instant deadline, Answer answer);
 
   // --- shard_requests.cc ---
@@ -245,7 +246,7 @@ class Shard {
   void on(net::CancelWatch&& body, Instant deadline, Answer answer);
   void watch(net::Watch&& body, session::WatchId id, Instant deadline, Answer answer);
   void propose(Group& group, const session::Entry& entry, const std::string& client, Instant deadline, Answer answer,
-               Piece command = {});
+               Piece command = {}, bool is_admitted = false);
   [[nodiscard]] Group* find(const std::string& group);
   [[nodiscard]] Group* member_for(const net::RequestBody& request);
   // Calls `then` once the store of the group, which may be null, has said whether the client may do everything.

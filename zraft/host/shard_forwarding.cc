@@ -9,11 +9,14 @@
 
 #include "zraft/host/shard.h"
 #include "zraft/kv/revisions.h"
+#include "zraft/net/frame.h"
 #include "zraft/net/peer_mesh.h"
+#include "zraft/node/refusals.h"
 
 namespace zraft::host {
 namespace {
 
+constexpr std::size_t link_reserve_bytes = std::size_t{1} << 20;
 constexpr std::size_t signature_room = std::size_t{16} << 10;
 constexpr std::size_t renewals_bytes_max = (kv::RenewLeases::at_once * sizeof(kv::LeaseUse)) + signature_room;
 
@@ -48,7 +51,25 @@ net::Forwarder::Lane lane_for(const net::RequestBody& request, const kv::StoreUs
   return is_urgent ? net::Forwarder::Lane::control : net::Forwarder::Lane::entries;
 }
 
+// The clients of a store see the limits of their own node, whoever leads. Other errors are left to the leader, because
+// this member may lag.
+Result<> admit_here(const Group& group, net::SessionWrite& write) {
+  if (!group.store().has_revisions) return {};
+  const raft::Config& config = group.node().core().config();
+  if (write.data.bytes.size() > config.command_bytes_max) return std::unexpected(node::command_is_too_large(config));
+  const Result<> admitted = group.node().runner().admit(raft::EntryType::command, write.data.bytes, {});
+  write.is_admitted = admitted.has_value();
+  return !admitted && admitted.error().code == Code::too_large ? admitted : Result<>();
+}
+
 }  // namespace
+
+// A command that another node has admitted must still fit into the memory and the links of this one.
+bool Shard::can_carry(std::size_t command_bytes) const {
+  const bool has_account = options_.memory != nullptr && options_.memory->account != nullptr;
+  if (has_account && command_bytes > options_.memory->command_bytes_max()) return false;
+  return command_bytes + link_reserve_bytes <= std::min(options_.link_queue_bytes_max, net::frame_body_max);
+}
 
 // A client with a name of its own would lose it on the way. A watch belongs to the connection that has set it.
 bool Shard::may_forward(const net::Request& request) const {
@@ -64,6 +85,9 @@ void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answ
   if (!leader || !mesh_->can_forward(key, *leader)) {
     group.node().wake();
     return answer(reply_of({Code::not_leader, "this member reaches no leader"}));
+  }
+  if (auto* write = std::get_if<net::SessionWrite>(&request.body)) {
+    if (const Result<> admitted = admit_here(group, *write); !admitted) return answer(reply_of(admitted.error()));
   }
   const bool is_write = std::holds_alternative<net::SessionWrite>(request.body) ||
                         std::holds_alternative<net::SessionWrites>(request.body);

@@ -107,6 +107,9 @@ void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
   const std::uint32_t timeout_ms = std::min(request.timeout_ms, timeout_ms_max);
   const Duration timeout = timeout_ms == 0 ? options_.request_timeout : Duration::milliseconds(timeout_ms);
   const Instant deadline = seams_.loop.now() + timeout;
+  if (auto* write = std::get_if<net::SessionWrite>(&request.body); write != nullptr && request.outsider != nullptr) {
+    write->is_admitted = write->is_admitted && request.outsider->may_be_host;
+  }
   if (std::exchange(request.is_of_outsider, false)) {
     node::Principal client = request.outsider == nullptr ? node::Principal() : *request.outsider;
     client.may_be_host = false;
@@ -522,7 +525,7 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
 
 // Proposes an entry that is limited to the sessions of this client. `command`: of a Write.
 void Shard::propose(Group& group, const session::Entry& entry, const std::string& client, Instant deadline,
-                    Answer answer, Piece command) {
+                    Answer answer, Piece command, bool is_admitted) {
   const auto limit = group.limit_of(client);
   if (!limit) return answer(reply_of(limit.error()));
   node::Done done = reply_later(group, std::move(answer));
@@ -531,7 +534,7 @@ void Shard::propose(Group& group, const session::Entry& entry, const std::string
     return group.node().propose(raft::EntryType::session, encode(entry, *limit), deadline, std::move(done));
   }
   group.writes().propose(raft::EntryType::session, encode(entry, *limit), deadline, std::move(done),
-                         std::move(command));
+                         std::move(command), {.is_admitted = is_admitted});
 }
 
 void Shard::on(net::OpenSession&& body, Instant deadline, Answer answer) {
@@ -555,7 +558,8 @@ void Shard::on(net::OpenSession&& body, Instant deadline, Answer answer) {
 void Shard::on(net::SessionWrite&& body, Instant deadline, Answer answer) {
   Group* group = find(body.group);
   if (group == nullptr) return answer(refusal(body.group));
-  propose(*group, write_of(body), body.client, deadline, std::move(answer), std::move(body.data));
+  const bool is_admitted = body.is_admitted && group->store().has_revisions && can_carry(body.data.bytes.size());
+  propose(*group, write_of(body), body.client, deadline, std::move(answer), std::move(body.data), is_admitted);
 }
 
 void Shard::on(net::SessionWrites&& body, Instant deadline, Answer answer) {

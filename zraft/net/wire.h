@@ -240,6 +240,7 @@ struct SessionWrite {
   bool is_ordered = false;  // see session::Write; only for groups of version 11 and later
   std::uint16_t skipped = 0;
   std::optional<node::Opening> opening = {};  // only for groups of version 12 and later
+  bool is_admitted = false;  // since version 13: the member that forwards it has checked it against its own limits
 };
 // Writes with consecutive sequence numbers, from `sequence` on. Each is an entry of its own, as if it had come alone.
 // Answered by Results, or by an error for all. With `unsupported`, the host wants single writes of this client. Only

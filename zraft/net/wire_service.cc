@@ -33,6 +33,8 @@ static_assert(is_alternative<1, ReplyBody, Nothing> && is_alternative<2, ReplyBo
 constexpr std::size_t request_number_offset = 12;
 constexpr std::uint8_t for_leader_bit = 0x80;  // in the number of a request
 constexpr std::uint8_t of_outsider_bit = 0x40;
+constexpr std::uint8_t admitted_bit = 0x20;
+static_assert(std::variant_size_v<AnyRequest> < admitted_bit);
 
 constexpr std::size_t shared_client_max = 256;  // the name is copied into the entry of each write
 
@@ -279,7 +281,10 @@ Bytes encode(const Request& request, std::uint16_t version) {
   Bytes bytes =
       encode_fields<ServiceFields>(request.id, request.timeout_ms, static_cast<const AnyRequest&>(request.body));
   if (version < versions::v12) return bytes;
-  const int marks = (request.is_for_leader ? for_leader_bit : 0) | (request.is_of_outsider ? of_outsider_bit : 0);
+  const auto* write = std::get_if<SessionWrite>(&request.body);
+  const bool is_admitted = version >= versions::v13 && write != nullptr && write->is_admitted;
+  const int marks = (request.is_for_leader ? for_leader_bit : 0) | (request.is_of_outsider ? of_outsider_bit : 0) |
+                    (is_admitted ? admitted_bit : 0);
   bytes[request_number_offset] = static_cast<char>(bytes[request_number_offset] | marks);
   return bytes;
 }
@@ -298,11 +303,14 @@ Result<Request> decode_request(BytesView bytes, const std::shared_ptr<const void
   if (from.failed()) return fail(Code::corrupt, "request: shorter than its header");
   request.is_for_leader = (number & for_leader_bit) != 0;
   request.is_of_outsider = (number & of_outsider_bit) != 0;
-  if (!fields.alternative(number % of_outsider_bit, request.body)) {
+  const bool is_admitted = (number & admitted_bit) != 0;
+  if (!fields.alternative(number % admitted_bit, request.body) ||
+      (is_admitted && !std::holds_alternative<SessionWrite>(request.body))) {
     return fail(Code::corrupt, "request: unknown type " + std::to_string(number));
   }
   if (!from.ok()) return fail(Code::corrupt, "request: invalid format");
   if (auto* write = std::get_if<SessionWrite>(&request.body)) {
+    write->is_admitted = is_admitted;
     write->data = owner == nullptr ? piece_of(Bytes(write->data.bytes)) : Piece{owner, write->data.bytes};
   }
   if (auto* writes = std::get_if<SessionWrites>(&request.body)) {

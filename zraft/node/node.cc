@@ -90,6 +90,7 @@ void Node::wake() {
 
 void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command, Binding binding) {
   Result<> admitted = runner_.admit(type, data, command.bytes);
+  if (binding.is_admitted && !admitted && admitted.error().code == Code::too_large) admitted = {};
   const bool is_of_machine = !admitted && is_the_same_elsewhere(admitted.error().code);
   if (admitted) admitted = check_growth(type, data, command.bytes, data.size() + command.bytes.size());
   if (!admitted) {
@@ -102,7 +103,7 @@ void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done
   const raft::RequestId id =
       ask({.done = std::move(done), .deadline = deadline, .arrived = now, .context = std::move(binding.context)});
   if (id.value == 0) return;
-  inputs_.emplace_back(raft::Propose{id, std::move(data), type, std::move(command), {}, binding.term});
+  inputs_.emplace_back(raft::Propose{id, std::move(data), type, std::move(command), {}, binding.term, binding.is_admitted});
   ++proposed_;
 }
 

@@ -45,11 +45,12 @@ struct Reply {
 };
 using Done = MoveOnlyFunction<void(Reply)>;
 
-// Ties a command to one leadership of this member.
+// Ties a command to one leadership of this member, or to the limits of another member.
 struct Binding {
   raft::Term term = {};                     // see raft::Propose
   std::shared_ptr<void> context = nullptr;  // see Command
   raft::GroupId group = {};                 // a group that is created again counts its terms anew
+  bool is_admitted = false;                 // see raft::Propose; `too_large` of the state machine is ignored too
 };
 
 enum class ReadMode : std::uint8_t {

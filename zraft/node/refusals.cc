@@ -24,9 +24,7 @@ Reply refusal_of(const raft::Refused& refused, const raft::Config& config) {
       return refusal(Code::busy, "the leader is handing over, or a limit is reached (uncommitted_bytes_max, "
                                  "log_bytes_max, reads_max): try again later");
     case Code::too_large:
-      return refusal(Code::too_large,
-                     "the command is longer than " + std::to_string(config.command_bytes_max) +
-                         " bytes: make it smaller or raise command_bytes_max");
+      return {.error = command_is_too_large(config)};
     case Code::not_stable:
       return refusal(Code::not_stable,
                      "the leader is new, is handing over, or hears too few of the new voters: try again "
@@ -48,6 +46,11 @@ Reply refusal_of(const raft::Refused& refused, const raft::Config& config) {
     default:
       return refusal(refused.code, "this member is not the leader: ask the leader", refused.leader);
   }
+}
+
+Error command_is_too_large(const raft::Config& config) {
+  return {Code::too_large, "the command is longer than " + std::to_string(config.command_bytes_max) +
+                               " bytes: make it smaller or raise command_bytes_max"};
 }
 
 }  // namespace zraft::node

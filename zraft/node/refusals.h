@@ -14,5 +14,6 @@ namespace zraft::node {
 [[nodiscard]] Reply refusal_without_snapshots();
 [[nodiscard]] Reply refusal(Code code, std::string text, std::optional<raft::NodeId> leader = std::nullopt);
 [[nodiscard]] Reply refusal_of(const raft::Refused& refused, const raft::Config& config);
+[[nodiscard]] Error command_is_too_large(const raft::Config& config);
 
 }  // namespace zraft::node

@@ -175,7 +175,8 @@ void Core::on(const Propose& input) {
   if (role == nullptr || (input.term != Term{} && input.term != hard_.term)) return refuse(Code::not_leader);
   std::size_t count = 0;
   for (std::size_t taken = 0; count < input.count(); ++count) {
-    const std::size_t size = input.sizes.empty() ? input.size() : input.sizes[count];
+    std::size_t size = input.sizes.empty() ? input.size() : input.sizes[count];
+    if (input.is_admitted && size <= record_payload_max) size = std::min(size, config_.command_bytes_max);
     if (const Code code = may_append(*role, size, taken); code != Code::ok) {
       if (count == 0) return refuse(code);
       break;

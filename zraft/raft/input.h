@@ -35,6 +35,8 @@ struct Propose {
   // as it would accept them one by one.
   std::vector<std::uint32_t> sizes = {};
   Term term = {};  // if not 0: refused with not_leader, unless this member leads in this term
+  // Another member has admitted the command under its own limit. Here it counts as Config::command_bytes_max at most.
+  bool is_admitted = false;
 
   [[nodiscard]] std::size_t size() const { return data.size() + rest.bytes.size(); }
   [[nodiscard]] std::size_t count() const { return sizes.empty() ? 1 : sizes.size(); }
