@@ -31,6 +31,10 @@ constexpr std::size_t probe_bytes = std::size_t{16} << 10;
 
 constexpr std::size_t frame_bytes_usual = 64;  // frame overhead of an answer, besides its body
 
+// SETTINGS that allow no stream, and a GOAWAY without an error that names no stream as served (RFC 9113, 6.5 and 6.8).
+constexpr std::array<std::uint8_t, 15> settings_without_streams = {0, 0, 6, 4, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0};
+constexpr std::array<std::uint8_t, 17> goaway_before_streams = {0, 0, 8, 7};
+
 BytesView view(const std::uint8_t* data, std::size_t size) { return {reinterpret_cast<const char*>(data), size}; }
 
 nghttp2_nv to_nv(const HttpField& field) {
@@ -219,6 +223,7 @@ Http2Session::~Http2Session() {
 }
 
 bool Http2Session::receive(BytesView input) {
+  if (hold_ >= Hold::dismisses) return true;
   const ssize_t taken =
       nghttp2_session_mem_recv(session_, reinterpret_cast<const std::uint8_t*>(input.data()), input.size());
   if (taken < 0) return false;
@@ -227,7 +232,12 @@ bool Http2Session::receive(BytesView input) {
 }
 
 void Http2Session::produce(Bytes& out, std::size_t size_max) {
-  if (service_.holds(outlet_)) return;
+  if (hold_ == Hold::dismisses) {
+    out += view(settings_without_streams.data(), settings_without_streams.size());
+    out += view(goaway_before_streams.data(), goaway_before_streams.size());
+    hold_ = Hold::has_dismissed;
+  }
+  if (hold_ == Hold::has_dismissed || (hold_ == Hold::waits && service_.holds(outlet_))) return;
   output_ = &out;
   output_max_ = size_max;
   const bool has_output = nghttp2_session_want_write(session_) != 0;
@@ -246,10 +256,20 @@ void Http2Session::produce(Bytes& out, std::size_t size_max) {
 }
 
 bool Http2Session::is_over() const {
+  if (hold_ == Hold::has_dismissed) return true;
   return nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0;
 }
 
+// A client of gRPC uses no connection whose SETTINGS are missing, but reports an error if they never come. So it is told
+// to connect again, and its calls stay with it, or go to other nodes. The wait before that paces its attempts. Other
+// clients have sent their requests already, and get the answers.
+void Http2Session::end_hold() {
+  hold_ = nghttp2_session_get_last_proc_stream_id(session_) == 0 ? Hold::dismisses : Hold::serves;
+  send_away();
+}
+
 bool Http2Session::check(Instant now) {
+  if (hold_ == Hold::waits && service_.is_held()) end_hold();
   if (!has_settings_) {
     waited_ = waited_ + service_.limits().check_interval;
     if (waited_ > service_.limits().request_time) return false;

@@ -54,9 +54,12 @@ class Http2Session final : public http::Protocol {
 
  private:
   struct Callbacks;
+  // What a connection does while its service is held.
+  enum class Hold : std::uint8_t { waits, serves, dismisses, has_dismissed };
 
   [[nodiscard]] bool take_ping(std::span<const std::uint8_t, 8> content);
   void answer_probe();
+  void end_hold();
   void open_stream(std::int32_t id, bool is_complete);
   void close_stream(Http2Stream& stream);
   [[nodiscard]] Http2Stream* find(std::int32_t id) const;
@@ -64,6 +67,7 @@ class Http2Session final : public http::Protocol {
   Service& service_;
   http::Outlet& outlet_;
   nghttp2_session* session_ = nullptr;
+  Hold hold_ = Hold::waits;
   Http2Head head_;  // the headers of the request that is arriving
   std::vector<std::shared_ptr<Http2Stream>> streams_;
   std::vector<std::weak_ptr<Http2Stream>> drained_;

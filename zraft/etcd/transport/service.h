@@ -60,7 +60,7 @@ struct ServiceOptions {
   std::shared_ptr<HealthCounts> health_counts = std::make_shared<HealthCounts>();
   bool has_json = true;     // false: the port serves gRPC and the pages, but no JSON API
   LogSink header_log = {};  // gets each header field of HTTP/2; may be null
-  bool is_held = false;     // true: HTTP/2 clients get no response until Service::release()
+  bool is_held = false;     // true: until Service::release(), HTTP/2 clients wait a moment and are sent away
   node::Allowance streams = node::Allowance(std::size_t{1} << 30);  // memory for all streaming calls; beyond: refused
 };
 
