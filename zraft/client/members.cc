@@ -144,12 +144,12 @@ class Changing final : public Looking {
     };
     if (std::ranges::any_of(change_.voters, catches_up))
       return wait("the new members catch up", fetching_of(rows, now));
-    if (!has_changed_) return check_members(rows);
-    finish({});
+    if (!has_changed_) return check_members(rows, leader);
+    confirm(leader);
   }
 
   // The membership was as desired from the start. Reports an error if a desired member does not run.
-  void check_members(const Rows& rows) {
+  void check_members(const Rows& rows, const MemberStatus& leader) {
     for (const auto* peers : {&change_.voters, &change_.learners}) {
       for (const std::string& peer : *peers) {
         const auto row = std::ranges::find(rows, peer, &MemberStatus::peer);
@@ -159,7 +159,20 @@ class Changing final : public Looking {
         return look_again(text + "; start its node, or see zraft health");
       }
     }
-    finish({});
+    confirm(leader);
+  }
+
+  // The status may be that of a deposed leader, or have a membership that is never committed. The answer to a change
+  // that changes nothing needs a quorum.
+  void confirm(const MemberStatus& leader) {
+    const net::PeerStatus& status = leader.status;
+    if (has_committed_ && status.membership_index <= status.commit) return finish({});
+    ask_leader(leader, net::ChangeMembers{group_, status.membership_index, status.membership},
+               [this](const net::Reply& reply) {
+                 // A client without the right to change members can only go by the status.
+                 const Code code = reply.error.code;
+                 code == Code::ok || code == Code::denied ? finish({}) : look_again(reply.error.text);
+               });
   }
 
   // If the node at the new address has the data of the member, only its address in the membership changes. If it has no
@@ -345,6 +358,7 @@ class Changing final : public Looking {
                [this](const net::Reply& reply) {
                  const Code code = reply.error.code;
                  has_taken_step_ = has_taken_step_ || code == Code::ok || code == Code::timeout_unknown_outcome;
+                 has_committed_ = code == Code::ok;
                  if (code == Code::ok) return look();
                  const bool is_final = code == Code::bad_request || code == Code::unsupported ||
                                        code == Code::stopped || code == Code::denied;
@@ -386,7 +400,8 @@ class Changing final : public Looking {
   bool is_begun_ = false;
   int refusals_ = 0;
   bool has_changed_ = false;                     // this operation has asked for a change of the membership
-  bool has_taken_step_ = false;                  // and one may have taken effect, or it has deleted data
+  bool has_committed_ = false;                   // the last one has succeeded
+  bool has_taken_step_ = false;                  // one may have taken effect, or it has deleted data
   std::vector<std::string> emptied_;             // peers whose nodes will not start the old member again
   // One id for each new peer, so that starting it again after a lost answer succeeds.
   IdsOfPeers ids_;
