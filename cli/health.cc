@@ -305,7 +305,8 @@ class GroupHealth {
       // Without a leader, a learner may have the newest copy.
       if (!is_voter && led_ != nullptr) return;
       if (silence->error.code == Code::loading) return tell(member.peer + ": " + silence->error.text, {Remedy::wait});
-      return tell(member.peer + " does not answer (" + silence->error.text + "): start this node" + with_memory() + if_lost(member),
+      return tell(member.peer + " does not answer (" + silence->error.text + "): start this node" + with_memory() +
+                      if_lost(member),
                   {Remedy::start, member.peer});
     }
     const auto is_its_node = [&member](const MemberStatus* row) {

@@ -102,7 +102,8 @@ Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory, std::v
   fit.limit("etcd_request_bytes_max", settings.etcd.request_bytes, usual.etcd.request_bytes, request);
   fit.limit("etcd_operations_max", settings.etcd.operations, usual.etcd.operations, etcd::operations_for(memory));
   host::Options& given = settings.host.host;
-  fit.limit("command_bytes_max", given.command_bytes_max, usual.host.host.command_bytes_max, host::command_bytes_for(memory));
+  fit.limit("command_bytes_max", given.command_bytes_max, usual.host.host.command_bytes_max,
+            host::command_bytes_for(memory));
   fit.limit(
       "max_segment_size", given.max_segment_size, usual.host.host.max_segment_size,
       std::max<std::uint64_t>(std::max(memory, small_memory / 2) / 8 / settings.host.shards / mebibyte, 1) * mebibyte);

@@ -190,18 +190,20 @@ void FrontEnd::write_and_give_up() {
 }
 
 void FrontEnd::read_here() {
-  life_->group.read_here(nullptr, kv::ReadOverview{}, [this, shown = life_->shown, by_member = shown_by_member_[node_]](const auto& answer) {
-    const kv::Revision least = life_->group.status().is_cut_off() ? by_member : std::max(shown, by_member);
-    const auto* overview = answer ? std::get_if<kv::Overview>(&*answer) : nullptr;
-    ++counts_[overview == nullptr ? "revisions: local reads refused" : "revisions: local reads"];
-    if (overview == nullptr) return;
-    if (overview->revision < least) {
-      broken_.push_back("I60: " + world_.name_of(host_) + " shows revision " +
-                        std::to_string(overview->revision.value) + " after " + std::to_string(least.value));
-    }
-    life_->shown = std::max(life_->shown, overview->revision);
-    shown_by_member_[node_] = std::max(shown_by_member_[node_], life_->group.reads().applied_here());
-  });
+  life_->group.read_here(
+      nullptr, kv::ReadOverview{},
+      [this, shown = life_->shown, by_member = shown_by_member_[node_]](const auto& answer) {
+        const kv::Revision least = life_->group.status().is_cut_off() ? by_member : std::max(shown, by_member);
+        const auto* overview = answer ? std::get_if<kv::Overview>(&*answer) : nullptr;
+        ++counts_[overview == nullptr ? "revisions: local reads refused" : "revisions: local reads"];
+        if (overview == nullptr) return;
+        if (overview->revision < least) {
+          broken_.push_back("I60: " + world_.name_of(host_) + " shows revision " +
+                            std::to_string(overview->revision.value) + " after " + std::to_string(least.value));
+        }
+        life_->shown = std::max(life_->shown, overview->revision);
+        shown_by_member_[node_] = std::max(shown_by_member_[node_], life_->group.reads().applied_here());
+      });
 }
 
 void FrontEnd::compact() {

@@ -75,7 +75,8 @@ class RevisionChecker {
   void on(const kv::Compact& compact, kv::Renewal, Instant);
   void on(const kv::Configure& wanted, kv::Renewal, Instant);
   // No client of the simulator sends these commands.
-  void on(const Is<kv::SetAlarm, kv::ChangeAccounts, kv::LogIn, kv::RenewTokens, kv::CheckpointLeases> auto&, kv::Renewal, Instant) {}
+  void on(const Is<kv::SetAlarm, kv::ChangeAccounts, kv::LogIn, kv::RenewTokens, kv::CheckpointLeases> auto&,
+          kv::Renewal, Instant) {}
   void on(const kv::Txn&, kv::Renewal, Instant) {}
   void on(const kv::KeepHistory&, kv::Renewal, Instant) {}
   void end(std::int64_t lease);

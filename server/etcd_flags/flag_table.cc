@@ -54,7 +54,7 @@ std::vector<FlagGroup> flags_of_member() {
       becomes("etcd_streams_max etcd_calls_max", {amount("max-concurrent-streams")}),
       becomes("etcd_progress_interval", {once_experimental(period("watch-progress-notify-interval"))}),
       becomes("etcd_lease_checkpoints", {word("feature-gates"), toggle("experimental-enable-lease-checkpoint"),
-           toggle("experimental-enable-lease-checkpoint-persist")}),
+                                         toggle("experimental-enable-lease-checkpoint-persist")}),
       becomes("etcd_json", {toggle("enable-grpc-gateway", "true")}),
       becomes("log_level", {word("log-level", "info"), toggle("debug")}),
       becomes("log_format", {word("log-format", "json"), word("logger", "zap")}),
@@ -112,11 +112,9 @@ std::vector<FlagGroup> needless_flags() {
                 once_experimental(word("distributed-tracing-instance-id")),
                 once_experimental(signed_amount("distributed-tracing-sampling-rate")), word("log-package-levels"),
                 word("log-rotation-config-json"), once_experimental(period("warning-apply-duration"))}),
-      needless(
-          "zraft does not have these variants of etcd",
-          {toggle("experimental-stop-grpc-service-on-defrag"),
-           toggle("experimental-txn-mode-write-with-shared-buffer"),
-           once_experimental(period("downgrade-check-time"))}),
+      needless("zraft does not have these variants of etcd", {toggle("experimental-stop-grpc-service-on-defrag"),
+                                                              toggle("experimental-txn-mode-write-with-shared-buffer"),
+                                                              once_experimental(period("downgrade-check-time"))}),
       needless("zraft does not serve the API v2",
                {toggle("enable-v2"), word("v2-deprecation"), word("experimental-enable-v2v3")}),
       needless(

@@ -4,8 +4,8 @@
 #include "server/etcd_flags/translation.h"
 
 #include <algorithm>
-#include <map>
 #include <cstdint>
+#include <map>
 
 #include "server/etcd_flags/go_values.h"
 #include "server/etcd_flags/machine.h"

@@ -173,6 +173,18 @@ TEST(Health, AdvisesNoRecoveryWhileTheGroupForms) {
   EXPECT_EQ(commands_for(rows), "");
 }
 
+TEST(Health, NamesAMemberWithTooLittleMemory) {
+  std::vector rows{member(1), member(2), member(3)};
+  rows[0].status.memory_needed = 200 << 20;
+  EXPECT_TRUE(health_problems(rows).empty());
+  rows[0].status.too_small = {rows[2].status.self};
+  const std::string text = health_text(health_problems(rows));
+  EXPECT_TRUE(text.contains(rows[2].peer + " has too little memory") && text.contains("200 MiB")) << text;
+  rows[0].status.too_small.clear();
+  rows[2].error = {Code::io, "refused"};
+  EXPECT_TRUE(health_text(health_problems(rows)).contains("start this node, with at least 200 MiB"));
+}
+
 TEST(Health, FindsAFullStore) {
   std::vector rows{member(1), member(2), member(3)};
   rows[0].status.quota_bytes = 1 << 20;

@@ -35,6 +35,9 @@ class Forwarding : public testing::Test {
       world_.host(leader_).told(net::UpgradeGroup{"kv"});
       world_.run(round_trip);
     }
+    connect();
+  }
+  void connect() {
     test::HostWorld& home = world_.host(home_);
     home.fabric.set_settings({.distance = round_trip / 2, .peer_frames_in_order = true});
     client_.emplace(home.loop(), home.network(),
@@ -160,12 +163,49 @@ TEST_F(Forwarding, ARenewalPassesTheLargeWritesOfItsNode) {
                    [](const client::Outcome&) {});
   }
   world_.run(Duration::seconds(1));
-  const Instant began = now();
-  outcome_.reset();
-  client_->query(encode(kv::RevisionQuery(kv::RenewLeases{{7}})), {}, now() + Duration::seconds(30),
-                 [this](client::Outcome outcome) { outcome_ = std::move(outcome); });
-  ASSERT_EQ(end(), Code::ok);
-  EXPECT_LT(now() - began, Duration::seconds(1));
+  const auto take = [this](client::Outcome outcome) { outcome_ = std::move(outcome); };
+  const auto expect_quick = [this] {
+    const Instant began = now();
+    outcome_.reset();
+    EXPECT_EQ(end(), Code::ok);
+    EXPECT_LT(now() - began, Duration::seconds(1));
+  };
+  for (const kv::RevisionQuery& step : std::vector<kv::RevisionQuery>{
+           kv::Needs{.leases = {{7, true}}}, kv::RenewLeases{{7}}, kv::ReadLease{7}, kv::ReadLeaseStart{7}}) {
+    client_->query(encode(step), {}, now() + Duration::seconds(30), take);
+    expect_quick();
+  }
+}
+
+TEST_F(Forwarding, AWriteMeetsTheLimitsOfItsOwnNodeAndNotThoseOfTheLeader) {
+  const auto put_with_limit = [this](std::size_t limit, std::size_t bytes) {
+    writes_.reset();
+    client_.reset();
+    test::HostWorld& home = world_.host(home_);
+    home.options.command_bytes_max = 2 * limit;
+    home.backends["shelf"] = [limit] {
+      return std::make_unique<machines::MemoryKv>(machines::KvLimits{.value_bytes_max = limit});
+    };
+    home.restart();
+    connect();
+    begin(kv::encode(kv::Command(kv::Put{"key", Bytes(bytes, 'v')})));
+    return end();
+  };
+  EXPECT_EQ(put_with_limit(4'000'000, 3'000'000), Code::ok);
+  EXPECT_EQ(put_with_limit(2'000, 3'000), Code::too_large);
+  EXPECT_EQ(put_with_limit(2'000, 5'000), Code::too_large);
+  EXPECT_EQ(world_.leader(), leader_);
+}
+
+TEST_F(Forwarding, AClientCannotAdmitItsOwnWrite) {
+  const Piece large = piece_of(kv::encode(kv::Command(kv::Put{"key", Bytes(1'500'000, 'v')})));
+  Code code = Code::ok;
+  world_.host(leader_).host().serve(
+      {.body = net::SessionWrite{.group = "kv", .session = {1}, .sequence = 1, .data = large, .is_admitted = true},
+       .outsider = std::make_shared<node::Principal>()},
+      [&code](const net::Reply& reply) { code = reply.error.code; });
+  world_.run(Duration::seconds(1));
+  EXPECT_EQ(code, Code::too_large);
 }
 
 class ForwardedQueries : public testing::Test {

@@ -210,9 +210,9 @@ TEST_F(MemoryOfAHost, AGroupThatOutrunsItsSnapshotsWaitsAndOthersDoNot) {
   EXPECT_EQ(write("kv", kv::Put{"a", Bytes(60'000, 'v')}), Code::ok);
 }
 
-TEST_F(MemoryOfAHost, TheQuotaLeavesRoomForTheClientsAndForADeletion) {
+TEST_F(MemoryOfAHost, TheQuotaLeavesRoomForTheSessionsAndForADeletion) {
   start(16 * mebibyte);
-  const node::Allowance::Charge watches(world_.options.memory->watches, 4 * mebibyte);
+  const node::Allowance::Charge sessions(world_.options.memory->sessions, 4 * mebibyte);
   int keys = 0;
   for (; keys < 100'000 && put(keys, 200, 8, 0); keys += 200) world_.run(Duration::milliseconds(20));
   EXPECT_GT(keys, 10'000);
@@ -225,7 +225,7 @@ TEST_F(MemoryOfAHost, TheQuotaLeavesRoomForTheClientsAndForADeletion) {
 
 TEST_F(MemoryOfAHost, ADeletionThatFreesNoMemoryMakesNoRoom) {
   start(64 * mebibyte);
-  const node::Allowance::Charge watches(world_.options.memory->watches, 22 * mebibyte);
+  const node::Allowance::Charge sessions(world_.options.memory->sessions, 22 * mebibyte);
   const auto fill = [this](int first) {
     int keys = 0;
     for (; put(first + keys, 20, 5'000, 0); keys += 20) world_.run(Duration::milliseconds(10));
@@ -235,7 +235,7 @@ TEST_F(MemoryOfAHost, ADeletionThatFreesNoMemoryMakesNoRoom) {
   delete_all();
   EXPECT_TRUE(put(0, 1, 10, 0));
   compact();
-  const node::Allowance::Charge more(world_.options.memory->watches, 8 * mebibyte);
+  const node::Allowance::Charge more(world_.options.memory->sessions, 8 * mebibyte);
   EXPECT_LT(fill(keys), keys / 3);
 }
 
@@ -377,6 +377,22 @@ TEST_P(RandomAccount, HasWhatTheAllocatorHas) {
   expect_true_account();
 }
 INSTANTIATE_TEST_SUITE_P(Seeds, RandomAccount, ::testing::Range<std::uint64_t>(1, 13));
+
+TEST_F(MemoryOfAHost, ClientsGiveWayToTheStoreAndDoNotLowerItsQuota) {
+  start(64 * mebibyte);
+  Caller client(world_);
+  client.greet();
+  client.run();
+  const node::Allowance::Charge others(world_.options.memory->connections, 22 * mebibyte);
+  world_.run(Duration::seconds(2));
+  EXPECT_EQ(world_.host().load().client_links, 1U);
+  for (int keys = 0; keys < 2'400; keys += 20) {
+    ASSERT_TRUE(put(keys, 20, 5'000, 0)) << keys;
+    world_.run(Duration::milliseconds(10));
+  }
+  world_.run(Duration::seconds(2));
+  EXPECT_EQ(world_.host().load().client_links, 0U);
+}
 
 }  // namespace
 }  // namespace zraft::host::test

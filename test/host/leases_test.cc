@@ -7,18 +7,19 @@
 #include "test/host/snapshot_world.h"
 #include "zraft/base/versions.h"
 #include "zraft/machines/memory_kv.h"
+#include "zraft/machines/store/lease_table.h"
 
 namespace zraft::host {
 namespace {
 
 class StoreOfThree : public testing::Test {
  protected:
-  StoreOfThree() {
-    world_.each([](test::HostWorld& host) {
+  explicit StoreOfThree(machines::KvLimits limits = {}) {
+    world_.each([limits](test::HostWorld& host) {
       host.options.election_timeout = Duration::seconds(1);
       host.options.snapshots.entries = 0;
       host.options.max_log_size = 0;
-      host.backends["memory"] = [] { return std::make_unique<machines::MemoryKv>(); };
+      host.backends["memory"] = [limits] { return std::make_unique<machines::MemoryKv>(limits); };
     });
     world_.start();
     for (const std::uint64_t n : {1U, 2U, 3U}) {
@@ -260,6 +261,74 @@ TEST_F(StoreOfThree, ALearnerReportsThatItsLeaderIsGone) {
   }
   EXPECT_TRUE(is_reported_within(Duration::seconds(5)));
   EXPECT_EQ(world_.status(learner).leader, "");
+}
+
+class LeaseCheckpoints : public StoreOfThree {
+ protected:
+  LeaseCheckpoints() : StoreOfThree({.has_lease_checkpoints = true}) {}
+
+  // The seconds that the leader counts since the last renewal. -1: the lease has ended.
+  std::int64_t seconds_used(std::int64_t lease) {
+    const net::Query query{.group = "kv", .data = encode(kv::RevisionQuery(kv::ReadLeaseStart{lease}))};
+    const auto data = std::get<net::Data>(leader().told(query).body);
+    const auto answer = kv::decode_revision_answer(data.data).value();
+    const auto* start = std::get_if<kv::LeaseStart>(&answer);
+    return start == nullptr ? -1 : (data.time.ns - start->time.ns) / Duration::seconds(1).ns;
+  }
+  void change_leader(bool restarts_all) {
+    if (restarts_all) {
+      world_.each([](test::HostWorld& host) { EXPECT_EQ(host.told(net::SaveSnapshot{"kv"}).error, Error{}); });
+      world_.each([](test::HostWorld& host) { host.restart(); });
+    } else {
+      leader().restart();
+    }
+    ASSERT_TRUE(world_.wait([this] { return world_.leader() != 0; }));
+  }
+};
+
+TEST_F(LeaseCheckpoints, ANewLeaderGivesOnlyTheRestAlsoAfterARestartOfAll) {
+  write(kv::GrantLease{.lease = 7, .seconds = 700});
+  for (const std::int64_t used : {300, 600}) {
+    world_.run(Duration::seconds(310));
+    EXPECT_EQ(seconds_used(7), used + 10);
+    change_leader(used == 600);
+    EXPECT_EQ(seconds_used(7), used);
+  }
+  world_.run(Duration::seconds(99));
+  EXPECT_EQ(leases(), 1);
+  world_.run(Duration::seconds(2));
+  EXPECT_EQ(leases(), 0);
+}
+
+TEST_F(LeaseCheckpoints, NoLeaseEndsEarlyAndEachLeaderAddsAtMostOneInterval) {
+  struct Model {
+    std::int64_t seconds = 0;
+    Instant renewed = {};
+    std::int64_t leaders = 0;  // new ones, since then
+  };
+  const std::int64_t gift = (machines::checkpoint_interval.to_milliseconds() / 1'000) + 10;  // with the election
+  std::map<std::int64_t, Model> all;
+  Random random(1);
+  for (std::int64_t step = 1; step <= 50; ++step) {
+    all[step] = {.seconds = random.between(200, 2'000), .renewed = leader().world.now()};
+    write(kv::GrantLease{.lease = step, .seconds = all[step].seconds});
+    world_.run(Duration::milliseconds(random.chance(300'000) ? 300'050 : random.between(1, 400'000)));
+    const bool changes = random.chance(400'000);
+    if (changes) change_leader(random.chance(500'000));
+    for (auto& [lease, model] : all) {
+      model.leaders += changes ? 1 : 0;
+      const std::int64_t used = seconds_used(lease);
+      const Instant now = leader().world.now();
+      const std::int64_t age = (now - model.renewed).to_milliseconds() / 1'000;
+      ASSERT_LE(used < 0 ? model.seconds : used, age) << lease;
+      if (used < 0) continue;
+      ASSERT_LE(used, model.seconds) << lease;
+      ASSERT_GE(used, age - 1 - (model.leaders * gift)) << lease;
+      if (used + 1 >= model.seconds || !random.chance(300'000)) continue;
+      if (renew_by_query(lease) == kv::Renewed::needs_command) write(kv::RenewLeases{{lease}});
+      model = {.seconds = model.seconds, .renewed = now};
+    }
+  }
 }
 
 }  // namespace

@@ -255,5 +255,20 @@ TEST_F(Operated, ADamagedMemberOfAnIdleGroupIsRepaired) {
   EXPECT_EQ(kinds(), "0v2 1v1 2v0 3l1 ");
 }
 
+// Its own status shows the member as removed, by an entry that nobody else gets.
+TEST_F(FiveHosts, AChangeIsNotDoneByTheWordOfALeaderThatIsCutOff) {
+  ASSERT_EQ(ensure(0, false), Error{});
+  ASSERT_TRUE(change({.learners = {peer(3)}}));
+  for (const std::size_t n : {1U, 2U}) hosts_[n].told(net::TransferLeadership{"kv", status(0).self});
+  run_seconds(1);
+  const net::PeerStatus leader = status(0);
+  ASSERT_TRUE(leader.is(net::MemberRole::leader));
+  raft::Membership wanted = leader.membership;
+  std::erase_if(wanted.members, [](const raft::Member& member) { return member.peer == peer(3); });
+  for (const std::size_t n : {1U, 2U, 3U}) hosts_[n].end();
+  hosts_[0].host().serve({.body = net::ChangeMembers{"kv", leader.membership_index, wanted}}, [](const net::Reply&) {});
+  EXPECT_FALSE(change({.gone = {peer(3)}}));
+}
+
 }  // namespace
 }  // namespace zraft::host::test

@@ -379,5 +379,26 @@ TEST_F(StoresOfHosts, AReadAfterACountedVersionSeesTheWrite) {
   EXPECT_TRUE(std::holds_alternative<kv::Found>(*answer));
 }
 
+TEST_F(StoresOfHosts, AMemberThatRestartsWithLessMemoryAndDiesStopsNoWrite) {
+  fill("kv", 2);
+  host(3).options.quota_bytes = small_memory / 4;
+  host(3).restart();
+  first_.run(Duration::seconds(3));
+  host(3).end();
+  first_.run(Duration::seconds(3'600));
+  EXPECT_NEAR(fill(), 95, 10);
+  EXPECT_EQ(status(1).too_small, std::vector{member(3).id});
+  EXPECT_EQ(std::ranges::count_if(first_.said, [](const auto& line) { return has(line, "too little memory"); }), 1);
+}
+
+TEST_F(StoresOfHosts, LessMemoryCountsOnceItLasts) {
+  fill("kv", 10);
+  host(3).options.quota_bytes = small_memory / 2;
+  host(3).restart();
+  first_.run(Duration::seconds(610));
+  EXPECT_NEAR(fill(), 47, 6);
+  EXPECT_TRUE(status(1).too_small.empty());
+}
+
 }  // namespace
 }  // namespace zraft::host::test

@@ -42,6 +42,7 @@ std::vector<std::pair<std::string, RevisionCommand>> revision_commands() {
           {"revoke", RevokeLease{7}},
           {"renew", RenewLeases{{7, 8}}},
           {"end", EndLeases{{{.lease = 7, .renewed = 1}}}},
+          {"checkpoint", CheckpointLeases{{{.lease = 7, .renewed = 1, .start = {3'000}}}}},
           {"compact", Compact{4}},
           {"keep_history", KeepHistory{}},
           {"set_alarm", SetAlarm{.member = 7, .is_raised = true}},

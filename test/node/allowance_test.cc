@@ -95,5 +95,16 @@ TEST_F(Allowances, OneClientLeavesSomeForOthers) {
   EXPECT_EQ(fixed.take(101), nullptr);
 }
 
+TEST_F(Allowances, WatchesGiveBackWhatTheStoresNeedExceptForTheirLeast) {
+  const Allowance::Charge watches(watches_, 100 * mebibyte);
+  Allowance::Charge store(Allowance(account_, {.kind = MemoryKind::stores}), 108 * mebibyte);
+  EXPECT_EQ(account_->free_for_stores(), 100 * mebibyte);
+  EXPECT_EQ(watches_.surplus(), 0U);
+  store.add(10 * mebibyte);
+  EXPECT_EQ(watches_.surplus(), 10 * mebibyte);
+  store.add(100 * mebibyte);
+  EXPECT_EQ(watches_.surplus(), 98 * mebibyte);
+}
+
 }  // namespace
 }  // namespace zraft::node

@@ -357,5 +357,14 @@ TEST(PageOfEtcdFlags, HasTheTablesOfTheCode) {
   EXPECT_EQ(page.str(), wanted) << "run this test with REWRITE=1";
 }
 
+TEST_F(EtcdFlags, LeaseCheckpointsFollowTheGateOrTheOlderFlag) {
+  const auto are_on = [](const std::string& flags) { return start(flags).settings.kv.has_lease_checkpoints; };
+  EXPECT_TRUE(are_on("--feature-gates LeaseCheckpoint=true"));
+  EXPECT_TRUE(are_on("--feature-gates AllAlpha=true"));
+  EXPECT_TRUE(are_on("--experimental-enable-lease-checkpoint"));
+  EXPECT_FALSE(are_on("--feature-gates LeaseCheckpoint=false,AllAlpha=true"));
+  EXPECT_FALSE(are_on("--feature-gates AllBeta=true"));
+}
+
 }  // namespace
 }  // namespace zraft::server::etcd_flags

@@ -128,10 +128,11 @@ class EtcdNode(Server):
         self.program = program
         self.etcd = etcd or free_address()
         self.members = ""  # --initial-cluster; by default, this node alone
+        self.proxy = ""  # the address at which the others reach it, if that is not its own
 
     @property
     def peer_url(self) -> str:
-        return f"http://{self.address}"
+        return f"http://{self.proxy or self.address}"
 
     def identity(self) -> list[str]:
         """The flags that `etcdutl snapshot restore` needs too."""
@@ -140,7 +141,7 @@ class EtcdNode(Server):
 
     def command(self) -> list[str]:
         url = f"http://{self.etcd}"
-        return [*map(str, self.program), *self.identity(), "--listen-peer-urls", self.peer_url,
+        return [*map(str, self.program), *self.identity(), "--listen-peer-urls", f"http://{self.address}",
                 "--listen-client-urls", url, "--advertise-client-urls", url, *super().command()]
 
 

@@ -42,7 +42,8 @@ bool HostMemory::has_room_for_member() const {
 
 std::size_t HostMemory::command_bytes_max() const {
   if (account == nullptr) return 0;
-  return std::min<std::size_t>(command_bytes_for(static_cast<std::uint64_t>(account->limit())), raft::record_payload_max);
+  return std::min<std::size_t>(command_bytes_for(static_cast<std::uint64_t>(account->limit())),
+                               raft::record_payload_max);
 }
 
 MemberMemory::MemberMemory(std::shared_ptr<HostMemory> all, node::Loop& loop, node::Node& node,

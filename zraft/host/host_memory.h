@@ -44,7 +44,9 @@ struct HostMemory {
 [[nodiscard]] std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAccount>& account);
 
 // A request is in memory up to five times on its way into the store.
-constexpr std::uint64_t request_bytes_for(std::uint64_t memory) { return std::max(memory / 16, std::uint64_t{2} << 20); }
+constexpr std::uint64_t request_bytes_for(std::uint64_t memory) {
+  return std::max(memory / 16, std::uint64_t{2} << 20);
+}
 constexpr std::uint64_t command_bytes_for(std::uint64_t memory) {
   return request_bytes_for(memory) + (std::uint64_t{2} << 20);
 }

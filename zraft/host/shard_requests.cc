@@ -533,8 +533,8 @@ void Shard::propose(Group& group, const session::Entry& entry, const std::string
   if (std::holds_alternative<session::Open>(entry)) {
     return group.node().propose(raft::EntryType::session, encode(entry, *limit), deadline, std::move(done));
   }
-  group.writes().propose(raft::EntryType::session, encode(entry, *limit), deadline, std::move(done),
-                         std::move(command), {.is_admitted = is_admitted});
+  group.writes().propose(raft::EntryType::session, encode(entry, *limit), deadline, std::move(done), std::move(command),
+                         {.is_admitted = is_admitted});
 }
 
 void Shard::on(net::OpenSession&& body, Instant deadline, Answer answer) {

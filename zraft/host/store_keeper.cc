@@ -12,7 +12,7 @@ namespace zraft::host {
 namespace {
 
 constexpr auto share = static_cast<std::int64_t>(kv::history_share);
-constexpr std::uint64_t empty_node_bytes = std::uint64_t{48} << 20;  // the program, and its least headroom
+constexpr std::uint64_t empty_node_bytes = std::uint64_t{48} << 20;    // the program, and its least headroom
 constexpr std::uint64_t small_quota_bytes = std::uint64_t{512} << 20;  // from here on, results have their full 32 MiB
 constexpr std::uint64_t small_store_bytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t nearly_full_tenths = 8;
@@ -41,7 +41,9 @@ node::Room SharedRoom::now() const {
   const double growth = static_cast<double>(account->limit()) / static_cast<double>(first_limit);
   const auto total = static_cast<std::int64_t>(static_cast<double>(first_total) * growth);
   const std::int64_t twice = doubled.load(std::memory_order_relaxed);
-  const auto left_of = [&](std::int64_t free) { return std::min(total - taken, twice == 0 ? free : (free - twice) / 2); };
+  const auto left_of = [&](std::int64_t free) {
+    return std::min(total - taken, twice == 0 ? free : (free - twice) / 2);
+  };
   const std::int64_t free = account->free_for_stores();
   const std::int64_t unaccounted = account->unaccounted();
   return {.total = total,

@@ -132,8 +132,8 @@ void Connections::check() {
   }
   while (!connections_.empty() && application_->limits().connection_bytes.surplus() > 0) {
     const std::shared_ptr<Connection> last = connections_.back();
-    last->close({Code::busy, "closed the connection of " + last->remote() + " to the " + name_ + ": " +
-                                 net::stores_need_memory});
+    last->close({Code::busy,
+                 "closed the connection of " + last->remote() + " to the " + name_ + ": " + net::stores_need_memory});
   }
   if (!connections_.empty()) check_later();
 }

@@ -37,6 +37,7 @@ class AtAFollower : public client::test::LongBench {
     here.group_id = group_id_;
     here.self = {1};
     here.problem = problem_;
+    here.contacts = contacts_;
     here.has_revisions = true;
     here.last = here.durable = uncommitted_;
     here.version = is_confirmed_ ? versions::newest : versions::v3;
@@ -84,6 +85,8 @@ class AtAFollower : public client::test::LongBench {
           if (ask.request.is_for_leader) reply(ask, net::Data{leader_->query(query)->result});
         } else if (!has_leader_) {
           reply(ask, {Code::not_leader, "there is no leader"});
+        } else if (ask.is<net::Propose>()) {
+          reply(ask, net::Data{.data = commit(ask.body<net::Propose>().data)});
         } else if (ask.is<net::OpenSession>()) {
           ++sessions_;
           reply(ask, net::SessionOpened{{9}});
@@ -147,6 +150,7 @@ class AtAFollower : public client::test::LongBench {
   raft::GroupId group_id_{1};
   raft::Term term_{1};
   ClusterTime time_;
+  std::vector<net::Contact> contacts_;
   ServedGroup group_{loop_, network_, {.group = {.own_address = "a:1"}}, Random(3)};
   Methods methods_;
 };
@@ -171,13 +175,46 @@ TEST_F(AtAFollower, AMemberThatHasJustStartedShowsNoOldState) {
   EXPECT_EQ(read(true), "unavailable");
 }
 
-TEST_F(AtAFollower, AMemberThatLagsShowsNothingOlderThanAnAnsweredWrite) {
+TEST_F(AtAFollower, AMemberThatLagsShowsNothingOlderThanAnAnsweredWriteUntilItIsCutOff) {
   put("other");
   is_stalled_ = true;
-  EXPECT_EQ(put("k").heard->end->code, Status::Code::ok);
+  const auto written = put("k").heard->last<etcdserverpb::PutResponse>().header().revision();
   EXPECT_EQ(read(true), "1");
   has_leader_ = false;
-  EXPECT_EQ(read(true), "unavailable");
+  contacts_ = {{.id = {2}}};
+  EXPECT_TRUE(call("KV/Range", range(true), 2'500).heard->answers.empty()) << "it may be an election";
+  EXPECT_EQ(read(true), "0");
+  EXPECT_EQ(call("Maintenance/Status", etcdserverpb::StatusRequest()).heard->end->code, Status::Code::ok);
+  EXPECT_EQ(watch().heard->last<etcdserverpb::WatchResponse>().header().revision(), written);
+}
+
+TEST_F(AtAFollower, CallsForALeaseNameNoRevisionThatTheMemberLacks) {
+  commit(encode(kv::RevisionCommand(kv::GrantLease{.lease = 7, .seconds = 20})));
+  const auto known = put("other").heard->last<etcdserverpb::PutResponse>().header().revision();
+  is_stalled_ = true;
+  commit(encode(kv::RevisionCommand(kv::Txn{.then = {{kv::PutOperation{.key = "k"}}}})));
+  etcdserverpb::LeaseKeepAliveRequest renewal;
+  renewal.set_id(7);
+  const auto renewed = call("Lease/LeaseKeepAlive", renewal).heard->last<etcdserverpb::LeaseKeepAliveResponse>();
+  EXPECT_EQ(renewed.ttl(), 20);
+  EXPECT_EQ(renewed.header().revision(), known);
+  call("Lease/LeaseTimeToLive", etcdserverpb::LeaseTimeToLiveRequest());
+  reads_of_leader_ = 0;
+  EXPECT_EQ(read(true), "0");
+  EXPECT_EQ(reads_of_leader_, 0);
+}
+
+TEST_F(AtAFollower, TheRenewalOfALeaseWithACheckpointIsACommandOutsideOfTheSession) {
+  commit(encode(kv::RevisionCommand(kv::GrantLease{.lease = 7, .seconds = 600})));
+  time_.ns += Duration::seconds(300).ns;
+  commit(encode(kv::RevisionCommand(kv::CheckpointLeases{{{.lease = 7, .renewed = 2}}})));
+  etcdserverpb::LeaseKeepAliveRequest renewal;
+  renewal.set_id(7);
+  serve_for(1'500);
+  EXPECT_EQ(call("Lease/LeaseKeepAlive", renewal).heard->last<etcdserverpb::LeaseKeepAliveResponse>().ttl(), 600);
+  EXPECT_EQ(log_.back(), encode(kv::RevisionCommand(kv::RenewLeases{{7}})));
+  EXPECT_TRUE(kv::is_urgent(log_.back()));
+  EXPECT_EQ(sessions_, 0);
 }
 
 TEST_F(AtAFollower, WithoutAMajorityServesWhatEtcdServes) {
@@ -334,6 +371,11 @@ TEST_F(AtAFollower, ALeaseHasTheTimeOfTheLeadersClock) {
   etcdserverpb::LeaseTimeToLiveRequest request;
   request.set_id(7);
   EXPECT_EQ(call("Lease/LeaseTimeToLive", request).heard->last<etcdserverpb::LeaseTimeToLiveResponse>().ttl(), 6);
+  has_leader_ = false;
+  const Running during_cut = call("Lease/LeaseTimeToLive", request, 2'500);
+  has_leader_ = true;
+  serve_for(1'000);
+  EXPECT_EQ(during_cut.heard->last<etcdserverpb::LeaseTimeToLiveResponse>().ttl(), 6);
 }
 
 // The store would choose the same id in every new group.

@@ -94,7 +94,8 @@ class OneNode : public client::test::LongBench {
     return *kv::decode_revision_outcome(applied(encode(command)));
   }
   void answer_read(const Ask& ask, BytesView query) {
-    const Error refusal = refuse_read_ ? refuse_read_(*kv::decode_revision_query(query)) : Error();
+    const Error refusal =
+        refuse_read_ ? refuse_read_(*kv::decode_revision_query(kv::split_signed(query).message)) : Error();
     if (refusal.code != Code::ok) return reply(ask, refusal, {}, net::Data{});
     Bytes answer = store_.query(query)->result;
     bytes_read_ += answer.size();

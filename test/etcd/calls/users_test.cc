@@ -276,5 +276,14 @@ TEST_F(UsersTest, TheStatusNeedsAUserAndMaintenanceNeedsRoot) {
   EXPECT_EQ(call(token, "Maintenance/Hash", pb::HashRequest())->end.value().code, Status::Code::ok);
 }
 
+TEST_F(UsersTest, ACheckThatFailsAdmitsNobodyToTheStatus) {
+  change(kv::SetAuthentication{true});
+  EXPECT_EQ(call("", "Maintenance/Status", pb::StatusRequest())->end.value().denial, kv::Denial::no_user);
+  refuse_read_ = [](const kv::RevisionQuery& query) {
+    return std::holds_alternative<kv::Needs>(query) ? Error{Code::timeout, "too slow"} : Error{};
+  };
+  EXPECT_EQ(call("", "Maintenance/Status", pb::StatusRequest())->end.value().code, Status::Code::unavailable);
+}
+
 }  // namespace
 }  // namespace zraft::etcd

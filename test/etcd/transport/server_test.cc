@@ -424,5 +424,18 @@ TEST_F(ServerTest, SaysWhyItCannotListen) {
   EXPECT_EQ(second.code, Code::io);
 }
 
+TEST_F(ServerTest, ClosesAConnectionWhenTheStoresNeedItsMemory) {
+  const auto account = std::make_shared<node::MemoryAccount>(1 << 20);
+  Limits limits;
+  limits.connection_bytes = {account, {.kind = node::MemoryKind::connections}};
+  start(limits);
+  test::Http2Client client;
+  RawSocket socket(address_);
+  finish(client, socket, client.call("/etcdserverpb.KV/Range", test::framed(etcdserverpb::RangeRequest())));
+  account->add(node::MemoryKind::stores, account->free_for_good() + 1);
+  log_.wait([](const std::string& text) { return text.contains("the stores need its memory"); });
+  EXPECT_EQ(account->held(node::MemoryKind::connections), 0);
+}
+
 }  // namespace
 }  // namespace zraft::etcd

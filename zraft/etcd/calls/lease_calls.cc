@@ -110,7 +110,8 @@ void time_to_live(ServedGroup& served, const pb::LeaseTimeToLiveRequest& request
   });
   const kv::ReadLease query{.lease = id, .wants_keys = request.keys()};
   served.client.read_allowed(
-      reply.caller(), query, [&group = served.client, &leases = served.leases, id, time, reply](auto read) {
+      reply.caller(), query,
+      [&group = served.client, &leases = served.leases, id, time, reply](auto read) {
         const auto keys = keys_or_end(*reply.answers(), read);
         if (keys == nullptr) return;
         auto answer = answer_at<pb::LeaseTimeToLiveResponse>(
@@ -129,7 +130,8 @@ void time_to_live(ServedGroup& served, const pb::LeaseTimeToLiveRequest& request
           passed && !*passed ? leases.ask_passed(id, tell) : tell(passed);
         };
         if (time->passed) time->then(*time->passed);
-      }, request.keys() ? &MemberReads::ask_newest : &MemberReads::ask_leader_keyless);
+      },
+      request.keys() ? &MemberReads::ask_newest : &MemberReads::ask_leader_keyless);
 }
 
 struct LeaseList {
@@ -191,22 +193,26 @@ class KeepAliveCall final : public Call {
   void check_waiting() {
     const auto next = unchecked_ | std::views::take(checked_at_once);
     const Renewals renewals(next.begin(), next.end());
-    group_.callers().check(answers_.get(), net::Propose{group_.options().name, encode(command_of(renewals))},
-                           [this, life = lifetime_.watch(), renewals](const Result<Audited>& may) {
-                             if (life.is_over()) return;
-                             may ? admit(renewals) : answers_->finish(status_of(may.error()));
-                           }, &MemberReads::ask_even_if_lagging);
+    group_.callers().check(
+        answers_.get(), net::Propose{group_.options().name, encode(command_of(renewals))},
+        [this, life = lifetime_.watch(), renewals](const Result<Audited>& may) {
+          if (life.is_over()) return;
+          may ? admit(renewals) : answers_->finish(status_of(may.error()));
+        },
+        &MemberReads::ask_even_if_lagging);
   }
   void admit(const Renewals& renewals) {
-    group_.callers().admit(*answers_, kv::needs_of(command_of(renewals)),
-                           [this, life = lifetime_.watch(), renewals](const auto& admitted) {
-                             if (life.is_over()) return;
-                             if (!admitted) return answers_->finish(admitted.error());
-                             is_open_ = !admitted->is_on && answers_->client() == nullptr;
-                             for (const Renewal& one : renewals) renew(one.lease, one.share);
-                             unchecked_.erase(unchecked_.begin(), unchecked_.begin() + std::ssize(renewals));
-                             if (!unchecked_.empty()) check_waiting();
-                           }, &MemberReads::ask_here_keyless);
+    group_.callers().admit(
+        *answers_, kv::needs_of(command_of(renewals)),
+        [this, life = lifetime_.watch(), renewals](const auto& admitted) {
+          if (life.is_over()) return;
+          if (!admitted) return answers_->finish(admitted.error());
+          is_open_ = !admitted->is_on && answers_->client() == nullptr;
+          for (const Renewal& one : renewals) renew(one.lease, one.share);
+          unchecked_.erase(unchecked_.begin(), unchecked_.begin() + std::ssize(renewals));
+          if (!unchecked_.empty()) check_waiting();
+        },
+        &MemberReads::ask_here_keyless);
   }
   void renew(std::int64_t id, const node::Allowance::Share& share) {
     leases_.renew(id, [this, life = lifetime_.watch(), id, share](auto seconds) {

@@ -124,8 +124,8 @@ void Callers::check_leases(const Sender& sender, std::vector<std::int64_t> lease
     };
     check_portions(sender, *keys, /*deletes=*/true, std::move(go_on));
   };
-  ask_as(identify(nullptr), encode(kv::RevisionQuery(query)), loop_.now() + options_.request_time(),
-         sender.ask, std::move(take));
+  ask_as(identify(nullptr), encode(kv::RevisionQuery(query)), loop_.now() + options_.request_time(), sender.ask,
+         std::move(take));
 }
 
 void Callers::check_portions(const Sender& sender, std::span<const Bytes> keys, bool deletes, Checked then) const {
@@ -182,8 +182,8 @@ void Callers::ask_as(const kv::Caller& who, Bytes&& query, Instant deadline, Mem
 }
 
 void Callers::admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admitted> then, MemberReads::Ask ask) {
-  ask_as(identify(&caller), encode(kv::RevisionQuery(needs)), options_.deadline_of(&caller, loop_.now()),
-         ask, [this, then = std::move(then)](StoreAnswer answer) mutable {
+  ask_as(identify(&caller), encode(kv::RevisionQuery(needs)), options_.deadline_of(&caller, loop_.now()), ask,
+         [this, then = std::move(then)](StoreAnswer answer) mutable {
            if (!answer && !lacks_accounts(answer.error())) return then(std::unexpected(std::move(answer.error())));
            const auto* admitted = answer ? std::get_if<kv::Admitted>(&*answer) : nullptr;
            if (admitted != nullptr) reads_.note_authentication(admitted->is_on);

@@ -28,7 +28,8 @@ class Callers {
   using Checked = MoveOnlyFunction<void(Result<Audited>)>;
   // Checks whether the client may send this request. As in etcd, a write that names a lease needs the right for the
   // keys of the lease. `ask` reads them.
-  void check(const Answers* caller, net::RequestBody request, Checked then, MemberReads::Ask ask = &MemberReads::ask_here);
+  void check(const Answers* caller, net::RequestBody request, Checked then,
+             MemberReads::Ask ask = &MemberReads::ask_here);
   // Checks whether the client may read or delete all these keys, which must outlive the check.
   void check_keys(const Answers& caller, std::span<const Bytes> keys, bool deletes, Checked then) const;
   void permit(const Answers& caller, const roles::Right& right, Then<void> then) const;
@@ -40,7 +41,8 @@ class Callers {
 
   [[nodiscard]] kv::Caller identify(const Answers* caller) const;
   // Asks the store, at this node, whether the caller has the rights in `needs`.
-  void admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admitted> then, MemberReads::Ask ask = &MemberReads::ask_local);
+  void admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admitted> then,
+             MemberReads::Ask ask = &MemberReads::ask_local);
   // Asks whether the caller is a user. Status requests matter most during failures, so stale state of this node's
   // member is good enough. A node without a member admits everybody.
   void admit_to_status(const Answers& caller, Then<kv::Admitted> then);

@@ -182,7 +182,10 @@ void GroupClient::write_at_least_once(const kv::RevisionCommand& command, Then<k
       if (result) std::visit([this](auto& any) { any.revision = reads_.told(); }, *result);
       done(std::move(result));
     };
-    client_.repeat({.body = net::Propose{options_.name, std::move(message)}, .deadline = deadline, .refresh = nullptr, .done = std::move(take)});
+    client_.repeat({.body = net::Propose{options_.name, std::move(message)},
+                    .deadline = deadline,
+                    .refresh = nullptr,
+                    .done = std::move(take)});
   };
   callers_.send_as<kv::RevisionOutcome>(callers_.identify(nullptr), encode(command), attempt, std::move(then));
 }
@@ -289,11 +292,13 @@ void GroupClient::read_here(const Answers* caller, const kv::RevisionQuery& quer
 void GroupClient::read_start_of_watch(Then<kv::RevisionAnswer> then) {
   begin(loop_.now() + options_.request_time(), [this, then = std::move(then)](auto begun) mutable {
     if (!begun) return then(std::unexpected(std::move(begun.error())));
-    read_here(nullptr, kv::ReadOverview{}, [this, told = reads_.told(), then = std::move(then)](StoreAnswer answer) mutable {
-      auto* const overview = answer ? std::get_if<kv::Overview>(&*answer) : nullptr;
-      if (overview != nullptr && status_.is_cut_off()) overview->revision = std::max(overview->revision, told);
-      then(std::move(answer));
-    });
+    read_here(nullptr, kv::ReadOverview{},
+              [this, told = reads_.told(), then = std::move(then)](StoreAnswer answer) mutable {
+                auto* const overview = answer ? std::get_if<kv::Overview>(&*answer) : nullptr;
+                if (overview != nullptr && status_.is_cut_off())
+                  overview->revision = std::max(overview->revision, told);
+                then(std::move(answer));
+              });
   });
 }
 

@@ -67,9 +67,9 @@ void LeaseRenewals::write_late(Renewals late) {
   if (late.empty()) return;
   kv::RenewLeases request = request_for(late);
   group_.write_at_least_once(std::move(request),
-               [life = lifetime_.watch(), late = std::move(late)](const auto& outcome) mutable {
-                 if (!life.is_over()) tell(std::move(late), outcome);
-               });
+                             [life = lifetime_.watch(), late = std::move(late)](const auto& outcome) mutable {
+                               if (!life.is_over()) tell(std::move(late), outcome);
+                             });
 }
 
 void LeaseRenewals::ask_passed(std::int64_t lease, Then<Passed> then) {
@@ -89,7 +89,8 @@ void LeaseRenewals::ask_passed(std::int64_t lease, Then<Passed> then) {
          const auto* start = std::get_if<kv::LeaseStart>(&*answer);
          if (start == nullptr) return then(std::nullopt);
          // A member that has stopped leading since it confirmed the read tells no time.
-         if (data->time == ClusterTime{} && start->time != ClusterTime{}) return then(std::unexpected(statuses::timed_out));
+         if (data->time == ClusterTime{} && start->time != ClusterTime{})
+           return then(std::unexpected(statuses::timed_out));
          then(Duration::nanoseconds(std::max<std::int64_t>(data->time.ns - start->time.ns, 0)));
        }});
 }

@@ -57,7 +57,8 @@ void MemberReads::ask_leader(Bytes&& query, Instant deadline, Then<kv::RevisionA
 
 // A bounded read with the longest bound contacts the leader only once after the member starts. An unknown token is
 // retried at the leader, because the member may lag.
-void MemberReads::ask_member_or(Ask other, Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then, bool may_lag) {
+void MemberReads::ask_member_or(Ask other, Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then,
+                                bool may_lag) {
   auto take = [this, other, deadline, query, then = std::move(then)](std::optional<StoreAnswer> answer) mutable {
     const bool is_final = answer && (*answer || answer->error().denial != kv::Denial::invalid_token);
     is_final ? then(std::move(*answer)) : (this->*other)(std::move(query), deadline, std::move(then));
@@ -120,7 +121,8 @@ void MemberReads::take_back(std::uint64_t number, Forwarded& read) {
     client_.cancel(ended.mapped().request);
     ended.mapped().then(std::move(*answer));
   };
-  ask_member(std::move(read.query), net::Consistency::bounded, loop_.now() + options_.patience(), take, /*may_lag=*/true);
+  ask_member(std::move(read.query), net::Consistency::bounded, loop_.now() + options_.patience(), take,
+             /*may_lag=*/true);
 }
 
 void MemberReads::ask_stale(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {

@@ -93,7 +93,7 @@ class MemberStatus {
   std::uint64_t generation_ = 0;
   std::optional<Instant> silent_since_;  // since when no member tells its status
   std::optional<Instant> leaderless_since_;
-  std::size_t others_failed_ = 0;        // requests in a row for the status of another node's member
+  std::size_t others_failed_ = 0;  // requests in a row for the status of another node's member
 
   bool is_current_ = false;
   bool is_stalled_ = false;  // the member has not applied `committed_`

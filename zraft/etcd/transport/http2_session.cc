@@ -260,9 +260,9 @@ bool Http2Session::is_over() const {
   return nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0;
 }
 
-// A client of gRPC uses no connection whose SETTINGS are missing, but reports an error if they never come. So it is told
-// to connect again, and its calls stay with it, or go to other nodes. The wait before that paces its attempts. Other
-// clients have sent their requests already, and get the answers.
+// A client of gRPC uses no connection whose SETTINGS are missing, but reports an error if they never come. So it is
+// told to connect again, and its calls stay with it, or go to other nodes. The wait before that paces its attempts.
+// Other clients have sent their requests already, and get the answers.
 void Http2Session::end_hold() {
   hold_ = nghttp2_session_get_last_proc_stream_id(session_) == 0 ? Hold::dismisses : Hold::serves;
   send_away();

@@ -19,7 +19,7 @@ namespace {
 
 // A message keeps the memory of its strings. After a larger request than this, the memory is released.
 constexpr std::size_t kept_max = std::size_t{64} << 10;
-constexpr std::size_t unary_call_bytes = std::size_t{3} << 10;      // in all layers, with a small request
+constexpr std::size_t unary_call_bytes = std::size_t{3} << 10;  // in all layers, with a small request
 constexpr std::size_t usual_header_bytes = 1'024;
 
 ServiceOptions with_body_limit(ServiceOptions options) {

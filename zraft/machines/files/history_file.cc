@@ -170,8 +170,8 @@ Result<std::uint16_t> take_history_header(CheckedReader& in) {
   const std::uint16_t version = decoder.u16();
   if (version == history_file_version || version == history_file_version_with_checkpoints) return version;
   return fail(Code::unsupported, "the file history of the snapshot has version " + std::to_string(version) +
-                                     ", this build reads version " + std::to_string(history_file_version_with_checkpoints) +
-                                     ": run a newer build");
+                                     ", this build reads version " +
+                                     std::to_string(history_file_version_with_checkpoints) + ": run a newer build");
 }
 
 }  // namespace

@@ -25,7 +25,12 @@ class LongWork final : public node::LargeState, public kv::Store {
  public:
   // Requires: the store, its holds and its reader outlive this object, and the store keeps its disk.
   LongWork(MemoryStore& store, HeldStates& holds, ValueReader& values, const KvLimits& limits)
-      : store_(store), holds_(holds), values_(values), disk_(store.disk()), steps_max_(limits.steps_on_loop_max), has_checkpoints_(limits.has_lease_checkpoints) {}
+      : store_(store),
+        holds_(holds),
+        values_(values),
+        disk_(store.disk()),
+        steps_max_(limits.steps_on_loop_max),
+        has_checkpoints_(limits.has_lease_checkpoints) {}
 
   [[nodiscard]] bool is_long_command(BytesView command) const override;
   [[nodiscard]] bool is_long_expiry(node::SessionId session) const override;

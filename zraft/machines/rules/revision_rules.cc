@@ -258,8 +258,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadLeaseStart& query) {
   if (!store.leases().find(query.lease)) {
     return refusal_of(Refusal::Why::lease_not_found, values);
   }
-  return LeaseStart{.revision = values.revision(),
-                    .time = store.leases().start_of(query.lease, store.term_began())};
+  return LeaseStart{.revision = values.revision(), .time = store.leases().start_of(query.lease, store.term_began())};
 }
 
 RevisionAnswer answer(const MemoryStore& store, const ReadLeases& query) {

@@ -19,8 +19,9 @@ Duration time_to_live_of(std::int64_t seconds) {
 }
 
 std::uint64_t digest_of(const kv::LeaseState& state) {
-  const std::uint64_t digest = mix(mix(static_cast<std::uint64_t>(state.lease), static_cast<std::uint64_t>(state.seconds)),
-             static_cast<std::uint64_t>(state.renewed));
+  const std::uint64_t digest =
+      mix(mix(static_cast<std::uint64_t>(state.lease), static_cast<std::uint64_t>(state.seconds)),
+          static_cast<std::uint64_t>(state.renewed));
   return state.used == Duration{} ? digest : mix(digest, static_cast<std::uint64_t>(state.used.ns));
 }
 
@@ -45,7 +46,9 @@ std::optional<kv::LeaseState> LeaseTable::find(std::int64_t lease) const {
 }
 
 void LeaseTable::grant(const kv::LeaseState& lease, ClusterTime time) {
-  Lease fresh{.seconds = lease.seconds, .renewed = lease.renewed, .marked_at = own(time),
+  Lease fresh{.seconds = lease.seconds,
+              .renewed = lease.renewed,
+              .marked_at = own(time),
               .used = std::clamp(lease.used, Duration{}, time_to_live_of(lease.seconds))};
   fresh.due = fresh.next_look(fresh.marked_at);
   leases_.emplace(lease.lease, fresh);
