@@ -38,6 +38,17 @@ TEST_F(DefaultQuotas, AMinorityThatArrivesTooSmallIsNamedAndDoesNotCount) {
   EXPECT_EQ(decide({large_, large_, room(550)}, 440).bytes, 440U) << "the store has grown up to this member";
 }
 
+TEST_F(DefaultQuotas, LessMemoryLowersAQuotaInForceOnlyOnceItLasts) {
+  node::Room small = room(1'000);
+  EXPECT_EQ(decide({large_, large_, small}, 0).bytes, 800U);
+  EXPECT_EQ(decide({large_, large_, small}).bytes, 8'000U);
+  small.age = node::Room::Age::reduced;
+  EXPECT_EQ(decide({large_, large_, small}, 0).bytes, 8'000U);
+  EXPECT_EQ(decide({large_, large_, small}, 4'000).bytes, 4'000U) << "it may get its former memory back";
+  small.age = node::Room::Age::lasting;
+  EXPECT_EQ(decide({large_, large_, small}).bytes, 800U);
+}
+
 TEST_F(DefaultQuotas, UnaccountedMemoryCountsAsFarAsMostVotersHaveIt) {
   const node::Room small = with_unaccounted(room(1'000), 600);
   EXPECT_EQ(decide({large_, large_, small}, 800).bytes, 800U);
@@ -49,8 +60,8 @@ TEST_F(DefaultQuotas, NoReportOfOneMemberOverflowsOrRaisesTheQuota) {
   const std::vector<std::int64_t> numbers{0, 1, 500, room_max, INT64_MAX, -1, INT64_MIN};
   const auto draw = [&](std::int64_t last) { return numbers.at(static_cast<std::size_t>(random.between(0, last))); };
   for (int round = 0; round < 10'000; ++round) {
-    const node::Room odd{draw(4), draw(6), static_cast<std::uint64_t>(draw(6)), static_cast<std::uint64_t>(draw(6)),
-                         draw(4)};
+    const node::Room odd{draw(6), draw(6), static_cast<std::uint64_t>(draw(6)), static_cast<std::uint64_t>(draw(6)),
+                         static_cast<node::Room::Age>(round % 3)};
     ASSERT_LE(decide({large_, odd, large_}).bytes, 8'000U);
   }
 }

@@ -380,8 +380,9 @@ TEST_F(StoresOfHosts, AReadAfterACountedVersionSeesTheWrite) {
 }
 
 TEST_F(StoresOfHosts, AMemberThatRestartsWithLessMemoryAndDiesStopsNoWrite) {
-  fill("kv", 2);
+  fill("kv", 10);
   host(3).options.quota_bytes = small_memory / 4;
+  host(3).options.seed = 4;
   host(3).restart();
   first_.run(Duration::seconds(3));
   host(3).end();
@@ -394,6 +395,7 @@ TEST_F(StoresOfHosts, AMemberThatRestartsWithLessMemoryAndDiesStopsNoWrite) {
 TEST_F(StoresOfHosts, LessMemoryCountsOnceItLasts) {
   fill("kv", 10);
   host(3).options.quota_bytes = small_memory / 2;
+  host(3).options.seed = 4;
   host(3).restart();
   first_.run(Duration::seconds(610));
   EXPECT_NEAR(fill(), 47, 6);

@@ -26,12 +26,19 @@ std::int64_t room_for_store(const StoreSize& store, const node::Room& room, std:
   return std::min({store.bytes + std::clamp(room.left, -room_max, room_max) + passing, room.total, room_max});
 }
 
-// A member to which the quota is fitted already is not too small: then the store is full.
-bool is_too_small(const StoreSize& store, std::int64_t total, std::int64_t for_store) {
-  const std::int64_t most = quota_within(total);
-  if (store.quota == 0) return most < quota_with_margin(store.needed);
-  const bool is_fitted = std::cmp_less_equal(store.quota - (store.quota / quota_steps), most);
-  return !is_fitted && quota_within(for_store) < quota_with_margin(store.needed);
+enum class Standing : std::uint8_t { counts, on_trial, too_small };
+
+// A voter to which the quota is fitted already is never too small: the store is full then.
+Standing standing_of(const StoreSize& store, const node::Room& room, std::int64_t for_store, bool is_voter) {
+  if (!is_voter && room.total < store.bytes) return Standing::too_small;
+  const std::int64_t most = quota_within(room.total);
+  if (store.quota == 0) {
+    if (most < quota_with_margin(store.needed)) return Standing::too_small;
+    return room.age == node::Room::Age::reduced ? Standing::on_trial : Standing::counts;
+  }
+  if (std::cmp_less_equal(store.quota - (store.quota / quota_steps), most)) return Standing::counts;
+  if (quota_within(for_store) < quota_with_margin(store.needed)) return Standing::too_small;
+  return room.age == node::Room::Age::lasting ? Standing::counts : Standing::on_trial;
 }
 
 }  // namespace
@@ -43,24 +50,21 @@ DefaultQuota default_quota_for(const StoreSize& store, const raft::Membership& m
   std::int64_t least =
       raft::quorum_value(membership, [&](auto id) { return room_for_store(store, report_of(id), usual); });
   DefaultQuota result;
-  bool is_complete = true;
+  bool may_rise = true;
   for (const raft::Member& member : membership.members) {
     const std::optional<node::Room> room = room_of(member.id);
-    is_complete = is_complete && room;
+    result.is_complete = result.is_complete && room;
     if (!room) continue;
     const std::int64_t for_store = room_for_store(store, *room, usual);
-    const auto lacks_room = [&](std::int64_t more) {
-      const std::int64_t total = std::min(room->total, room_max) + more;
-      return is_too_small(store, total, for_store + more) || (!membership.is_voter(member.id) && total < store.bytes);
-    };
-    if (lacks_room(0)) result.too_small.push_back(member.id);
-    const std::int64_t reduction = std::min(room->reduction, room_max);
-    if (!lacks_room(reduction)) least = std::min(least, for_store + reduction);
+    const Standing standing = standing_of(store, *room, for_store, membership.is_voter(member.id));
+    if (standing == Standing::counts) least = std::min(least, for_store);
+    if (standing == Standing::too_small) result.too_small.push_back(member.id);
+    if (standing != Standing::counts && room->age == node::Room::Age::reduced) may_rise = false;
   }
   if (least == room_max && store.quota == 0) return result;
   const auto quota = static_cast<std::uint64_t>(quota_within(least));
-  // While a member is silent, the quota never rises: an earlier leader may have known that member's room.
-  result.bytes = is_complete || store.quota == 0 ? quota : std::min(quota, store.quota);
+  // The quota may be fitted to a member that is silent, or to the former memory of one, which it may get back.
+  result.bytes = (result.is_complete && may_rise) || store.quota == 0 ? quota : std::min(quota, store.quota);
   return result;
 }
 

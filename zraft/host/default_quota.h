@@ -6,8 +6,8 @@
 // falls refuses writes and compacts history for all. So the trouble of a minority does not lower it:
 //   - Unaccounted memory counts only as far as most voters have it. All have the gaps that a deletion leaves, but only
 //     one holds a second state while it installs a snapshot.
-//   - A member whose memory was reduced lately counts with its former memory.
-//   - A member that arrives with too little memory for the store does not count. It may fail by itself.
+//   - A member with less memory than the quota in force assumes lowers it only when that memory has lasted
+//     (node/room_history.h), and only if the store fits there. Otherwise that member may fail by itself.
 // The quota never exceeds what a quorum has room for.
 #pragma once
 
@@ -36,6 +36,7 @@ struct StoreSize {
 struct DefaultQuota {
   std::optional<std::uint64_t> bytes = {};  // empty: the store needs none
   std::vector<raft::NodeId> too_small = {};
+  bool is_complete = true;  // all members have reported
 };
 
 using RoomOf = std::function<std::optional<node::Room>(raft::NodeId)>;  // empty: the member has not reported

@@ -12,12 +12,12 @@ namespace zraft::host {
 namespace {
 
 constexpr auto share = static_cast<std::int64_t>(kv::history_share);
-constexpr std::uint64_t empty_node_bytes = std::uint64_t{48} << 20;    // the program, and its least headroom
-constexpr std::uint64_t small_quota_bytes = std::uint64_t{512} << 20;  // from here on, results have their full 32 MiB
+constexpr std::uint64_t empty_node_bytes = std::uint64_t{48} << 20;  // the program, and its least headroom
 constexpr std::uint64_t small_store_bytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t nearly_full_tenths = 8;
 constexpr std::uint64_t relieved_tenths = 7;
 constexpr Duration time_to_hear_of_shrinking = Duration::seconds(5);
+constexpr Duration time_for_first_reports = Duration::seconds(5);
 constexpr Duration look_for_room = Duration::seconds(1);
 constexpr Duration proposal_timeout = Duration::seconds(5);
 constexpr Duration pause_after_failure = Duration::seconds(1);
@@ -115,6 +115,7 @@ std::optional<node::Room> StoreKeeper::room_of(raft::NodeId member) const {
   if (member == node_.core().config().self) {
     node::Room own = room_ == nullptr ? node::Room{} : room_->now();
     own.left -= recent - static_cast<std::int64_t>(bytes_);  // it is never out of date
+    own.age = own_room_.note(own.total, 0, loop_.now());
     return own;
   }
   std::optional<node::Room> there = transport_.room_of(member);
@@ -163,15 +164,18 @@ void StoreKeeper::tend() {
   const std::optional<ClusterTime> now = node_.core().cluster_time(loop_.now());
   if (!now || is_proposing_) return;
   const kv::StoreUsage& usage = usage_;
-  auto [wanted, too_small] = default_quota();
+  auto [wanted, too_small, is_complete] = default_quota();
   warn_of(std::move(too_small));
+  bool awaits_reports = false;
   if (wanted) {
     const std::uint64_t named = usage.default_quota.value_or(0);
     const std::uint64_t bytes = usage.data_bytes + usage.history_bytes;
-    // The quota also limits results, which can be many times as large as the store.
-    const bool limits_results =
-        room_ != nullptr && room_->account != nullptr && usage.has_history && *wanted < small_quota_bytes;
-    const bool matters = named != 0 || limits_results || bytes > std::min(*wanted / quota_steps, small_store_bytes);
+    // The quota also limits results, which can be many times as large as the store. And it shows later leaders how
+    // much memory the members have had, so the first one waits for their reports.
+    const bool is_always_named = room_ != nullptr && room_->account != nullptr && usage.has_history;
+    awaits_reports = is_always_named && named == 0 && !is_complete && loop_.now() - began_ < time_for_first_reports;
+    const bool matters = named != 0 || (is_always_named && !awaits_reports) ||
+                         bytes > std::min(*wanted / quota_steps, small_store_bytes);
     const bool differs = std::max(*wanted, named) - std::min(*wanted, named) > named / quota_steps;
     if (matters && differs) return propose(kv::Configure{.default_quota = wanted});
   }
@@ -180,7 +184,7 @@ void StoreKeeper::tend() {
     return usage.has_history ? propose(kv::KeepHistory{}) : propose(kv::Configure{});
   }
   // Room may return without any entry, and the first write after that should not be refused.
-  std::optional<Duration> pause = has_warned_ ? std::optional(look_for_room) : std::nullopt;
+  std::optional<Duration> pause = has_warned_ || awaits_reports ? std::optional(look_for_room) : std::nullopt;
   if (usage.upkeep_at) {
     const Duration upkeep = Duration::nanoseconds(usage.upkeep_at->ns - now->ns);
     pause = std::min(pause.value_or(upkeep), upkeep);

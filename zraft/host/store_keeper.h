@@ -4,7 +4,7 @@
 //
 // All stores of a host share Options::quota_bytes, plus a quarter for their histories. A host's beats tell the other
 // hosts how much room it has left. The leader writes the resulting default quota (default_quota.h) to the log, so that
-// all members refuse the same writes. It writes no quota for a small store.
+// all members refuse the same writes. It writes no quota for a small store that has no history.
 //
 // A store drops old history only when it applies a command. So the leader of an idle group proposes a command when a
 // compaction is due. Every member logs a warning when its store is nearly full.
@@ -25,6 +25,7 @@
 #include "zraft/kv/store.h"
 #include "zraft/node/memory_account.h"
 #include "zraft/node/node.h"
+#include "zraft/node/room_history.h"
 
 namespace zraft::host {
 
@@ -93,6 +94,8 @@ class StoreKeeper {
   Instant peak_until_;
   std::map<raft::NodeId, Report> reports_;  // those that have not changed since the store shrank
   std::vector<raft::NodeId> told_small_;
+  const Instant began_ = loop_.now();
+  mutable node::RoomHistory own_room_;
   bool has_warned_ = false;
   bool is_proposing_ = false;
   node::TimerId timer_;

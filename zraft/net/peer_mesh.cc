@@ -13,6 +13,7 @@
 #include "zraft/base/check.h"
 #include "zraft/base/versions.h"
 #include "zraft/net/address.h"
+#include "zraft/node/room_history.h"
 
 namespace zraft::net {
 
@@ -26,7 +27,6 @@ constexpr std::size_t early_max = 16'384;  // messages of one link
 constexpr std::size_t campaigns_at_once = 32;
 constexpr Duration campaigns_pause = Duration::milliseconds(20);
 constexpr std::int64_t rest_after_late = 4;
-constexpr Duration reduction_lasts_after = Duration::seconds(600);  // for so long a host must live with less memory
 constexpr Duration forget_after = Duration::seconds(60);  // after the last beat of a host; longer than any `lost_after`
 
 // Whether a host that listens on `told` is the one at `dialled`. A name proves nothing for a host that listens on all
@@ -142,7 +142,6 @@ class PeerMesh::HostLink {
   [[nodiscard]] bool has_room(const Lane& lane, std::size_t size) const;
   void share(Lane& lane, const PeerFrame& frame, std::size_t size);
   void probe(Lane& lane);
-  void note_room(node::Room room);
 
   [[nodiscard]] bool is_paused() const { return control_.link == nullptr; }
   [[nodiscard]] std::uint16_t common_version() const { return std::min(version_, mesh_.settings_.version); }
@@ -178,7 +177,7 @@ class PeerMesh::HostLink {
   std::uint64_t lives_as_ = 0;       // `run` of the process that was alive at the last review(); 0: none
   Instant often_from_;
   std::optional<node::Room> room_;  // of that process, or of the last one that was alive
-  Instant room_lasts_at_;           // from then on, a reduction of its room counts as lasting
+  node::RoomHistory room_history_;
   std::optional<std::string> told_;  // the last reported failure
   // Number of rejected messages since the link came up, by group, sender and receiver.
   std::map<std::tuple<raft::GroupId, raft::NodeId, raft::NodeId>, std::size_t> turned_away_;
@@ -412,19 +411,12 @@ bool PeerMesh::HostLink::review() {
   if (!lives || lost_after / 2 <= mesh_.loop_.now() - beat->second.when) {
     often_from_ = mesh_.loop_.now() + lost_after * 3 / 2;
   }
-  if (lives) note_room(beat->second.room.value_or(node::Room{}));
+  if (lives) {
+    room_ = beat->second.room.value_or(node::Room{});
+    room_->age = room_history_.note(room_->total, run_, mesh_.loop_.now());
+  }
   const std::uint64_t before = std::exchange(lives_as_, lives ? run_ : 0);
   return before != lives_as_;
-}
-
-void PeerMesh::HostLink::note_room(node::Room room) {
-  const Instant now = mesh_.loop_.now();
-  room.total = std::max<std::int64_t>(room.total, 0);
-  if (room_ && (lives_as_ != run_ || room.total != room_->total)) room_lasts_at_ = now + reduction_lasts_after;
-  if (room_ && now < room_lasts_at_) {
-    room.reduction = std::max<std::int64_t>(room_->total + room_->reduction - room.total, 0);
-  }
-  room_ = room;
 }
 
 std::optional<Instant> PeerMesh::HostLink::heard() const {

@@ -22,8 +22,9 @@ struct Room {
   // The memory that the process holds beyond its account, and by how much that has lowered `left`.
   std::uint64_t unaccounted = 0;
   std::uint64_t lost = 0;
-  // By how much `total` has fallen lately, which may be a mistake that passes. The receiver of the report sets this.
-  std::int64_t reduction = 0;
+  // How long `total` has held. The receiver of the report sets this (room_history.h).
+  enum class Age : std::uint8_t { recent, reduced, lasting };
+  Age age = Age::recent;
 };
 
 class Transport {
