@@ -149,6 +149,12 @@ bool is_account_command(BytesView bytes) {
   return is_revision_command(bytes) && bytes.size() > 1 && bytes[1] >= first_number && bytes[1] <= first_number + 2;
 }
 
+bool is_change_of_accounts(BytesView bytes) {
+  constexpr char change_number = 10;
+  static_assert(is_alternative<change_number, RevisionCommand, ChangeAccounts>);
+  return is_revision_command(bytes) && bytes.substr(1).starts_with(change_number);
+}
+
 bool is_checkpoint(BytesView bytes) {
   constexpr char checkpoint_number = 13;
   static_assert(is_alternative<checkpoint_number, RevisionCommand, CheckpointLeases>);

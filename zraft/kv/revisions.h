@@ -535,6 +535,7 @@ using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overvie
 [[nodiscard]] bool is_configure(BytesView bytes);
 [[nodiscard]] bool is_set_alarm(BytesView bytes);
 [[nodiscard]] bool is_account_command(BytesView bytes);
+[[nodiscard]] bool is_change_of_accounts(BytesView bytes);
 [[nodiscard]] bool is_checkpoint(BytesView bytes);
 [[nodiscard]] bool is_hold(BytesView bytes);
 [[nodiscard]] bool is_renewing_query(BytesView bytes);

@@ -99,7 +99,7 @@ class OneNode : public client::test::LongBench {
     if (refusal.code != Code::ok) return reply(ask, refusal, {}, net::Data{});
     Bytes answer = store_.query(query)->result;
     bytes_read_ += answer.size();
-    reply(ask, net::Data{.data = std::move(answer), .index = {index_ + further_entries_}});
+    reply(ask, net::Data{.data = std::move(answer), .index = {index_ + further_entries_}, .time = {loop_.now().ns}});
   }
   // Answers the requests of the calls.
   void serve() {

@@ -80,6 +80,13 @@ void change_allowed(Roster roster, const Change& change, Audited audited, const 
                         const bool has_left = reply.caller()->has_call_ended();
                         return has_left ? std::unexpected(statuses::timed_out) : change(leader, rules, was_sent);
                       }};
+  // The gate has asked only this node's member, which may lag. The store never sees a change of members.
+  edit.admit = [&group, reply](auto then) {
+    group.callers().admit(
+        *reply.caller(), {.rank = kv::Needs::Rank::root},
+        [then = std::move(then)](const auto& may) mutable { then(may ? Status() : may.error()); },
+        &MemberReads::ask_leader_keyless);
+  };
   edit_membership(group.loop(), group.client(), std::move(edit),
                   [roster, answer, reply, audited = std::move(audited)](const Changed& changed) mutable {
                     if (audited) audited(changed ? Error() : Error{Code::conflict, changed.error().text});

@@ -42,6 +42,11 @@ class Editing : public std::enable_shared_from_this<Editing> {
   void change(const std::string& address, const net::PeerStatus& leader) {
     if (leader.membership.is_joint() || leader.commit < leader.membership_index) return look_later();
     Changed wanted = edit_.change(leader, was_sent_);
+    if (wanted && edit_.admit) {
+      return std::exchange(edit_.admit, nullptr)([self = shared_from_this()](const Status& may) {
+        may.code == Status::Code::ok ? self->look() : self->done_(std::unexpected(may));
+      });
+    }
     if (!wanted || *wanted == leader.membership) return done_(std::move(wanted));
     const auto on_reply = [self = shared_from_this(), wanted](const net::Reply& reply) {
       const Code code = reply.error.code;
@@ -65,7 +70,7 @@ class Editing : public std::enable_shared_from_this<Editing> {
 
   node::Loop& loop_;
   client::AsyncClient& client_;
-  const MembershipEdit edit_;
+  MembershipEdit edit_;
   MoveOnlyFunction<void(Changed)> done_;
   bool was_sent_ = false;
 };

@@ -18,6 +18,8 @@ struct MembershipEdit {
   Instant deadline = {};
   // Computes the new membership. `was_sent`: the result of an earlier attempt may have been applied.
   std::function<Changed(const net::PeerStatus& leader, bool was_sent)> change = {};
+  // Asked once, before a change that may succeed is sent. An error ends the edit. Null: everybody may.
+  std::function<void(MoveOnlyFunction<void(const Status&)>)> admit = {};
 };
 
 // `done` gets the committed membership. Requires: the client outlives the loop's tasks, or the loop has stopped.

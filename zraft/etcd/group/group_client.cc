@@ -212,19 +212,23 @@ void GroupClient::send(const Answers* caller, const kv::Caller& who, Bytes&& com
 
 void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, const kv::Caller& who, Bytes&& command,
                            Then<kv::RevisionOutcome>&& then) {
-  const auto attempt = [this, write](Bytes&& message, Then<kv::RevisionOutcome>&& done) {
+  const auto attempt = [this, write, changes_rights = kv::is_change_of_accounts(command)](
+                           Bytes&& message, Then<kv::RevisionOutcome>&& done) {
     if (write->has_left) return done(std::unexpected(status_of(caller_has_left())));
     if (const Result<> admitted = write->is_own ? Result<>() : writes_.admit(write->deadline); !admitted) {
       if (write->audited) write->audited(admitted.error());
       return take_outcome({.error = admitted.error(), .data = {}}, write->deadline, done);
     }
     ++pending_writes_;
-    write->number = submit(std::move(message), write->deadline, write->is_own,
-                           [this, write, done = std::move(done)](const client::Outcome& outcome) mutable {
-                             --pending_writes_;
-                             if (write->audited) write->audited(error_in(outcome));
-                             take_outcome(outcome, write->deadline, done);
-                           });
+    write->number =
+        submit(std::move(message), write->deadline, write->is_own,
+               [this, write, changes_rights, done = std::move(done)](const client::Outcome& outcome) mutable {
+                 --pending_writes_;
+                 if (changes_rights && error_in(outcome).code == Code::ok)
+                   reads_.note_change_of_rights({outcome.index});
+                 if (write->audited) write->audited(error_in(outcome));
+                 take_outcome(outcome, write->deadline, done);
+               });
   };
   callers_.send_as<kv::RevisionOutcome>(who, std::move(command), attempt, std::move(then));
 }
