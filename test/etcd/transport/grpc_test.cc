@@ -69,7 +69,10 @@ TEST_F(GrpcTest, AServiceThatIsHeldSaysNothingUntilItIsReleased) {
 TEST_F(GrpcTest, AServiceThatStaysHeldSendsItsClientAwayAndRunsNoLaterCall) {
   open({.is_held = true});
   EXPECT_TRUE(world_->receive(client_->take_output()));
-  EXPECT_TRUE(world_->session->check({}));
+  for (int second = 0; second < 3; ++second) {
+    EXPECT_EQ(world_->take_output(), "");
+    EXPECT_TRUE(world_->session->check({}));
+  }
   const Answer late = call(range, range_of("key", "value"));
   EXPECT_TRUE(client_->has_goaway());
   EXPECT_EQ(late.error, 7U) << "REFUSED_STREAM, after which a client may repeat any call";
@@ -80,7 +83,10 @@ TEST_F(GrpcTest, AServiceThatStaysHeldAnswersAClientThatHasNotWaited) {
   open({.is_held = true});
   const std::int32_t early = client_->call(range, range_of("key", "value"));
   EXPECT_TRUE(world_->receive(client_->take_output()));
-  EXPECT_TRUE(world_->session->check({}));
+  for (int second = 0; second < 3; ++second) {
+    EXPECT_EQ(world_->take_output(), "");
+    EXPECT_TRUE(world_->session->check({}));
+  }
   client_->receive(world_->take_output());
   EXPECT_TRUE(client_->has_goaway());
   EXPECT_EQ(client_->answer(early).field("grpc-status"), "0");

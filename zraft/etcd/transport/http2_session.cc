@@ -31,8 +31,9 @@ constexpr std::size_t probe_bytes = std::size_t{16} << 10;
 
 constexpr std::size_t frame_bytes_usual = 64;  // frame overhead of an answer, besides its body
 
-// SETTINGS that allow no stream, and a GOAWAY without an error that names no stream as served (RFC 9113, 6.5 and 6.8).
-constexpr std::array<std::uint8_t, 15> settings_without_streams = {0, 0, 6, 4, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0};
+constexpr Duration hold_time = Duration::seconds(2);  // a client tries its other addresses meanwhile
+// Empty SETTINGS, and a GOAWAY without an error that names no stream as served (RFC 9113, 6.5 and 6.8).
+constexpr std::array<std::uint8_t, 9> empty_settings = {0, 0, 0, 4};
 constexpr std::array<std::uint8_t, 17> goaway_before_streams = {0, 0, 8, 7};
 
 BytesView view(const std::uint8_t* data, std::size_t size) { return {reinterpret_cast<const char*>(data), size}; }
@@ -233,7 +234,7 @@ bool Http2Session::receive(BytesView input) {
 
 void Http2Session::produce(Bytes& out, std::size_t size_max) {
   if (hold_ == Hold::dismisses) {
-    out += view(settings_without_streams.data(), settings_without_streams.size());
+    out += view(empty_settings.data(), empty_settings.size());
     out += view(goaway_before_streams.data(), goaway_before_streams.size());
     hold_ = Hold::has_dismissed;
   }
@@ -269,11 +270,9 @@ void Http2Session::end_hold() {
 }
 
 bool Http2Session::check(Instant now) {
-  if (hold_ == Hold::waits && service_.is_held()) end_hold();
-  if (!has_settings_) {
-    waited_ = waited_ + service_.limits().check_interval;
-    if (waited_ > service_.limits().request_time) return false;
-  }
+  age_ = age_ + service_.limits().check_interval;
+  if (!has_settings_ && age_ > service_.limits().request_time) return false;
+  if (hold_ == Hold::waits && service_.is_held() && age_ > hold_time) end_hold();
   for (const auto& stream : streams_) stream->on_check(now);
   if (has_probe_) outlet_.want_flush();
   answer_probe();

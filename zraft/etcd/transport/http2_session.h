@@ -80,7 +80,7 @@ class Http2Session final : public http::Protocol {
   std::size_t sent_since_probe_ = 0;  // body bytes sent since the last measuring ping was acknowledged
   bool has_probe_ = false;            // a measuring ping is pending
   bool has_settings_ = false;         // the client's SETTINGS frame has arrived
-  Duration waited_;                   // time spent waiting for that frame
+  Duration age_;
 };
 
 }  // namespace zraft::etcd
