@@ -456,6 +456,20 @@ TEST_F(NetworkTest, ClosesTheLargestLinkAboveTheMemoryLimit) {
   EXPECT_EQ(accepted(1).recorder->wait_frames(1)[0].second->size(), 4 * mib) << "other connections are served";
 }
 
+TEST_F(NetworkTest, TakesOneFrameOfAnotherNodeAboveTheMemoryLimit) {
+  constexpr std::size_t mib = std::size_t{1} << 20;
+  start({.inbound_bytes_max = 4 * mib});
+  Recorder sender;
+  auto link = loop_.on_loop([&] {
+    auto made = network_->connect(address_, &sender);
+    made->send(FrameKind::beat, {piece_of(Bytes("alive"))});
+    made->send(FrameKind::peer, {piece_of(Bytes(9 * mib, 'x'))});
+    return made;
+  });
+  EXPECT_LT(accepted(1).recorder->wait_frames(2).at(1).second->capacity(), 10 * mib);
+  loop_.on_loop([&] { link.reset(); });
+}
+
 TEST_F(NetworkTest, QueuesLittleForLinksThatItClosesInALaterTask) {
   constexpr std::size_t mib = std::size_t{1} << 20;
   start({.inbound_bytes_max = 4 * mib});

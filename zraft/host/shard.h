@@ -222,7 +222,7 @@ class Shard {
 
   // --- shard_forwarding.cc ---
   [[nodiscard]] bool may_forward(const net::Request& request) const;
-  [[nodiscard]] bool can_carry(std::size_t command_bytes) const;
+  [[nodiscard]] Result<> check_carriage(std::size_t command_bytes) const;
   void forward(Group& group, net::Request&& request, Instant deadline, Answer answer);
 
   // --- shard_requests.cc ---

@@ -16,7 +16,7 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::size_t link_reserve_bytes = std::size_t{1} << 20;
+constexpr std::size_t link_reserve_bytes = std::size_t{64} << 10;
 constexpr std::size_t signature_room = std::size_t{16} << 10;
 constexpr std::size_t renewals_bytes_max = (kv::RenewLeases::at_once * sizeof(kv::LeaseUse)) + signature_room;
 
@@ -65,10 +65,16 @@ Result<> admit_here(const Group& group, net::SessionWrite& write) {
 }  // namespace
 
 // A command that another node has admitted must still fit into the memory and the links of this one.
-bool Shard::can_carry(std::size_t command_bytes) const {
+Result<> Shard::check_carriage(std::size_t command_bytes) const {
+  if (command_bytes < options_.command_bytes_max && command_bytes + link_reserve_bytes <= net::frame_body_max)
+    return {};
+  const std::string leader = "the leader " + options_.name + " cannot take a write of " + std::to_string(command_bytes);
   const bool has_account = options_.memory != nullptr && options_.memory->account != nullptr;
-  if (has_account && command_bytes > options_.memory->command_bytes_max()) return false;
-  return command_bytes + link_reserve_bytes <= std::min(options_.link_queue_bytes_max, net::frame_body_max);
+  if (has_account && command_bytes > options_.memory->command_bytes_max()) {
+    return fail(Code::too_large, leader + " bytes: make it smaller, or give that node a memory of 16 times this size");
+  }
+  if (command_bytes + link_reserve_bytes <= std::min(options_.link_queue_bytes_max, net::frame_body_max)) return {};
+  return fail(Code::too_large, leader + " bytes: make it smaller, or raise link_queue_bytes_max there");
 }
 
 // A client with a name of its own would lose it on the way. A watch belongs to the connection that has set it.

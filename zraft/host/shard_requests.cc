@@ -558,7 +558,10 @@ void Shard::on(net::OpenSession&& body, Instant deadline, Answer answer) {
 void Shard::on(net::SessionWrite&& body, Instant deadline, Answer answer) {
   Group* group = find(body.group);
   if (group == nullptr) return answer(refusal(body.group));
-  const bool is_admitted = body.is_admitted && group->store().has_revisions && can_carry(body.data.bytes.size());
+  const bool is_admitted = body.is_admitted && group->store().has_revisions;
+  if (const Result<> fits = is_admitted ? check_carriage(body.data.bytes.size()) : Result<>(); !fits) {
+    return answer(reply_of(fits.error()));
+  }
   propose(*group, write_of(body), body.client, deadline, std::move(answer), std::move(body.data), is_admitted);
 }
 

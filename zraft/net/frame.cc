@@ -101,6 +101,11 @@ Result<std::optional<Frame>> FrameReader::take(BytesView& input) {
     body_.reserve(std::min(body_size_, std::max(reserve_max, input.size())));
   }
   const BytesView part = input.substr(0, body_size_ - body_.size());
+  if (body_.capacity() < body_.size() + part.size() && body_size_ / 4 <= body_.size()) {
+    Bytes whole;  // further doubling could take twice the size of the body
+    whole.reserve(body_size_);
+    body_.swap(whole.append(body_));
+  }
   body_.append(part);
   input.remove_prefix(part.size());
   if (body_.size() < body_size_) return std::nullopt;

@@ -375,9 +375,14 @@ bool TcpConnection::give(BytesView input) {
 std::size_t TcpConnection::small_bytes() const { return std::min(small_max, shared_->bytes_max / small_share); }
 
 // Above the total limit, closes the largest inbound connection. Small connections are no candidates.
+// A leader with more memory may send an entry that exceeds the limit alone, and would send it again for ever. So one
+// such frame at a time is exempt.
 void TcpConnection::count_memory() {
   if (!is_inbound_ || is_closed()) return;
-  const std::size_t bytes = queued_bytes() + memory();
+  const std::size_t input = memory();
+  if (shared_->exempt == this) shared_->exempt = nullptr;
+  if (shared_->exempt == nullptr && input > shared_->bytes_max / 2 && carries_raft()) shared_->exempt = this;
+  const std::size_t bytes = queued_bytes() + (shared_->exempt == this ? 0 : input);
   if (bytes == counted_bytes_) return;
   forget_memory();
   (evicted_ ? shared_->evicted_bytes : shared_->inbound_bytes) += bytes;
@@ -442,6 +447,7 @@ void TcpConnection::shut() {
   if (is_closed()) return;
   state_ = State::closed;
   if (is_inbound_) --shared_->inbound;
+  if (shared_->exempt == this) shared_->exempt = nullptr;
   forget_memory();
   charge_memory();
   dialer_.reset();

@@ -54,8 +54,9 @@ struct TcpConnections {
   std::vector<std::weak_ptr<TcpConnection>> to_read;
   std::size_t inbound = 0;  // number of open inbound connections
   std::size_t inbound_bytes = 0;
-  std::size_t evicted_bytes = 0;   // of connections that will be closed for their memory; not in `inbound_bytes`
-  std::set<TcpConnection*> large;  // inbound connections that use much memory
+  std::size_t evicted_bytes = 0;          // of connections that will be closed for their memory; not in `inbound_bytes`
+  std::set<TcpConnection*> large;         // inbound connections that use much memory
+  const TcpConnection* exempt = nullptr;  // its incomplete frame does not count: see count_memory()
   node::Allowance::Charge charge{settings.inbound_bytes_max};
   std::size_t bytes_max = settings.inbound_bytes_max.size();  // when `charge` last changed
 };
@@ -110,6 +111,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   [[nodiscard]] virtual bool fill() { return false; }
   virtual void on_all_sent() {}                          // called when all is sent and fill() has nothing more
   [[nodiscard]] virtual std::size_t memory() const = 0;  // bytes of incomplete input, and of output not yet queued
+  [[nodiscard]] virtual bool carries_raft() const { return false; }
   // Returns the text that follows the peer's name in the error when the peer closes the connection.
   [[nodiscard]] virtual std::string end_text() const;
   // The last callback. The owner may destroy its pointer to this object here.

@@ -68,6 +68,7 @@ class FrameConnection final : public TcpConnection {
     if (visit_ != nullptr && visit_->has_answer) close({Code::io, remote() + " has got " + visit_->page.path});
   }
   [[nodiscard]] std::size_t memory() const override { return reader_.memory(); }
+  [[nodiscard]] bool carries_raft() const override { return carries_raft_; }
   [[nodiscard]] std::string end_text() const override {
     return reader_.is_tls() ? " requires TLS; set tls_cert, tls_key and tls_ca" : TcpConnection::end_text();
   }
@@ -80,6 +81,7 @@ class FrameConnection final : public TcpConnection {
   const std::size_t size_max_;            // of the body of a frame
   node::LinkHandler* handler_ = nullptr;  // null: the Link was destroyed, or on_closed was called
   FrameReader reader_;
+  bool carries_raft_ = false;
   std::unique_ptr<Visit> visit_;  // null: the connection carries frames
   struct {
     std::uint64_t sent = 0;  // into the queue
@@ -179,6 +181,7 @@ Result<> FrameConnection::take_frames(BytesView input) {
     auto frame = reader_.take(input);
     if (!frame) return fail(frame.error().code, remote() + " sent " + frame.error().text);
     if (*frame && is_of_node((*frame)->kind)) use_short_timeout();
+    if (*frame && node::may_be_lost((*frame)->kind)) carries_raft_ = true;
     if (*frame && handler_ != nullptr) handler_->on_frame((*frame)->kind, (*frame)->body);
   }
   return {};
