@@ -160,6 +160,10 @@ Outcome run_store(const Command& command, const ConfigureStore& store, client::C
     if (const auto* denied = outcome ? std::get_if<kv::Denied>(&*outcome) : nullptr) {
       return failed(command, kv::error_of(denied->why));
     }
+    if (done && !(outcome && std::holds_alternative<kv::Applied>(*outcome))) {
+      return failed(command,
+                    {Code::unsupported, "the store has refused the settings: run zraft upgrade " + command.group});
+    }
     status = done ? read_store(command, client) : fail(done);
   }
   if (!status) return failed(command, status.error());

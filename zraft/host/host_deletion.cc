@@ -85,6 +85,7 @@ void Host::check_deletion(const net::DestroyPeer& body, std::uint32_t timeout_ms
     serve({.body = net::GetStatus{group, doomed}}, [life = lifetime_.watch(), key, end, use](net::Reply reply) {
       if (life.is_over()) return;
       auto* const status = std::get_if<net::Status>(&reply.body);
+      if (reply.error.code != Code::ok && reply.error.code != Code::not_found) return end(std::unexpected(reply.error));
       const Statuses own = status == nullptr ? Statuses() : std::move(status->peers);
       const auto copy = std::ranges::find(own, key, [](const auto& row) { return std::pair(row.group_id, row.self); });
       copy == own.end() ? end({}) : use(*copy);

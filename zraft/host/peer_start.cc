@@ -83,7 +83,11 @@ class MachineStart {
     peer_.machine.reset();  // closes its files first
     const std::string own = snapshots::machine_directory_of(entry_.log);
     const MachinePlace place{.directory = files_.data.system_path(own).value_or(""), .group = entry_.group};
-    const bool has_files = !place.directory.empty() && !files_.data.list(own).value_or(Names()).empty();
+    const Result<bool> exists = place.directory.empty() ? false : files_.data.exists(own);
+    if (!exists) return fail(exists);
+    const Result<Names> names = *exists ? files_.data.list(own) : Names();
+    if (!names) return fail(names);
+    const bool has_files = !names->empty();
     auto machine = factory_.make(place);
     if (!machine) return fail(machine);
     if (*machine == nullptr) {
