@@ -89,6 +89,7 @@ class MembersTest : public SessionBench {
   // caught up at the next request.
   Error take(const net::ChangeMembers& wanted) {
     if (wanted.expected != index_) return {Code::peers_changed, "the members are others by now"};
+    if (wanted.wanted == membership_) return {};
     changes_.push_back(wanted.wanted);
     const auto leader = std::ranges::find(membership_.members, leader_, &raft::Member::peer);
     const raft::NodeId id = leader == membership_.members.end() ? raft::NodeId{} : leader->id;

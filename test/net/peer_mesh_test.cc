@@ -520,7 +520,7 @@ TEST_F(PeerMeshTest, AFullLaneOfEntriesDelaysNoOtherMessage) {
   transport_->send({self, NodeId{2}, Term{3}, raft::Vote{}});
   transport_->send({self, NodeId{2}, Term{3}, raft::Appended{}});
   static_cast<void>(mesh_->beat());
-  EXPECT_EQ(b().sent.size(), 5U);
+  EXPECT_EQ(b().sent.size(), 6U) << "with the hello, the beat and its probe";
   EXPECT_EQ(entries_of(b()).sent.size(), 3U);
 }
 
@@ -846,6 +846,18 @@ TEST_F(PeerMeshTest, MembersInThisProcessAreAlwaysAlive) {
   const auto other = mesh_->transport_for(group, NodeId{2}, nullptr);
   EXPECT_EQ(transport_->heard(NodeId{2}), loop_.now());
   EXPECT_FALSE(transport_->heard(NodeId{3}).has_value());
+}
+
+TEST_F(PeerMeshTest, OnlyAHostOfVersion13HearsOfUnaccountedMemory) {
+  for (const std::uint16_t version : {versions::v12, versions::v13}) {
+    start({.name = "me"});
+    connect_to_b();
+    greet(b(), {.version = version, .role = Hello::Role::host, .name = "b"});
+    static_cast<void>(mesh_->beat(node::Room{.total = 9, .left = 5, .unaccounted = 3, .lost = 1}));
+    const node::Room heard = decode_beat(b().sent.back().body).value().room.value();
+    EXPECT_EQ(heard.left, 5);
+    EXPECT_EQ(heard.unaccounted + heard.lost, version == versions::v13 ? 4U : 0U);
+  }
 }
 
 }  // namespace

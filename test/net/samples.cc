@@ -319,8 +319,7 @@ std::vector<Format> formats() {
   return {
       {"hello", again_by([](BytesView bytes) { return decode_hello(bytes); }), hellos()},
       {"beat", again_by([](BytesView bytes) { return decode_beat(bytes); }),
-       {{"host", encode(Beat{.run = 77, .number = 12})},
-        {"with_room", encode(Beat{.run = 77, .number = 12, .room = node::Room{9, 5, 3, 1}})}}},
+       {{"host", encode(Beat{.run = 77, .number = 12})}}},
       {"turned_away", again_by([](BytesView bytes) { return decode_turned_away(bytes); }),
        {{"gone", encode(TurnedAway{.group = {9}, .from = {1}, .to = {2}, .why = "gone"})}}},
       {"bulk", bulk_again, bulks()},

@@ -459,15 +459,11 @@ TEST_F(NetworkTest, ClosesTheLargestLinkAboveTheMemoryLimit) {
 TEST_F(NetworkTest, TakesOneFrameOfAnotherNodeAboveTheMemoryLimit) {
   constexpr std::size_t mib = std::size_t{1} << 20;
   start({.inbound_bytes_max = 4 * mib});
-  Recorder sender;
-  auto link = loop_.on_loop([&] {
-    auto made = network_->connect(address_, &sender);
-    made->send(FrameKind::beat, {piece_of(Bytes("alive"))});
-    made->send(FrameKind::peer, {piece_of(Bytes(9 * mib, 'x'))});
-    return made;
-  });
-  EXPECT_LT(accepted(1).recorder->wait_frames(2).at(1).second->capacity(), 10 * mib);
-  loop_.on_loop([&] { link.reset(); });
+  RawSocket leader(address_);
+  const Accepted& link = accepted();
+  loop_.on_loop([&] { link.link->set_of_host(); });
+  leader.send(frame_of(Bytes(9 * mib, 'x')));
+  EXPECT_LT(link.recorder->wait_frames(1).at(0).second->capacity(), 10 * mib);
 }
 
 TEST_F(NetworkTest, QueuesLittleForLinksThatItClosesInALaterTask) {

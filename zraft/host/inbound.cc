@@ -163,6 +163,7 @@ Result<> Host::Inbound::greet(const SharedBytes& body) {
   if (Result<> admitted = host_.admit(id_, *theirs, link_->principal() != nullptr); !admitted) return admitted;
   host_.seams_.front().loop.cancel(std::exchange(hello_timer_, {}));
   link_->set_frame_bytes_max(std::numeric_limits<std::size_t>::max());
+  if (theirs->role == net::Hello::Role::host) link_->set_of_host();
   sender_ = {.name = theirs->name,
              .has_proved_name = link_->principal() != nullptr,
              .address = reachable_at(theirs->address, remote_),

@@ -119,6 +119,7 @@ void TcpConnection::detach(Detached& to) {
   to.socket = std::exchange(socket_, -1);
   to.tls = std::move(tls_);
   to.queue = std::move(queue_);
+  to.is_of_host = is_of_host_;
   shut();
 }
 
@@ -127,6 +128,7 @@ void TcpConnection::attach(Detached& from) {
   state_ = State::open;
   tls_ = std::move(from.tls);
   queue_ = std::move(from.queue);
+  is_of_host_ = from.is_of_host;
   watch_socket();
   count_memory();
 }
@@ -381,7 +383,7 @@ void TcpConnection::count_memory() {
   if (!is_inbound_ || is_closed()) return;
   const std::size_t input = memory();
   if (shared_->exempt == this) shared_->exempt = nullptr;
-  if (shared_->exempt == nullptr && input > shared_->bytes_max / 2 && carries_raft()) shared_->exempt = this;
+  if (shared_->exempt == nullptr && input > shared_->bytes_max / 2 && is_of_host_) shared_->exempt = this;
   const std::size_t bytes = queued_bytes() + (shared_->exempt == this ? 0 : input);
   if (bytes == counted_bytes_) return;
   forget_memory();

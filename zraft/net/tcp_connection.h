@@ -75,6 +75,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   void open(int socket, Encryption encryption = Encryption::always);  // takes a connected socket
   void close(const Error& why);
   void close_soon(const Error& why);  // closes in a later task
+  void set_of_host() { is_of_host_ = true; }
 
   [[nodiscard]] bool is_open() const { return state_ == State::open; }
   [[nodiscard]] bool is_closed() const { return state_ == State::closed; }
@@ -95,6 +96,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
     int socket = -1;
     std::unique_ptr<TlsStream> tls;
     SendQueue queue;
+    bool is_of_host = false;
   };
   // Moves the open socket to `to`, and closes this object without a callback. Requires: is_open(), outside callbacks.
   void detach(Detached& to);
@@ -111,7 +113,6 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   [[nodiscard]] virtual bool fill() { return false; }
   virtual void on_all_sent() {}                          // called when all is sent and fill() has nothing more
   [[nodiscard]] virtual std::size_t memory() const = 0;  // bytes of incomplete input, and of output not yet queued
-  [[nodiscard]] virtual bool carries_raft() const { return false; }
   // Returns the text that follows the peer's name in the error when the peer closes the connection.
   [[nodiscard]] virtual std::string end_text() const;
   // The last callback. The owner may destroy its pointer to this object here.
@@ -184,6 +185,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   bool is_input_over_ = false;
   bool is_paused_ = false;
   bool has_short_timeout_ = false;
+  bool is_of_host_ = false;
   node::TimerId delivery_timer_;
 };
 

@@ -68,7 +68,6 @@ class FrameConnection final : public TcpConnection {
     if (visit_ != nullptr && visit_->has_answer) close({Code::io, remote() + " has got " + visit_->page.path});
   }
   [[nodiscard]] std::size_t memory() const override { return reader_.memory(); }
-  [[nodiscard]] bool carries_raft() const override { return carries_raft_; }
   [[nodiscard]] std::string end_text() const override {
     return reader_.is_tls() ? " requires TLS; set tls_cert, tls_key and tls_ca" : TcpConnection::end_text();
   }
@@ -81,7 +80,6 @@ class FrameConnection final : public TcpConnection {
   const std::size_t size_max_;            // of the body of a frame
   node::LinkHandler* handler_ = nullptr;  // null: the Link was destroyed, or on_closed was called
   FrameReader reader_;
-  bool carries_raft_ = false;
   std::unique_ptr<Visit> visit_;  // null: the connection carries frames
   struct {
     std::uint64_t sent = 0;  // into the queue
@@ -181,7 +179,6 @@ Result<> FrameConnection::take_frames(BytesView input) {
     auto frame = reader_.take(input);
     if (!frame) return fail(frame.error().code, remote() + " sent " + frame.error().text);
     if (*frame && is_of_node((*frame)->kind)) use_short_timeout();
-    if (*frame && node::may_be_lost((*frame)->kind)) carries_raft_ = true;
     if (*frame && handler_ != nullptr) handler_->on_frame((*frame)->kind, (*frame)->body);
   }
   return {};
@@ -206,6 +203,7 @@ class TcpNetwork::TcpLink final : public node::Link {
   }
   void set_handler(node::LinkHandler* handler) override { connection_->set_handler(handler); }
   void set_frame_bytes_max(std::size_t size) override { connection_->set_frame_bytes_max(size); }
+  void set_of_host() override { connection_->set_of_host(); }
   void send(node::FrameKind kind, Pieces body) override { connection_->send(kind, std::move(body)); }
   void send_file(node::FrameKind kind, Bytes head, node::FilePart part) override {
     connection_->send_file(kind, std::move(head), std::move(part));

@@ -102,6 +102,8 @@ class Link {
   // Sets the maximum size of a received body, from the next frame on. A longer one closes the link. The limit of the
   // network itself always applies too. The simulated network may ignore this function.
   virtual void set_frame_bytes_max(std::size_t size) { (void)size; }
+  // The other side has shown that it is a host. It may send entries that are larger than this one would admit.
+  virtual void set_of_host() {}
   // Never blocks. Frames that the other side does not receive yet are queued. The caller checks queued_bytes() and
   // pauses.
   virtual void send(FrameKind kind, Pieces body) = 0;

@@ -103,7 +103,8 @@ void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done
   const raft::RequestId id =
       ask({.done = std::move(done), .deadline = deadline, .arrived = now, .context = std::move(binding.context)});
   if (id.value == 0) return;
-  inputs_.emplace_back(raft::Propose{id, std::move(data), type, std::move(command), {}, binding.term, binding.is_admitted});
+  inputs_.emplace_back(
+      raft::Propose{id, std::move(data), type, std::move(command), {}, binding.term, binding.is_admitted});
   ++proposed_;
 }
 

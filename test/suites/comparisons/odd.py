@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # One odd member among three: a seed makes it small, far, half connected or overloaded, or gives it other flags. zraft
-# and a real etcd go through the same, side by side, while clients write, renew leases, and ask for their remaining time.
+# and a real etcd go through the same, side by side, while clients write, renew leases, and ask for the time left.
 # A seed fails if zraft breaks one of odd_site.LAWS, or fails a claim that holds for etcd.
 #
 #   test/suites/comparisons/odd.py [--seed N] [--rounds N] [--jobs N]
@@ -69,7 +69,7 @@ def cut(site, others, is_cut=True):
 
 
 def small(site, dice, stack):
-    kind = dice.choice(["too little memory", "watches before the keys", "watches after the keys"])
+    kind = ["too little memory", "watches before the keys", "watches after the keys"][site.seed % 3]
     is_too_small = kind == "too little memory"
     cap = stack.enter_context(Cap("odd", (dice.choice([48, 64, 96]) if is_too_small else 128) * MIB))
     stack.callback(site.odd.kill)
@@ -84,7 +84,7 @@ def small(site, dice, stack):
         site.odd.kill()
     if kind == "watches before the keys":
         add_watches(site, stack)
-    fill(site, 30)
+    fill(site, 32)
     if kind == "watches after the keys":
         add_watches(site, stack)
     site.last(3)
