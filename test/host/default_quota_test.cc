@@ -49,6 +49,26 @@ TEST_F(DefaultQuotas, LessMemoryLowersAQuotaInForceOnlyOnceItLasts) {
   EXPECT_EQ(decide({large_, large_, small}).bytes, 800U);
 }
 
+TEST_F(DefaultQuotas, AMemberThatHoldsEachStoreButNotAllLeavesTheQuotaAsItIs) {
+  for (const auto age : {node::Room::Age::recent, node::Room::Age::reduced, node::Room::Age::lasting}) {
+    const DefaultQuota quota = decide({large_, large_, {.total = 1'250, .left = -350, .age = age}}, 1'000);
+    EXPECT_EQ(quota.bytes, 1'000U);
+    EXPECT_EQ(quota.too_small, std::vector<raft::NodeId>{{3}});
+  }
+}
+
+TEST_F(DefaultQuotas, WithEqualMemoryTheFullestMemberDecidesAndTheQuotaMayRise) {
+  const node::Room reduced{.total = 1'000, .left = 600, .age = node::Room::Age::reduced};
+  EXPECT_EQ(decide({reduced, reduced, reduced}, 500).bytes, 800U);
+  EXPECT_EQ(decide({reduced, reduced, {.total = 1'000, .left = -100}}, 500).bytes, 240U);
+}
+
+TEST_F(DefaultQuotas, OneOfTwoVotersIsNoMajority) {
+  const auto room_of = [this](raft::NodeId id) { return id.value == 1 ? large_ : room(300); };
+  const raft::Membership two = raft::membership_of({{{1}, "a@a:1"}, {{2}, "b@b:1"}});
+  EXPECT_EQ(default_quota_for({.bytes = 400, .needed = 400, .quota = 8'000}, two, room_of).bytes, 8'000U);
+}
+
 TEST_F(DefaultQuotas, UnaccountedMemoryCountsAsFarAsMostVotersHaveIt) {
   const node::Room small = with_unaccounted(room(1'000), 600);
   EXPECT_EQ(decide({large_, large_, small}, 800).bytes, 800U);

@@ -247,6 +247,8 @@ TEST_F(MemoryOfAHost, TheQuotaFollowsTheLimit) {
   EXPECT_TRUE(put(0, 1, 10, 10));
   EXPECT_NEAR(quota(), 512 * mebibyte, 100);
   account_->set_limit(3'072 * mebibyte);
+  EXPECT_TRUE(put(0, 1, 10, 10));  // after an entry, the leader looks at the quota in force
+  world_.run(Duration::seconds(1));
   EXPECT_NEAR(quota(), 1'024 * mebibyte, 100);
 }
 

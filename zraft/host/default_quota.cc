@@ -23,22 +23,30 @@ std::int64_t quota_within(std::int64_t room) {
 std::int64_t room_for_store(const StoreSize& store, const node::Room& room, std::uint64_t usual) {
   const auto passing = static_cast<std::int64_t>(
       std::min<std::uint64_t>({room.lost, room.unaccounted - std::min(room.unaccounted, usual), room_max}));
-  return std::min({store.bytes + std::clamp(room.left, -room_max, room_max) + passing, room.total, room_max});
+  return std::min({store.bytes + std::clamp(room.left, -room_max, room_max) + passing,
+                   std::max<std::int64_t>(room.total, 0), room_max});
 }
 
-enum class Standing : std::uint8_t { counts, on_trial, too_small };
+enum class Standing : std::uint8_t { counts, on_trial, too_small, overfull };
 
-// A voter to which the quota is fitted already is never too small: the store is full then.
+// For a member with less memory than most voters have.
+//
+// A voter to which the quota is fitted already is not too small: the store is full then. But the quota of one store
+// says nothing of the others on its node, which together may exceed the memory with which that node has come back.
 Standing standing_of(const StoreSize& store, const node::Room& room, std::int64_t for_store, bool is_voter) {
+  using Age = node::Room::Age;
   if (!is_voter && room.total < store.bytes) return Standing::too_small;
   const std::int64_t most = quota_within(room.total);
-  if (store.quota == 0) {
-    if (most < quota_with_margin(store.needed)) return Standing::too_small;
-    return room.age == node::Room::Age::reduced ? Standing::on_trial : Standing::counts;
+  const std::int64_t wanted = quota_with_margin(store.needed);
+  if (room.age != Age::reduced) {
+    if (store.quota == 0) return most < wanted ? Standing::too_small : Standing::counts;
+    if (std::cmp_less_equal(store.quota - (store.quota / quota_steps), most)) {
+      const bool is_overfull = for_store < store.needed - (room.total / static_cast<std::int64_t>(quota_steps));
+      return is_overfull ? Standing::overfull : Standing::counts;
+    }
   }
-  if (std::cmp_less_equal(store.quota - (store.quota / quota_steps), most)) return Standing::counts;
-  if (quota_within(for_store) < quota_with_margin(store.needed)) return Standing::too_small;
-  return room.age == node::Room::Age::lasting ? Standing::counts : Standing::on_trial;
+  if (quota_within(for_store) < wanted) return Standing::too_small;
+  return room.age == Age::lasting ? Standing::counts : Standing::on_trial;
 }
 
 }  // namespace
@@ -47,8 +55,12 @@ DefaultQuota default_quota_for(const StoreSize& store, const raft::Membership& m
   if (membership.voters.empty()) return {};
   const auto report_of = [&room_of](raft::NodeId id) { return room_of(id).value_or(node::Room{}); };
   const std::uint64_t usual = raft::quorum_value(membership, [&](auto id) { return report_of(id).unaccounted; });
-  std::int64_t least =
-      raft::quorum_value(membership, [&](auto id) { return room_for_store(store, report_of(id), usual); });
+  // The least value that a majority does not exceed.
+  const auto of_majority = [&](const auto& value_of) {
+    return -raft::quorum_value(membership, [&](auto id) { return -value_of(report_of(id)); });
+  };
+  const std::int64_t usual_total = of_majority([](const auto& room) { return std::max<std::int64_t>(room.total, 0); });
+  std::int64_t least = of_majority([&](const auto& room) { return room_for_store(store, room, usual); });
   DefaultQuota result;
   bool may_rise = true;
   for (const raft::Member& member : membership.members) {
@@ -56,10 +68,12 @@ DefaultQuota default_quota_for(const StoreSize& store, const raft::Membership& m
     result.is_complete = result.is_complete && room;
     if (!room) continue;
     const std::int64_t for_store = room_for_store(store, *room, usual);
-    const Standing standing = standing_of(store, *room, for_store, membership.is_voter(member.id));
+    const bool is_usual = room->total >= usual_total - (usual_total / static_cast<std::int64_t>(quota_steps));
+    const Standing standing =
+        is_usual ? Standing::counts : standing_of(store, *room, for_store, membership.is_voter(member.id));
     if (standing == Standing::counts) least = std::min(least, for_store);
-    if (standing == Standing::too_small) result.too_small.push_back(member.id);
-    if (standing != Standing::counts && room->age == node::Room::Age::reduced) may_rise = false;
+    if (standing >= Standing::too_small) result.too_small.push_back(member.id);
+    if (standing == Standing::overfull || (!is_usual && room->age == node::Room::Age::reduced)) may_rise = false;
   }
   if (least == room_max && store.quota == 0) return result;
   const auto quota = static_cast<std::uint64_t>(quota_within(least));

@@ -8,7 +8,7 @@
 //     one holds a second state while it installs a snapshot.
 //   - A member with less memory than the quota in force assumes lowers it only when that memory has lasted
 //     (node/room_history.h), and only if the store fits there. Otherwise that member may fail by itself.
-// The quota never exceeds what a quorum has room for.
+// If more than half of the voters lack room, the quota falls at once.
 #pragma once
 
 #include <cstdint>
