@@ -114,7 +114,7 @@ Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory, std::v
   host.quota_bytes = memory / quota_share;
   fit_log(host, memory / 8, fit);
   fit_links(host, memory, fit);
-  host.memory = host::host_memory_of(std::make_shared<node::MemoryAccount>(memory));
+  host.memory = host::host_memory_of(std::make_shared<node::MemoryAccount>(memory, quota_share));
   leave_room_for_peers(settings.host, configured.host);
   return settings;
 }

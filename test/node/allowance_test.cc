@@ -106,5 +106,13 @@ TEST_F(Allowances, WatchesGiveBackWhatTheStoresNeedExceptForTheirLeast) {
   EXPECT_EQ(watches_.surplus(), 98 * mebibyte);
 }
 
+TEST_F(Allowances, WatchesLeaveWhatIsPromisedToTheStores) {
+  const auto account = std::make_shared<MemoryAccount>(256 * mebibyte, 4);
+  const Allowance watches(account, {.kind = MemoryKind::watches});
+  EXPECT_EQ(watches.size(), 72 * mebibyte);
+  account->add(MemoryKind::stores, 64 * mebibyte);
+  EXPECT_EQ(watches.size(), 72 * mebibyte);
+}
+
 }  // namespace
 }  // namespace zraft::node

@@ -32,8 +32,11 @@ std::uint32_t page_bytes_for(std::size_t limit) {
 
 PortMemory::PortMemory(std::shared_ptr<node::MemoryAccount> account)
     : account_(std::move(account)),
-      limit_(account_ == nullptr ? plenty_of_memory : static_cast<std::size_t>(account_->limit())),
-      streams_(account_, {.kind = node::MemoryKind::watches, .eighths = 6, .least = 4 * mebibyte}) {}
+      limit_(account_ == nullptr ? plenty_of_memory : static_cast<std::size_t>(account_->limit())) {}
+
+node::Allowance PortMemory::streams() const {
+  return {account_, {.kind = node::MemoryKind::watches, .eighths = 6, .least = 4 * mebibyte}};
+}
 
 Limits PortMemory::limits_of_transport(const PortLimits& port) const {
   using enum node::MemoryKind;
@@ -75,7 +78,7 @@ void PortMemory::set_in(ServedGroupOptions& group) const {
 
 WatchLimits PortMemory::limits_of_watches(const PortLimits& port) const {
   return {
-      .watches = streams_,
+      .watches = streams(),
       .requests_bytes = {account_, {.kind = node::MemoryKind::requests, .least = 3 * mebibyte, .most = 256 * mebibyte}},
       .progress_interval = port.progress_interval};
 }

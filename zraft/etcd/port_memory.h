@@ -23,14 +23,13 @@ class PortMemory {
   [[nodiscard]] Limits limits_of_transport(const PortLimits& port) const;
   void set_in(ServedGroupOptions& group) const;
   [[nodiscard]] WatchLimits limits_of_watches(const PortLimits& port) const;
-  [[nodiscard]] const node::Allowance& streams() const { return streams_; }  // with their watches
+  [[nodiscard]] node::Allowance streams() const;  // a new one for each call, so that watches keep no renewal out
   [[nodiscard]] node::Allowance renewals() const;
   [[nodiscard]] std::size_t snapshots() const;  // how many may be written at a time
 
  private:
   const std::shared_ptr<node::MemoryAccount> account_;
   const std::size_t limit_;  // at the start. The sizes of pages and windows follow from it
-  const node::Allowance streams_;
 };
 
 }  // namespace zraft::etcd

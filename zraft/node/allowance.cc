@@ -29,7 +29,8 @@ std::size_t Allowance::size() const {
   if (account == nullptr) return terms.most;
   std::int64_t free = account->free();
   if (terms.kind <= MemoryKind::watches) {
-    free = std::min(free + account->held(MemoryKind::reserve), account->free_for_good());
+    const std::int64_t promised = terms.kind >= MemoryKind::connections ? account->promised() : 0;
+    free = std::min(free + account->held(MemoryKind::reserve), account->free_for_good() - promised);
   }
   const std::int64_t part = (free + static_cast<std::int64_t>(used())) / 8 * terms.eighths;
   const auto size = static_cast<std::size_t>(std::max(part, account->limit() / terms.least_part));

@@ -42,8 +42,8 @@ class Allowance {
   [[nodiscard]] bool has_room(std::size_t amount, std::size_t own = 0) const;
   // Returns null unless has_room().
   [[nodiscard]] Share take(std::size_t amount, std::size_t own = 0) const;
-  // Connections and watches may use memory that the stores have yet to fill. Returns the bytes that they must give back
-  // because the stores have grown.
+  // Connections and watches may use memory that histories and the reserve have yet to fill. Returns the bytes that they
+  // must give back because the stores have grown.
   [[nodiscard]] std::size_t surplus() const;
 
  private:

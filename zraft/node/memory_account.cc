@@ -67,6 +67,11 @@ std::int64_t MemoryAccount::free_for_stores() const {
   return limit() - headroom_of(limit()) - program_bytes_of(limit()) - unaccounted() - held_up_to(MemoryKind::reserve);
 }
 
+std::int64_t MemoryAccount::promised() const {
+  if (promised_part_ == 0) return 0;
+  return std::max<std::int64_t>((limit() / promised_part_) - held_up_to(MemoryKind::reserve), 0);
+}
+
 std::int64_t MemoryAccount::unaccounted() const {
   return std::max<std::int64_t>(lasting_other_.load(std::memory_order_relaxed) - program_bytes_of(limit()), 0);
 }

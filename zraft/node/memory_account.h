@@ -39,7 +39,10 @@ constexpr std::array<std::string_view, 11> memory_kind_names = {"stores",  "rese
 
 class MemoryAccount {
  public:
-  explicit MemoryAccount(std::uint64_t limit) { set_limit(limit); }
+  // The stores are promised the limit divided by `promised_part`; 0: nothing.
+  explicit MemoryAccount(std::uint64_t limit, std::int64_t promised_part = 0) : promised_part_(promised_part) {
+    set_limit(limit);
+  }
 
   [[nodiscard]] std::int64_t limit() const { return limit_.load(std::memory_order_relaxed); }
   void set_limit(std::uint64_t limit);
@@ -59,12 +62,15 @@ class MemoryAccount {
   [[nodiscard]] std::int64_t free_for_good() const;
   // The same for the stores, if connections and watches give way too (Allowance::surplus).
   [[nodiscard]] std::int64_t free_for_stores() const;
+  // What the stores have not taken of their promise. A snapshot fills it faster than clients could give it back.
+  [[nodiscard]] std::int64_t promised() const;
   // The lasting part of `other`, beyond that of a node at rest.
   [[nodiscard]] std::int64_t unaccounted() const;
 
  private:
   [[nodiscard]] std::int64_t held_up_to(MemoryKind last) const;
 
+  const std::int64_t promised_part_;
   std::atomic<std::int64_t> limit_;
   std::array<std::atomic<std::int64_t>, memory_kind_names.size()> held_{};
   std::atomic<std::int64_t> lasting_other_ = 0;

@@ -676,6 +676,7 @@ TEST_F(WatchCalls, TheLargestStreamEndsWhenTheStoresNeedItsMemory) {
   EXPECT_EQ(large.heard->end.value_or(Status()).code, Status::Code::unavailable);
   EXPECT_FALSE(small.heard->end);
   EXPECT_GT(account->free_for_good(), 0);
+  EXPECT_TRUE(methods_.begin()->second.own_memory);
 }
 
 }  // namespace

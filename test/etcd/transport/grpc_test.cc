@@ -510,5 +510,14 @@ TEST_F(GrpcTest, ServesJsonToo) {
   EXPECT_EQ(world_->session->memory(), 0U);
 }
 
+TEST(MemoryOfStreams, AMethodWithItsOwnLeavesThatOfTheOthers) {
+  zraft::test::ManualLoop loop;
+  const Service service(loop, {.streams = streaming_call_bytes}, {});
+  const Method watch{.is_stream = true, .own_memory = node::Allowance(streaming_call_bytes)};
+  const node::Allowance::Share first = service.take_call(watch, 0, 0);
+  EXPECT_EQ(service.take_call(watch, 0, 0), nullptr);
+  EXPECT_NE(service.take_call({.is_stream = true}, 0, 0), nullptr);
+}
+
 }  // namespace
 }  // namespace zraft::etcd

@@ -587,6 +587,7 @@ void add_watch_calls(Methods& methods, ServedGroups groups, WatchLimits limits) 
         ServedGroup& group = groups.of(*answers);
         return std::make_unique<WatchCall>(group.client, group.watches, allowances, std::move(answers));
       });
+  methods.at("/etcdserverpb.Watch/Watch").own_memory = allowances.watches;
 }
 
 }  // namespace zraft::etcd

@@ -11,10 +11,12 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "zraft/etcd/group/answers.h"
 #include "zraft/etcd/transport/call_counts.h"
+#include "zraft/node/allowance.h"
 
 namespace zraft::etcd {
 
@@ -46,6 +48,8 @@ struct Method {
   std::function<std::unique_ptr<Call>(std::shared_ptr<Answers>)> begin;
   bool has_one_request = false;  // for a stream: the client sends only one request
   std::shared_ptr<CallCounts> counts = std::make_shared<CallCounts>();
+  // For streams that must not take the memory of the others. Without room there, a client should ask another node.
+  std::optional<node::Allowance> own_memory = {};
 };
 // The methods by name. A call of an unknown method gets `unimplemented`, with a text that says what to use instead.
 using Methods = std::map<std::string, Method, std::less<>>;

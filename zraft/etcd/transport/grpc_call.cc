@@ -40,7 +40,11 @@ void GrpcCall::begin(const Http2Head& head) {
   if (method_ == nullptr) return finish(service.unimplemented(head.path));
   counted_call_.begin(*method_->counts, service.now());
   call_share_ = service.take_call(*method_, head.size, session()->streams() - 1);
-  if (call_share_ == nullptr && !http::is_probe(head.path)) return finish(too_many_calls());
+  if (call_share_ == nullptr && !http::is_probe(head.path)) {
+    return finish(method_->own_memory
+                      ? Status{Status::Code::unavailable, "this node has no memory for this stream; ask another node"}
+                      : too_many_calls());
+  }
   if (!head.timeout.empty()) {
     const auto timeout = parse_timeout(head.timeout);
     if (!timeout) return finish({.code = Status::Code::internal, .text = "malformed grpc-timeout"});

@@ -118,7 +118,8 @@ void Service::release() {
 }
 
 node::Allowance::Share Service::take_call(const Method& method, std::size_t header_bytes, std::size_t others) const {
-  const node::Allowance& all = method.is_stream ? options_.streams : limits().call_bytes;
+  const node::Allowance& shared = method.is_stream ? options_.streams : limits().call_bytes;
+  const node::Allowance& all = method.own_memory ? *method.own_memory : shared;
   const std::size_t usual = method.is_stream ? streaming_call_bytes : unary_call_bytes;
   const std::size_t more = header_bytes - std::min(header_bytes, usual_header_bytes);
   return all.take(usual + more, std::min(others * usual, all.used()));
