@@ -197,6 +197,22 @@ TEST_F(Forwarding, AWriteMeetsTheLimitsOfItsOwnNodeAndNotThoseOfTheLeader) {
   EXPECT_EQ(world_.leader(), leader_);
 }
 
+TEST_F(Forwarding, AMemberThatLacksARestrictionWhichItHasForwardedAnswersNoLocalRead) {
+  test::HostWorld& home = world_.host(home_);
+  const auto change = [this](const kv::ChangeAccounts& what) { round_trips_of(encode(kv::RevisionCommand(what))); };
+  const net::Query read{
+      .group = "kv", .consistency = net::Consistency::stale, .data = encode(kv::RevisionQuery(kv::Needs{}))};
+  home.disk.gate().close();
+  change({kv::AddUser{"root", "hash"}});
+  change({kv::GrantRole{"root", "root"}});
+  EXPECT_EQ(home.told(read).error, Error{});
+  change({kv::SetAuthentication{true}});
+  EXPECT_EQ(home.told(read).error.code, Code::loading);
+  home.disk.gate().open();
+  world_.run(Duration::seconds(3));
+  EXPECT_EQ(home.told(read).error, Error{});
+}
+
 TEST_F(Forwarding, AClientCannotAdmitItsOwnWrite) {
   const Piece large = piece_of(kv::encode(kv::Command(kv::Put{"key", Bytes(1'500'000, 'v')})));
   Code code = Code::ok;

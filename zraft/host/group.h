@@ -124,6 +124,10 @@ class Group final : private node::Observer, private session::Watches::Sink {
   [[nodiscard]] bool trusts(const node::Principal& client, const std::string& own_name) const;
   // False until the store has applied the changes of etcd's users that were in the log at the start.
   [[nodiscard]] bool knows_users() const;
+  // The leader has answered a write of this node that may take rights away. Until this member has applied that entry,
+  // it must not judge a read by its own state.
+  void note_restriction(raft::Index entry) { restricted_at_ = std::max(restricted_at_, entry); }
+  [[nodiscard]] bool lacks_restriction() const { return node_.runner().applied() < restricted_at_; }
   // True if a store has only the first part of its group's log, which may be from the time before the users.
   [[nodiscard]] bool is_joining() const;
   [[nodiscard]] session::SessionKeeper& keeper() { return keeper_; }
@@ -261,6 +265,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   std::vector<Waiting> waiting_;  // for the next change
   std::uint64_t account_changes_ = usage_.account_changes;
   raft::Index users_change_at_;  // see knows_users()
+  raft::Index restricted_at_;
   raft::Index changed_;           // index of the last change
   raft::Index overdue_;           // await() has waited for this entry in vain
   node::Lifetime lifetime_;

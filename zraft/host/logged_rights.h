@@ -18,4 +18,7 @@ namespace zraft::host {
 // etcd's authentication.
 [[nodiscard]] raft::Index last_change_of_users(const raft::Core& core, bool is_on);
 
+// True if this command of a store may take a right away from a client.
+[[nodiscard]] bool may_restrict_users(BytesView command);
+
 }  // namespace zraft::host

@@ -7,6 +7,7 @@
 #include <memory>
 #include <utility>
 
+#include "zraft/host/logged_rights.h"
 #include "zraft/host/shard.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/net/frame.h"
@@ -26,6 +27,12 @@ raft::Index last_written(const net::Reply& reply) {
   const net::Results* const results = reply.results();
   if (results == nullptr || results->each.empty()) return {};
   return std::ranges::max_element(results->each, {}, &node::Settled::index)->index;
+}
+
+bool restricts_users(const net::RequestBody& request) {
+  if (const auto* one = std::get_if<net::SessionWrite>(&request)) return may_restrict_users(one->data.bytes);
+  const auto* many = std::get_if<net::SessionWrites>(&request);
+  return many != nullptr && std::ranges::any_of(many->commands.list, may_restrict_users);
 }
 
 // The client takes some codes to be about the member that it has asked. Returns true if the other one does not lead.
@@ -97,17 +104,19 @@ void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answ
   }
   const bool is_write = std::holds_alternative<net::SessionWrite>(request.body) ||
                         std::holds_alternative<net::SessionWrites>(request.body);
+  const bool restricts = group.store().has_revisions && restricts_users(request.body);
   // Null after the last reply, which may overtake an early one that waits for this member.
   auto pass_on = [answer = std::make_shared<Answer>(std::move(answer))](net::Reply&& reply) {
     if (*answer == nullptr) return;
     reply.is_early() ? (*answer)(std::move(reply)) : std::exchange(*answer, nullptr)(std::move(reply));
   };
-  auto on_reply = [this, life = lifetime_.watch(), key, is_write, deadline, pass_on](net::Reply reply) {
+  auto on_reply = [this, life = lifetime_.watch(), key, is_write, restricts, deadline, pass_on](net::Reply reply) {
     if (life.is_over()) return;
     Group* const member = find(key);
     // An idle group does not notice by itself that its leader is gone while the leader's host lives.
     if (translate_refusal(reply) && member != nullptr) member->node().wake();
     const raft::Index index = is_write ? last_written(reply) : raft::Index{};
+    if (member != nullptr && restricts) member->note_restriction(index);
     if (member == nullptr || !member->should_await(index)) return pass_on(std::move(reply));
     member->await(index, deadline, [pass_on, reply = std::move(reply)]() mutable { pass_on(std::move(reply)); });
   };

@@ -276,7 +276,11 @@ void Shard::on(net::Query&& body, Instant deadline, Answer answer) {
   if (body.consistency == net::Consistency::after && group->needs_leader_for(body.after)) {
     body.consistency = net::Consistency::follower;
   }
-  group->node().query(std::move(body.data), mode_of(body.consistency), deadline, reply_later(*group, std::move(answer)),
+  const node::ReadMode mode = mode_of(body.consistency);
+  if (group->lacks_restriction() && (mode == node::ReadMode::stale || mode == node::ReadMode::bounded)) {
+    return answer(reply_of(unknown_users()));
+  }
+  group->node().query(std::move(body.data), mode, deadline, reply_later(*group, std::move(answer)),
                       Duration::milliseconds(body.staleness_max_ms), body.after, std::move(body.is_abandoned));
 }
 
@@ -289,6 +293,7 @@ void Shard::read_barrier(const std::string& name, Duration timeout, Answer answe
 void Shard::on(net::QueryChanges&& body, Instant deadline, Answer answer) {
   Group* group = find(body.group);
   if (group == nullptr) return answer(refusal(body.group));
+  if (group->lacks_restriction()) return answer(reply_of(unknown_users()));
   group->query_changes(body.after, std::move(body.data), deadline, reply_later(*group, std::move(answer)));
 }
 

@@ -149,12 +149,6 @@ bool is_account_command(BytesView bytes) {
   return is_revision_command(bytes) && bytes.size() > 1 && bytes[1] >= first_number && bytes[1] <= first_number + 2;
 }
 
-bool is_change_of_accounts(BytesView bytes) {
-  constexpr char change_number = 10;
-  static_assert(is_alternative<change_number, RevisionCommand, ChangeAccounts>);
-  return is_revision_command(bytes) && bytes.substr(1).starts_with(change_number);
-}
-
 bool is_checkpoint(BytesView bytes) {
   constexpr char checkpoint_number = 13;
   static_assert(is_alternative<checkpoint_number, RevisionCommand, CheckpointLeases>);
@@ -175,8 +169,11 @@ bool is_renewing_query(BytesView bytes) {
 
 bool is_urgent(BytesView bytes) {
   constexpr char renewal_number = 4;
-  static_assert(is_alternative<renewal_number, RevisionCommand, RenewLeases>);
-  if (!is_revision_query(bytes)) return is_revision_command(bytes) && bytes.substr(1).starts_with(renewal_number);
+  constexpr char tokens_number = 12;
+  static_assert(is_alternative<renewal_number, RevisionCommand, RenewLeases> &&
+                is_alternative<tokens_number, RevisionCommand, RenewTokens>);
+  if (is_revision_command(bytes)) return bytes.size() > 1 && (bytes[1] == renewal_number || bytes[1] == tokens_number);
+  if (!is_revision_query(bytes)) return false;
   const auto is_one = []<class Kind>([[maybe_unused]] const Kind& any) {
     if constexpr (Is<Kind, ReadLease>) return !any.wants_keys;
     return Is<Kind, RenewLeases, Needs, ReadLeaseStart, ReadOverview>;

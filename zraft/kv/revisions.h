@@ -535,11 +535,11 @@ using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overvie
 [[nodiscard]] bool is_configure(BytesView bytes);
 [[nodiscard]] bool is_set_alarm(BytesView bytes);
 [[nodiscard]] bool is_account_command(BytesView bytes);
-[[nodiscard]] bool is_change_of_accounts(BytesView bytes);
 [[nodiscard]] bool is_checkpoint(BytesView bytes);
 [[nodiscard]] bool is_hold(BytesView bytes);
 [[nodiscard]] bool is_renewing_query(BytesView bytes);
-// True for the commands and queries that renew a lease, precede that, or read its time. Their answers are small.
+// True for the commands and queries that renew a lease or a token, precede that, or read the time of a lease. Their
+// answers are small.
 [[nodiscard]] bool is_urgent(BytesView bytes);
 
 // Errors: bad_request for messages from a client, corrupt for messages from a server.

@@ -60,7 +60,7 @@ class AtAFollower : public client::test::LongBench {
     if (write.opening) ++sessions_;
     const Bytes result = commit(Bytes(write.data.bytes));
     follow();
-    reply(ask, net::Data{.data = result, .index = {log_.size() + 1}, .term = term_});
+    reply(ask, net::Data{.data = result, .term = term_});
   }
   void answer_query(const Ask& ask) {
     const auto& query = ask.body<net::Query>();
@@ -74,7 +74,7 @@ class AtAFollower : public client::test::LongBench {
     if (!is_local && is_stalled_) return;
     if (!is_local) follow();
     is_confirmed_ = is_confirmed_ || !is_local;
-    reply(ask, net::Data{.data = member_->query(query.data)->result, .index = {applied_ + 1}, .term = {1}});
+    reply(ask, net::Data{.data = member_->query(query.data)->result, .term = {1}});
   }
   void serve_for(std::int64_t ms) {
     for (; ms > 0; ms -= 10) {
@@ -189,7 +189,7 @@ TEST_F(AtAFollower, AMemberThatLagsShowsNothingOlderThanAnAnsweredWriteUntilItIs
   EXPECT_EQ(watch().heard->last<etcdserverpb::WatchResponse>().header().revision(), written);
 }
 
-TEST_F(AtAFollower, AMemberThatLacksAChangeOfRightsAdmitsNobody) {
+TEST_F(AtAFollower, TheLeaderChecksTheCallerOfAChangeOfMembers) {
   put("k");
   is_stalled_ = true;
   for (const kv::ChangeAccounts& change : std::vector<kv::ChangeAccounts>{
@@ -197,13 +197,10 @@ TEST_F(AtAFollower, AMemberThatLacksAChangeOfRightsAdmitsNobody) {
     group_.client.write(nullptr, change, [](const auto& outcome) { EXPECT_TRUE(outcome); });
     serve_for(100);
   }
-  EXPECT_EQ(call("KV/Range", range(true)).heard->end->denial, kv::Denial::no_user);
   etcdserverpb::MemberUpdateRequest update;
   update.set_id(1);
   update.add_peerurls("http://c:1");
   EXPECT_EQ(call("Cluster/MemberUpdate", update).heard->end->denial, kv::Denial::no_user);
-  has_leader_ = false;
-  EXPECT_EQ(read(true), "unavailable");
 }
 
 TEST_F(AtAFollower, CallsForALeaseNameNoRevisionThatTheMemberLacks) {

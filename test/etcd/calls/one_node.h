@@ -111,6 +111,9 @@ class OneNode : public client::test::LongBench {
         const bool is_too_new = version_ != 0 && store_.version_needed(command) > version_;
         is_too_new ? reply(ask, Error{Code::unsupported, "upgrade"}, {}, net::Data{})
                    : reply(ask, net::Data{applied(command)});
+      } else if (ask.is<net::Propose>()) {
+        EXPECT_TRUE(kv::is_urgent(kv::split_signed(ask.body<net::Propose>().data).message));
+        reply(ask, net::Data{applied(ask.body<net::Propose>().data)});
       } else if (ask.is<net::Query>()) {
         query_ = ask.body<net::Query>().data;
         if (before_each_read_) before_each_read_();

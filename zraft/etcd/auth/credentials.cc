@@ -139,7 +139,8 @@ void Credentials::note_use(const Bytes& digest) {
     group_.loop().wake_at(group_.loop().now() + renewal_interval(), [this, life = lifetime_.watch()] {
       if (life.is_over()) return;
       const std::set<Bytes> used = std::exchange(used_, {});
-      group_.write(nullptr, kv::RenewTokens{{used.begin(), used.end()}, lifetime()}, [](const auto& /*outcome*/) {});
+      group_.write_at_least_once(kv::RenewTokens{{used.begin(), used.end()}, lifetime()},
+                                 [](const auto& /*outcome*/) {});
     });
   }
   if (used_.size() < used_tokens_max) used_.insert(digest);

@@ -40,7 +40,7 @@ void AccountCopy::read(bool asks_leader) {
     }
   };
   group_.read_allowed(nullptr, kv::ReadAccounts{}, std::move(take),
-                      asks_leader ? &MemberReads::ask_newest : &MemberReads::ask_here);
+                      asks_leader ? &MemberReads::ask_newest : &MemberReads::ask_local);
 }
 
 Then<kv::RevisionAnswer> AccountCopy::before(Then<kv::RevisionAnswer> then) {

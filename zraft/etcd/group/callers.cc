@@ -197,12 +197,11 @@ void Callers::admit_to_status(const Answers& caller, Then<kv::Admitted> then) {
   reads_.ask_stale(Bytes(query), options_.deadline_of(&caller, loop_.now()),
                    [this, kind = who.kind, query, then = std::move(then)](StoreAnswer answer) mutable {
                      if (answer) return then(kv::Admitted());
-                     if (!answer.error().denial) {
-                       const bool is_unknown = status_.has_member() && reads_.may_have_authentication();
-                       return is_unknown ? then(std::unexpected(std::move(answer.error()))) : then(kv::Admitted());
-                     }
-                     if (kind != kv::Caller::Kind::token) return then(std::unexpected(std::move(answer.error())));
-                     // This member may lag and not know the token yet, so the leader decides.
+                     const bool is_denied = answer.error().denial.has_value();
+                     if (!is_denied && !(status_.has_member() && has_accounts())) return then(kv::Admitted());
+                     if (is_denied && kind != kv::Caller::Kind::token)
+                       return then(std::unexpected(std::move(answer.error())));
+                     // This member cannot tell, or may lag and not know the token yet. So the leader decides.
                      reads_.ask_leader(Bytes(query), loop_.now() + options_.request_time(),
                                        [then = std::move(then)](StoreAnswer newest) mutable {
                                          newest ? then(kv::Admitted()) : then(std::unexpected(newest.error()));

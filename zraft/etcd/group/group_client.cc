@@ -212,23 +212,19 @@ void GroupClient::send(const Answers* caller, const kv::Caller& who, Bytes&& com
 
 void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, const kv::Caller& who, Bytes&& command,
                            Then<kv::RevisionOutcome>&& then) {
-  const auto attempt = [this, write, changes_rights = kv::is_change_of_accounts(command)](
-                           Bytes&& message, Then<kv::RevisionOutcome>&& done) {
+  const auto attempt = [this, write](Bytes&& message, Then<kv::RevisionOutcome>&& done) {
     if (write->has_left) return done(std::unexpected(status_of(caller_has_left())));
     if (const Result<> admitted = write->is_own ? Result<>() : writes_.admit(write->deadline); !admitted) {
       if (write->audited) write->audited(admitted.error());
       return take_outcome({.error = admitted.error(), .data = {}}, write->deadline, done);
     }
     ++pending_writes_;
-    write->number =
-        submit(std::move(message), write->deadline, write->is_own,
-               [this, write, changes_rights, done = std::move(done)](const client::Outcome& outcome) mutable {
-                 --pending_writes_;
-                 if (changes_rights && error_in(outcome).code == Code::ok)
-                   reads_.note_change_of_rights({outcome.index});
-                 if (write->audited) write->audited(error_in(outcome));
-                 take_outcome(outcome, write->deadline, done);
-               });
+    write->number = submit(std::move(message), write->deadline, write->is_own,
+                           [this, write, done = std::move(done)](const client::Outcome& outcome) mutable {
+                             --pending_writes_;
+                             if (write->audited) write->audited(error_in(outcome));
+                             take_outcome(outcome, write->deadline, done);
+                           });
   };
   callers_.send_as<kv::RevisionOutcome>(who, std::move(command), attempt, std::move(then));
 }
@@ -312,9 +308,18 @@ void GroupClient::ask_hold(const kv::Hold& hold, Then<kv::RevisionAnswer> then) 
                   std::move(then));
 }
 
+// A watch may know of revisions that a member which is cut off lacks. It would ask for them again at once.
 void GroupClient::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
+  auto pace = [this, from = query.from, then = std::move(then)](StoreAnswer answer) mutable {
+    const kv::Revision known = answer ? revision_in(*answer) : 0;
+    if (known == 0 || from <= known || reads_.told() <= known || !status_.is_cut_off()) return then(std::move(answer));
+    loop_.wake_at(loop_.now() + pause_until_ready,
+                  [life = lifetime_.watch(), answer = std::move(answer), then = std::move(then)]() mutable {
+                    if (!life.is_over()) then(std::move(answer));
+                  });
+  };
   callers_.ask_as(callers_.identify(nullptr), encode_for_any_build(std::move(query)),
-                  loop_.now() + options_.request_time(), &MemberReads::ask_local, std::move(then));
+                  loop_.now() + options_.request_time(), &MemberReads::ask_local, std::move(pace));
 }
 
 // Reads a known revision without waiting: a restarted member knows no entry with a change, and would wait in vain.

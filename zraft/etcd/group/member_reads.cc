@@ -161,9 +161,7 @@ void MemberReads::ask_member(Bytes&& query, net::Consistency consistency, Instan
               [this, may_lag, least = shown_.told, then = std::move(then)](const net::Reply& reply) mutable {
                 // An error of the state machine has Data too, and counts as an answer: every member would agree.
                 std::optional<StoreAnswer> answer;
-                const auto* data = std::get_if<net::Data>(&reply.body);
-                if (data != nullptr && (reply.error.code != Code::ok || shown_.rights_index <= data->index))
-                  answer = take_answer(reply);
+                if (std::holds_alternative<net::Data>(reply.body)) answer = take_answer(reply);
                 const kv::Revision revision = answer && *answer ? revision_in(**answer) : 0;
                 shown_.applied_here = std::max(shown_.applied_here, revision);
                 const bool lags = revision != 0 && revision < least;

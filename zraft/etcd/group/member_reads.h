@@ -8,7 +8,7 @@
 //   3. If this node's member still lags, the leader answers, or the request fails.
 //   4. An answer of the leader that has no keys, such as that to a renewal, names no revision that this member lacks.
 // The one exception: if a member lags (3) and is then cut off, it serves local reads from the state that it has.
-// But a member never answers while it lacks a change of users or roles that this node has acknowledged.
+// But a member never answers while it lacks a loss of rights that it has forwarded (host::Group::lacks_restriction).
 #pragma once
 
 #include <algorithm>
@@ -65,7 +65,6 @@ class MemberReads {
   [[nodiscard]] kv::Revision applied_here() const { return shown_.applied_here; }
   [[nodiscard]] kv::Revision answered() const { return shown_.answered; }
   void note_told(kv::Revision revision) { shown_.told = std::max(shown_.told, revision); }
-  void note_change_of_rights(raft::Index entry) { shown_.rights_index = std::max(shown_.rights_index, entry); }
   // The members for which the alarm NOSPACE is raised.
   [[nodiscard]] const std::vector<std::uint64_t>& alarms() const { return shown_.alarms; }
   void note_alarm(std::uint64_t member);
@@ -81,7 +80,6 @@ class MemberReads {
     kv::Revision applied_here = 0;
     kv::Revision answered = 0;
     raft::Index answered_index = {};  // the last log entry that `answered` includes
-    raft::Index rights_index = {};
     std::vector<std::uint64_t> alarms = {};
     bool may_have_authentication = false;
   };
