@@ -217,6 +217,9 @@ TEST_F(AtAFollower, CallsForALeaseNameNoRevisionThatTheMemberLacks) {
   reads_of_leader_ = 0;
   EXPECT_EQ(read(true), "0");
   EXPECT_EQ(reads_of_leader_, 0);
+  is_stalled_ = false;
+  const auto later = call("Lease/LeaseKeepAlive", renewal).heard->last<etcdserverpb::LeaseKeepAliveResponse>();
+  EXPECT_EQ(later.header().revision(), known + 1) << "a member that is only a moment behind catches up first";
 }
 
 TEST_F(AtAFollower, TheRenewalOfALeaseWithACheckpointIsACommandOutsideOfTheSession) {

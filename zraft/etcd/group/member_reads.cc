@@ -12,6 +12,7 @@ namespace zraft::etcd {
 namespace {
 
 constexpr std::int64_t share_of_lagging_member = 10;  // of the time that a current one gets
+constexpr std::int64_t share_of_keyless_answer = 4;
 
 // True for errors that are specific to one node, so that another node may succeed.
 bool is_of_this_node(Code code) { return code == Code::not_found || code == Code::stopped || code == Code::loading; }
@@ -82,18 +83,24 @@ void MemberReads::ask_here_keyless(Bytes&& query, Instant deadline, Then<kv::Rev
   ask_member_or(&MemberReads::ask_leader_keyless, std::move(query), deadline, std::move(then));
 }
 
-// This node's member usually has the leader's revision when the answer arrives. It gets a moment to say so.
+// This node's member usually has the leader's revision when the answer arrives. Otherwise it gets a moment for it.
 void MemberReads::ask_leader_keyless(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   if (!status_.has_member() || status_.leads()) return ask_leader(std::move(query), deadline, std::move(then));
   auto take = [this, then = std::move(then)](const client::Outcome& outcome) mutable {
     if (outcome.error.code != Code::ok) status_.doubt();
     StoreAnswer answer = decode(outcome.error, outcome.data);
     if (!answer || revision_in(*answer) <= told()) return then(std::move(answer));
-    ask_member(encode(kv::RevisionQuery(kv::ReadOverview{})), net::Consistency::bounded,
-               loop_.now() + options_.patience() / share_of_lagging_member,
-               [this, answer = std::move(answer), then = std::move(then)](const auto& /*overview*/) mutable {
-                 std::visit([this](auto& any) { any.revision = told(); }, *answer);
-                 then(std::move(answer));
+    const Instant until = loop_.now() + options_.patience() / share_of_keyless_answer;
+    const Bytes overview = encode(kv::RevisionQuery(kv::ReadOverview{}));
+    const kv::Revision wanted = revision_in(*answer);
+    auto tell = [this, answer = std::move(answer), then = std::move(then)](const auto& /*overview*/) mutable {
+      std::visit([this](auto& any) { any.revision = told(); }, *answer);
+      then(std::move(answer));
+    };
+    ask_member(Bytes(overview), net::Consistency::bounded, until,
+               [this, until, overview, wanted, tell = std::move(tell)](const auto& here) mutable {
+                 if (!here || wanted <= told()) return tell(here);
+                 ask_member(Bytes(overview), net::Consistency::follower, until, std::move(tell));
                });
   };
   client_.query(std::move(query), net::Consistency::linearizable, deadline, std::move(take));
