@@ -51,7 +51,7 @@ TEST_F(DefaultQuotas, LessMemoryLowersAQuotaInForceOnlyOnceItLasts) {
 
 TEST_F(DefaultQuotas, AMemberThatHoldsEachStoreButNotAllLeavesTheQuotaAsItIs) {
   for (const auto age : {node::Room::Age::recent, node::Room::Age::reduced, node::Room::Age::lasting}) {
-    const DefaultQuota quota = decide({large_, large_, {.total = 1'250, .left = -350, .age = age}}, 1'000);
+    const DefaultQuota quota = decide({large_, large_, {.total = 1'250, .left = 0, .age = age}}, 1'000);
     EXPECT_EQ(quota.bytes, 1'000U);
     EXPECT_EQ(quota.too_small, std::vector<raft::NodeId>{{3}});
   }
@@ -60,7 +60,8 @@ TEST_F(DefaultQuotas, AMemberThatHoldsEachStoreButNotAllLeavesTheQuotaAsItIs) {
 TEST_F(DefaultQuotas, WithEqualMemoryTheFullestMemberDecidesAndTheQuotaMayRise) {
   const node::Room reduced{.total = 1'000, .left = 600, .age = node::Room::Age::reduced};
   EXPECT_EQ(decide({reduced, reduced, reduced}, 500).bytes, 800U);
-  EXPECT_EQ(decide({reduced, reduced, {.total = 1'000, .left = -100}}, 500).bytes, 240U);
+  EXPECT_EQ(decide({reduced, reduced, {.total = 1'000, .left = 150}}, 500).bytes, 440U);
+  EXPECT_EQ(decide({reduced, reduced, {.total = 1'000, .left = 0}}, 800).bytes, 800U) << "a full node has joined";
 }
 
 TEST_F(DefaultQuotas, OneOfTwoVotersIsNoMajority) {

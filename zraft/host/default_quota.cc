@@ -31,8 +31,7 @@ enum class Standing : std::uint8_t { counts, on_trial, too_small, overfull };
 
 // For a member with less memory than most voters have.
 //
-// A voter to which the quota is fitted already is not too small: the store is full then. But the quota of one store
-// says nothing of the others on its node, which together may exceed the memory with which that node has come back.
+// A voter to which the quota is fitted already is not too small: the store is full then.
 Standing standing_of(const StoreSize& store, const node::Room& room, std::int64_t for_store, bool is_voter) {
   using Age = node::Room::Age;
   if (!is_voter && room.total < store.bytes) return Standing::too_small;
@@ -40,13 +39,18 @@ Standing standing_of(const StoreSize& store, const node::Room& room, std::int64_
   const std::int64_t wanted = quota_with_margin(store.needed);
   if (room.age != Age::reduced) {
     if (store.quota == 0) return most < wanted ? Standing::too_small : Standing::counts;
-    if (std::cmp_less_equal(store.quota - (store.quota / quota_steps), most)) {
-      const bool is_overfull = for_store < store.needed - (room.total / static_cast<std::int64_t>(quota_steps));
-      return is_overfull ? Standing::overfull : Standing::counts;
-    }
+    if (std::cmp_less_equal(store.quota - (store.quota / quota_steps), most)) return Standing::counts;
   }
   if (quota_within(for_store) < wanted) return Standing::too_small;
   return room.age == Age::lasting ? Standing::counts : Standing::on_trial;
+}
+
+// True if one member has far less room than the quota assumes and than the others have, and too little for the store.
+// Its other stores take the room, as when it joins, or comes back smaller. A node that fills lowers the quota in steps.
+bool is_overfull(const StoreSize& store, std::int64_t for_store, std::int64_t of_majority) {
+  const std::int64_t own = quota_within(for_store);
+  return own < quota_with_margin(store.needed) && std::cmp_less(quota_with_margin(own), store.quota) &&
+         quota_with_margin(own) < quota_within(of_majority);
 }
 
 }  // namespace
@@ -60,7 +64,8 @@ DefaultQuota default_quota_for(const StoreSize& store, const raft::Membership& m
     return -raft::quorum_value(membership, [&](auto id) { return -value_of(report_of(id)); });
   };
   const std::int64_t usual_total = of_majority([](const auto& room) { return std::max<std::int64_t>(room.total, 0); });
-  std::int64_t least = of_majority([&](const auto& room) { return room_for_store(store, room, usual); });
+  const std::int64_t usual_room = of_majority([&](const auto& room) { return room_for_store(store, room, usual); });
+  std::int64_t least = usual_room;
   DefaultQuota result;
   bool may_rise = true;
   for (const raft::Member& member : membership.members) {
@@ -69,8 +74,9 @@ DefaultQuota default_quota_for(const StoreSize& store, const raft::Membership& m
     if (!room) continue;
     const std::int64_t for_store = room_for_store(store, *room, usual);
     const bool is_usual = room->total >= usual_total - (usual_total / static_cast<std::int64_t>(quota_steps));
-    const Standing standing =
+    Standing standing =
         is_usual ? Standing::counts : standing_of(store, *room, for_store, membership.is_voter(member.id));
+    if (standing == Standing::counts && is_overfull(store, for_store, usual_room)) standing = Standing::overfull;
     if (standing == Standing::counts) least = std::min(least, for_store);
     if (standing >= Standing::too_small) result.too_small.push_back(member.id);
     if (standing == Standing::overfull || (!is_usual && room->age == node::Room::Age::reduced)) may_rise = false;
