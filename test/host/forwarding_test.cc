@@ -205,9 +205,15 @@ TEST_F(Forwarding, AMemberThatLacksARestrictionWhichItHasForwardedAnswersNoLocal
   home.disk.gate().close();
   change({kv::AddUser{"root", "hash"}});
   change({kv::GrantRole{"root", "root"}});
+  change({kv::DeleteUser{"unknown"}});
   EXPECT_EQ(home.told(read).error, Error{});
   change({kv::SetAuthentication{true}});
   EXPECT_EQ(home.told(read).error.code, Code::loading);
+  Code of_stranger = Code::ok;
+  home.host().serve({.body = net::SaveSnapshot{"kv"}, .outsider = std::make_shared<node::Principal>()},
+                    [&of_stranger](const net::Reply& reply) { of_stranger = reply.error.code; });
+  world_.run(round_trip);
+  EXPECT_EQ(of_stranger, Code::loading);
   home.disk.gate().open();
   world_.run(Duration::seconds(3));
   EXPECT_EQ(home.told(read).error, Error{});

@@ -35,6 +35,22 @@ bool restricts_users(const net::RequestBody& request) {
   return many != nullptr && std::ranges::any_of(many->commands.list, may_restrict_users);
 }
 
+// The last entry of a reply whose outcome is that of a change of users which has succeeded. 0: there is none.
+raft::Index last_admitted(const net::Reply& reply) {
+  const auto is_admitted = [](BytesView result) {
+    const auto outcome = kv::decode_revision_outcome(result);
+    return outcome && std::holds_alternative<kv::Admitted>(*outcome);
+  };
+  if (const auto* data = std::get_if<net::Data>(&reply.body))
+    return is_admitted(data->data) ? data->index : raft::Index{};
+  raft::Index last;
+  if (reply.results() == nullptr) return last;
+  for (const node::Settled& one : reply.results()->each) {
+    if (is_admitted(one.result)) last = std::max(last, one.index);
+  }
+  return last;
+}
+
 // The client takes some codes to be about the member that it has asked. Returns true if the other one does not lead.
 bool translate_refusal(net::Reply& reply) {
   if (std::holds_alternative<net::Data>(reply.body)) return false;  // of the state machine
@@ -116,7 +132,7 @@ void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answ
     // An idle group does not notice by itself that its leader is gone while the leader's host lives.
     if (translate_refusal(reply) && member != nullptr) member->node().wake();
     const raft::Index index = is_write ? last_written(reply) : raft::Index{};
-    if (member != nullptr && restricts) member->note_restriction(index);
+    if (member != nullptr && restricts) member->note_restriction(last_admitted(reply));
     if (member == nullptr || !member->should_await(index)) return pass_on(std::move(reply));
     member->await(index, deadline, [pass_on, reply = std::move(reply)]() mutable { pass_on(std::move(reply)); });
   };

@@ -98,7 +98,8 @@ std::unique_ptr<snapshots::PeerSnapshots> Shard::snapshots_of(const directories:
 
 void Shard::await_root(Group* group, const node::Principal* outsider, MoveOnlyFunction<void(Result<>)> then) {
   if (group == nullptr || outsider == nullptr || group->trusts(*outsider, options_.name)) return then({});
-  if (!group->knows_users() && outsider->common_name != kv::root_name) return then(std::unexpected(unknown_users()));
+  const bool can_judge = group->knows_users() && !group->lacks_restriction();
+  if (!can_judge && outsider->common_name != kv::root_name) return then(std::unexpected(unknown_users()));
   if (group->store().account_changes == 0) return then({});
   ask_store(group->node(), *outsider, {.rank = kv::Needs::Rank::root}, seams_.loop.now() + options_.request_timeout,
             [life = lifetime_.watch(), then = std::move(then)](Result<> may) mutable {

@@ -11,6 +11,7 @@
 #include "zraft/base/versions.h"
 #include "zraft/host/account_door.h"
 #include "zraft/host/creations.h"
+#include "zraft/host/link_rules.h"
 #include "zraft/host/shard.h"
 #include "zraft/net/peer_mesh.h"
 #include "zraft/roles/access.h"
@@ -134,6 +135,10 @@ void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
   if (group != nullptr && (outsider == nullptr || outsider->common_name != kv::root_name)) {
     const bool needs_users = is_local || (!is_trusted && !is_open_to_all(request.body));
     const bool has_certificate = !is_trusted && !(outsider->names.empty() && outsider->common_name.empty());
+    // A write is sent on to the leader, and reads are checked where they are served.
+    if (needs_users && !is_for_member(request.body) && group->lacks_restriction()) {
+      return answer(reply_of(unknown_users()));
+    }
     if ((needs_users && !group->knows_users()) || (is_local && has_certificate && group->is_joining())) {
       return answer(reply_of(unknown_users()));
     }
