@@ -5,28 +5,32 @@
 # universalmutator negates conditions, shifts comparisons and drops statements (mechanical.rules). Its mutants are tried
 # in a random order, until the sample is complete. One counts only if it compiles, and gives other programs.
 #
-#   test/mutants/mechanical.py                  200 mutants; it takes hours, and goes on where it was interrupted
+#   test/mutants/mechanical.py                  200 mutants; it goes on where it was interrupted
 #   test/mutants/mechanical.py --tests-first    leave out the checker where a test has failed: no share of its own
 #
 # A survivor needs a law or a test, or shows code that can go. One that changes no behaviour belongs into
 # mechanical_equivalent.txt, with the reason. Survivors are tried again with --again. Exits with 1 below 95 %.
 import argparse
-import hashlib
 import json
 import pathlib
 import resource
+import signal
 import subprocess
 import sys
 import tempfile
 
 import run as patches
+from quick_build import CHECKER, UNITS, Build, DoesNotCompile, digest
 
-TESTS = ["raft_tests", "thesis_tests", "core_tests"]
-CHECKER = "zraft-model"
 # These only check the core.
 LAWS = {"invariants.cc", "core_laws.h"}
 RESULTS = patches.SCRATCH / "mechanical.json"
-PROGRAMS = patches.SCRATCH / "out" / "bin"
+# The runs of each judge: a program, its arguments, and its limit in seconds of processor time. The pairs run in parts,
+# so that each feature comes early.
+JUDGES = {
+    "tests": [(name, ["--gtest_brief=1", "--gtest_fail_fast"], 30) for name in UNITS if name != CHECKER],
+    "checker": [(CHECKER, ["quick"], 120), *((CHECKER, ["--part", f"{k}/7", "pairs"], 120) for k in range(1, 8))],
+}
 
 
 def mutator():
@@ -51,86 +55,106 @@ def mutants_of(path):
                     break
 
 
-def digest(text):
-    return hashlib.sha256(text).hexdigest()
-
-
-def programs():
-    return [digest((PROGRAMS / name).read_bytes()) for name in [*TESTS, CHECKER]]
+def shuffled_mutants(source, seed):
+    files = [path for path in source.glob("zraft/raft/*") if path.suffix in (".cc", ".h") and path.name not in LAWS]
+    mutants = {(name, path, text) for path in files for name, text in mutants_of(path)}
+    return sorted(mutants, key=lambda mutant: digest((seed + mutant[0]).encode()))
 
 
 def failure_of(command, seconds):
-    """The last line that tells a failure, or "". A program that hangs or takes all memory has failed."""
+    """How the program has failed, or "". A program that hangs or takes all memory has failed."""
     def limit():
         resource.setrlimit(resource.RLIMIT_AS, (4 << 30, 4 << 30))
-        resource.setrlimit(resource.RLIMIT_CPU, (seconds, seconds))
+        resource.setrlimit(resource.RLIMIT_CPU, (seconds, seconds + 1))
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
 
     ran = subprocess.run(command, check=False, capture_output=True, text=True, errors="replace", preexec_fn=limit)
-    told = [line for line in ran.stdout.splitlines() if "FAILED" in line]
-    return "" if ran.returncode == 0 else (told or [f"exit status {ran.returncode}"])[-1][:200]
+    if ran.returncode == 0:
+        return ""
+    told = [line for line in ran.stdout.splitlines() if "FAILED" in line] or ran.stderr.splitlines() or [""]
+    end = signal.Signals(-ran.returncode).name if ran.returncode < 0 else f"exit status {ran.returncode}"
+    return f"{end}: {told[-1][:200]}"
 
 
-def judge(unchanged, tests_first):
-    """What the tests and the checker say of the tree; None: it does not count."""
-    if patches.build(["zraft_raft"]).returncode != 0 or patches.build([*TESTS, CHECKER]).returncode != 0:
-        return None
-    if programs() == unchanged:
-        return None
-    failures = (failure_of([PROGRAMS / name, "--gtest_brief=1", "--gtest_fail_fast"], 60) for name in TESTS)
-    result = {"tests": next(filter(None, failures), "")}
-    if not (tests_first and result["tests"]):
-        result["checker"] = failure_of([PROGRAMS / CHECKER, "quick", "pairs"], 900)
-    return result
+def verdict_of(judge, build):
+    """The first failure, or ""."""
+    failures = (failure_of([build.program(name), *arguments], seconds) for name, arguments, seconds in JUDGES[judge])
+    return next(filter(None, failures), "")
+
+
+def is_found(result):
+    return any(result.get(judge) for judge in JUDGES)
+
+
+def complete(result, build, unchanged, options):
+    """Adds the verdicts that are missing. "void" is the reason why a mutant does not count."""
+    for judge in options.judges:
+        if "void" in result or judge in result or (options.tests_first and is_found(result)):
+            continue
+        try:
+            if [path.read_bytes() for path in build.core()] == unchanged:
+                result["void"] = "the same machine code"
+            else:
+                result[judge] = verdict_of(judge, build)
+        except DoesNotCompile as error:
+            result["void"] = "does not compile: " + str(error).partition("error: ")[2].partition("\n")[0]
 
 
 def report(sample):
-    found = sum(any(result.values()) for result in sample.values())
-    by_checker = [bool(result["checker"]) for result in sample.values() if "checker" in result]
-    for name, result in sample.items():
-        if not any(result.values()):
-            print("SURVIVES", name)
-    by_tests = sum(bool(result["tests"]) for result in sample.values())
-    print(f"of {len(sample)} mutants, {found} were found; by the tests {by_tests}, "
-          f"by the checker {sum(by_checker)} of the {len(by_checker)} that it got")
-    return 0 if found >= 0.95 * len(sample) else 1
+    survivors = [name for name, result in sample.items() if not is_found(result)]
+    for name in survivors:
+        print("SURVIVES", name)
+    print(f"of {len(sample)} mutants, {len(sample) - len(survivors)} were found")
+    for judge in JUDGES:
+        # After the first mutant that a judge has not seen, those that it has seen are no random sample.
+        verdicts = [*(result.get(judge) for result in sample.values()), None]
+        if seen := verdicts[:verdicts.index(None)]:
+            print(f"the {judge} found {sum(map(bool, seen))} of the first {len(seen)}")
+    return 0 if len(survivors) * 20 <= len(sample) else 1
 
 
-def main():
+def parse_options():
     parser = argparse.ArgumentParser(description="Plant random bugs in zraft/raft, and count those that are found.")
     parser.add_argument("--count", type=int, default=200, help="the size of the sample")
     parser.add_argument("--seed", default="1", help="chooses the sample")
+    parser.add_argument("--judges", nargs="+", choices=JUDGES, default=list(JUDGES), help="run only these")
     parser.add_argument("--tests-first", action="store_true", help="run the checker only where all tests pass")
     parser.add_argument("--again", action="store_true", help="try the survivors of earlier runs again")
-    options = parser.parse_args()
-    source = patches.prepare()
-    if (built := patches.build([*TESTS, CHECKER])).returncode != 0:
-        sys.exit(built.stdout)
-    unchanged = programs()
-    listed = (patches.HERE / "mechanical_equivalent.txt").read_text().splitlines()
-    files = [path for path in (source / "zraft" / "raft").iterdir() if path.suffix in (".cc", ".h")]
-    mutants = [(name, path, text) for path in files if path.name not in LAWS for name, text in mutants_of(path)]
-    mutants.sort(key=lambda mutant: digest((options.seed + mutant[0]).encode()))
+    return parser.parse_args()
+
+
+def main():
+    options = parse_options()
+    source = patches.SCRATCH / "source"
+    patches.copy_tree(source)
+    build = Build(source, patches.SCRATCH / "quick")
+    unchanged = [path.read_bytes() for path in build.core()]
+    for judge in options.judges:
+        if failure := verdict_of(judge, build):
+            sys.exit(f"the tree fails without a mutant: {failure}")
+    equivalent = (patches.HERE / "mechanical_equivalent.txt").read_text().splitlines()
     known = json.loads(RESULTS.read_text()) if RESULTS.exists() else {}
     sample = {}
-    for name, path, text in mutants:
+    for name, path, text in shuffled_mutants(source, options.seed):
         if len(sample) == options.count:
             break
-        if name in listed:
+        if name in equivalent:
             continue
-        earlier = known.get(name)
-        is_open = earlier and ((options.again and not any(earlier.values())) or
-                               (not options.tests_first and "checker" not in earlier))
-        if name not in known or is_open:
-            original = path.read_text()
-            try:
-                path.write_text(text)
-                known[name] = judge(unchanged, options.tests_first)
-            finally:
-                path.write_text(original)
+        result = known.setdefault(name, {})
+        if options.again and not is_found(result):
+            for judge in options.judges:
+                result.pop(judge, None)
+        earlier, original = dict(result), path.read_text()
+        try:
+            path.write_text(text)
+            complete(result, build, unchanged, options)
+        finally:
+            path.write_text(original)
+        if result != earlier:
             RESULTS.write_text(json.dumps(known, indent=1))
-            print(name, "\n   ", known[name] or "does not count", flush=True)
-        if known[name]:
-            sample[name] = known[name]
+            print(name, "\n   ", result, flush=True)
+        if "void" not in result:
+            sample[name] = result
     return report(sample)
 
 

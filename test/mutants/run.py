@@ -24,6 +24,8 @@ import subprocess
 import sys
 import time
 
+from quick_build import CHECKER, Build, DoesNotCompile
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 HERE = pathlib.Path(__file__).resolve().parent
 SCRATCH = ROOT / "build" / "mutants"
@@ -82,13 +84,10 @@ def copy_tree(source):
         shutil.copy(original, path)
 
 
-def prepare():
-    source = SCRATCH / "source"
-    copy_tree(source)
+def configure(source):
     compiler = ["-DCMAKE_C_COMPILER=clang-19", "-DCMAKE_CXX_COMPILER=clang++-19"] if shutil.which("clang-19") else []
     subprocess.run(["cmake", "-S", str(source), "-B", str(SCRATCH / "out"), "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Debug",
                     "-DCMAKE_CXX_FLAGS_DEBUG=-O1 -g0", *compiler], check=True, stdout=subprocess.DEVNULL)
-    return source
 
 
 def build(targets):
@@ -137,13 +136,14 @@ def careless_operator():
 
 def model_checker(patch, source):
     """The profile that finds the mutant, and the law that it breaks; "" if none does."""
+    quick = Build(source, SCRATCH / "quick")
     if apply(patch, source).returncode != 0:
         return "does not apply"
     try:
-        if (built := build(["zraft-model"])).returncode != 0:
-            return "does not compile: " + built.stdout[-600:]
-        run = subprocess.run([str(SCRATCH / "out" / "bin" / "zraft-model"), "--minutes", "20", "quick", "pairs"],
+        run = subprocess.run([quick.program(CHECKER), "--minutes", "20", "quick", "pairs"],
                              capture_output=True, text=True, errors="replace")
+    except DoesNotCompile as error:
+        return "does not compile: " + str(error)[-600:]
     finally:
         apply(patch, source, "-R")
     (SCRATCH / f"{patch.stem}.txt").write_text(run.stdout)
@@ -209,7 +209,10 @@ def main():
     patches = mutants(options.names)
     if options.check:
         return check(patches)
-    source = prepare()
+    source = SCRATCH / "source"
+    copy_tree(source)
+    if not options.model:
+        configure(source)
     rows = []
     for patch in patches:
         if options.model and "+++ b/zraft/raft/" not in patch.read_text():
