@@ -8,8 +8,8 @@ import re
 import subprocess
 
 COMPILER = ["clang++-19", "-std=c++23", "-w", "-Wfatal-errors", "-fno-pie"]
-SYSTEM_HEADERS = ("algorithm array chrono deque expected functional map memory optional ranges set span string "
-                  "unordered_map variant vector gtest/gtest.h").split()
+SYSTEM_HEADERS = ["algorithm", "array", "chrono", "deque", "expected", "functional", "map", "memory", "optional",
+                  "ranges", "set", "span", "string", "variant", "vector", "gtest/gtest.h"]
 CHECKER = "zraft-model"
 # The units of each program, besides zraft/base and zraft/raft. key.cc must be the first to include the core.
 MODEL = [r"test/model/(?!main|key)\w+", "test/model/key"]
@@ -62,7 +62,7 @@ class Build:
         while due:
             if (name := due.pop()) not in texts:
                 texts[name] = (self.source / name).read_text()
-                due += re.findall(r'^#include "(.*?)"', texts[name], re.M)
+                due += re.findall(r'^#include "(.*?)"', texts[name], re.MULTILINE)
         return texts
 
     def unit(self, names):
