@@ -56,6 +56,7 @@ TEST(Describe, DescribesRecordsAndMemberships) {
   membership.voters = {{1}, {2}};
   membership.outgoing = {{1}, {3}};
   EXPECT_EQ(describe(membership), "1 2 | 1 3 outgoing +4");
+  EXPECT_EQ(describe(with_learner(true)), "1 2 3 +4 promoting");
   EXPECT_EQ(describe(Membership{}), "no voters");
   EXPECT_EQ(describe(membership_entry(1, 1, voters_up_to(2))), "1^1 membership 1 2");
   EXPECT_EQ(describe(entry(2, 3, "abc")), "2^3 command of 3 bytes");

@@ -46,6 +46,13 @@ TEST_F(OldEntriesOfLeader, ComeFromTheDiskUntilTheMemberReachesTheBase) {
   EXPECT_TRUE(bench_.sent<OfferSnapshot>().empty());
 }
 
+TEST_F(OldEntriesOfLeader, BeginWhereTheDiskFindsThatTheLogsMayAgree) {
+  bench_.receive(3, 3, AppendRejected{.rejected = {3}, .hint = at(1, 2)});
+  ASSERT_EQ(bounds(), std::vector{at(1, 2)});
+  answer(2, at(1, 1), {entry(2, 2)});
+  EXPECT_EQ(bench_.sent_to<Append>(3).value().previous, at(1, 1));
+}
+
 TEST_F(OldEntriesOfLeader, ThatTheDiskLacksAreReplacedByASnapshot) {
   reject_probe();
   bench_.give(OldEntries{.member = {3}, .asked = {1}, .previous = std::nullopt});

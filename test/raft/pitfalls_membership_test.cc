@@ -286,6 +286,13 @@ TEST(Pitfall, P58_ARemovedIdIsNeverAddedAgainAfterATruncationOfTheLog) {
   EXPECT_EQ(bench->membership().removed, decoded->removed) << "a client cannot remove ids from this list";
 }
 
+TEST(Pitfall, P58_ARequestThatOnlyLacksTheRemovedIdsChangesNothing) {
+  OneCore bench = leading({.membership = with_removed(voters_up_to(3), {{9}})});
+  bench.give(Reconfigure{{1}, {1}, voters_up_to(3)});
+  EXPECT_TRUE(bench.answered<Refused>().empty());
+  EXPECT_TRUE(bench.writes().empty());
+}
+
 // A voter may become a learner that will be promoted again later.
 TEST(Pitfall, P52_AVoterIsDemotedBeforeItIsPromotedAgain) {
   OneCore bench = leading();

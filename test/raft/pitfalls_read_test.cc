@@ -379,5 +379,12 @@ TEST(Pitfall, P43_WaitingReadsAreRefusedWhenTheLeaderStepsDown) {
   EXPECT_EQ(refused[0].leader, NodeId{2});
 }
 
+// No other member can hold a lease that rests on its promise.
+TEST(Pitfall, P39_TheOnlyVoterLeadsAtOnceDespiteAnEarlierPromise) {
+  OneCore bench({.membership = voters_up_to(1), .config = {.promised_until = Instant{} + ms(60'000)}});
+  bench.give(Tick{});
+  EXPECT_TRUE(bench->is_leader());
+}
+
 }  // namespace
 }  // namespace zraft::raft

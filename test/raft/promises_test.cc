@@ -54,6 +54,18 @@ TEST(Promises, AreReleasedInOrderByTheWriteThatTheyNeed) {
   EXPECT_FALSE(promises.must_wait(Needs::everything));
 }
 
+TEST(Promises, AcknowledgementsForOneWriteBecomeOneWithTheHighestMatch) {
+  Promises promises({5});
+  const WriteId write = promises.open(Instant{});
+  promises.wrote_to({7});
+  for (const std::uint64_t match : {6, 7, 5}) {
+    promises.keep(Message{{1}, {2}, {1}, Appended{{match}}}, Needs::everything);
+  }
+  const std::vector<Promises::Kept> released = promises.written(write);
+  ASSERT_EQ(released.size(), 1U);
+  EXPECT_EQ(std::get<Appended>(std::get<Message>(released[0]).body).match, Index{7});
+}
+
 TEST(Promises, OfAnEarlierTermAreDropped) {
   Promises promises({5});
   const WriteId first = promises.open(Instant{});

@@ -105,6 +105,12 @@ TEST(Record, EveryTruncationIsDetected) {
   }
 }
 
+TEST(Record, AShortHeaderIsNotCompletedByTheMemoryAfterIt) {
+  const Record whole = sample();
+  EXPECT_TRUE(Record::parse_header(whole.bytes().substr(0, record_header_size)));
+  EXPECT_FALSE(Record::parse_header(whole.bytes().substr(0, record_header_size - 1)));
+}
+
 TEST(Record, LaterBytesAreIgnored) {
   const auto record = parse(Bytes(sample().bytes()) + "garbage");
   ASSERT_TRUE(record);

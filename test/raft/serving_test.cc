@@ -52,6 +52,21 @@ TEST(Serving, AMemberThatReplaysItsLogIsNotChosen) {
   }
 }
 
+TEST(Serving, ALearnerIsNoSuccessorEvenIfItAloneKeepsUp) {
+  OneCore bench = with_two_commands({.membership = with_learner(false)});
+  for (const std::uint64_t id : {2, 3}) report(bench, id, 1);
+  EXPECT_EQ(bench->successor(), NodeId{2});
+}
+
+TEST(Serving, AHandoverWithoutANamedTargetGoesToTheFirstThatCanServe) {
+  OneCore bench = with_two_commands();
+  for (const std::uint64_t id : {2, 3}) report(bench, id, 1);
+  bench.give(Transfer{{1}, std::nullopt});
+  bench.receive(3, 2, HeartbeatReply{.round = {}, .sent = bench.now(), .applied = Index{4}});
+  EXPECT_EQ(bench.sent_to<TimeoutNow>(3).value().applied, Index{4});
+  EXPECT_EQ(bench.story(), (std::vector<Bytes>{"1 hands over to 2", "1 hands over to 3"}));
+}
+
 // The leader has restarted, and replays its own log. Member 3 has hung for long, and is the first to answer.
 TEST(Serving, ANewLeaderDoesNotTakeItsOwnMachineForTheMeasure) {
   OneCore bench({.log = {1, 1, 1, 1}, .hard_state = {{1}, {}}});
@@ -172,6 +187,26 @@ TEST(Serving, AMemberWhoseMachineHangsCampaignsLate) {
   EXPECT_LE(bench.now() - heard, ms(1800));
 }
 
+TEST(Serving, AMachineThatWasIdleDoesNotHang) {
+  OneCore bench;
+  bench.append(2, 2, at(1, 1), {}, 1);
+  bench.auto_apply(false);
+  bench.pass(ms(600));
+  bench.append(2, 2, at(1, 1), {entry(2, 2)}, 2);
+  bench.tick();
+  EXPECT_TRUE(bench.is_pre_candidate());
+}
+
+TEST(Serving, AMachineThatWorksOffABacklogDoesNotHang) {
+  OneCore bench;
+  bench.auto_apply(false);
+  bench.append(2, 2, at(1, 1), {entry(2, 2), entry(2, 3)}, 3);
+  bench.pass(ms(600));
+  bench.give(Applied{{2}});
+  bench.tick();
+  EXPECT_TRUE(bench.is_pre_candidate());
+}
+
 TEST(Serving, ALearnerVotesOnlyWhenItHasAppliedItsMembership) {
   OneCore bench = with_two_commands({.membership = with_learner(false)});
   bench.give(Reconfigure{{1}, {1}, with_learner(true)});
@@ -197,6 +232,13 @@ TEST(Serving, NeitherAnElectionNorItsHostAnswersForAVoter) {
   report(bench, 3, 1);
   bench.give(Reconfigure{{2}, {1}, only_voters({{1}, {3}})});
   EXPECT_TRUE(bench->membership().is_joint());
+}
+
+TEST(Serving, ARejectionIsASignOfLife) {
+  OneCore bench;
+  bench.lead();
+  for (int count = 0; count < 10; ++count, bench.tick()) bench.receive(2, 2, AppendRejected{{1}, {}});
+  EXPECT_TRUE(bench->is_leader());
 }
 
 TEST(Serving, AVoterThatHasLostEntriesIsNotReliedOn) {

@@ -420,5 +420,12 @@ TEST(Snapshots, BridgeAGapInALogThatLostItsNewestWrites) {
   }
 }
 
+TEST(Snapshots, TheMembershipOfAnInstalledSnapshotIsReported) {
+  Core core({.group = bench_group, .self = {1}}, {.hard_state = {.term = {2}, .vote = {}}}, Instant{});
+  (void)core.take_output();
+  core.step(Instant{}, SnapshotInstalled{meta(at(2, 9))});
+  EXPECT_TRUE(core.take_output().membership_changed);
+}
+
 }  // namespace
 }  // namespace zraft::raft

@@ -103,6 +103,20 @@ TEST(Membership, ANoteStaysAsLongAsItsMember) {
   EXPECT_EQ(last_step(both).notes, three.notes);
 }
 
+TEST(Membership, AChangeKeepsTheListOfRemovedMembers) {
+  Membership three = voters_up_to(3);
+  three.removed = {{9}};
+  EXPECT_EQ(last_step(first_step(three, voters_up_to(2))).removed, (std::vector<NodeId>{{9}, {3}}));
+}
+
+TEST(Membership, HasALimitedListOfRemovedMembers) {
+  Membership membership = voters_up_to(3);
+  for (std::uint64_t count = 0; count < removed_max; ++count) membership.removed.push_back({100 + count});
+  EXPECT_TRUE(membership.valid());
+  membership.removed.push_back({99});
+  EXPECT_FALSE(membership.valid());
+}
+
 TEST(Membership, RejectsTruncatedAndAdditionalBytes) {
   Bytes bytes;
   encode(joint(), bytes);

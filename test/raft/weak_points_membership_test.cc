@@ -21,6 +21,7 @@ TEST(WeakPoint, W41_ARemovedMemberInALaterTermIsInformed) {
   OneCore joined;
   joined.append(2, 9, at(1, 1), {membership_entry(9, 2, voters_up_to(3))});
   joined.receive(3, 3, Removed{{1}});
+  for (int i = 0; i < 10; ++i) joined.tick();
   EXPECT_FALSE(joined->is_removed()) << "the message is older than its membership";
 }
 
