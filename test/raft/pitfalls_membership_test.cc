@@ -286,6 +286,15 @@ TEST(Pitfall, P58_ARemovedIdIsNeverAddedAgainAfterATruncationOfTheLog) {
   EXPECT_EQ(bench->membership().removed, decoded->removed) << "a client cannot remove ids from this list";
 }
 
+TEST(Pitfall, P58_ARemovedIdThatOnlyTheLogRemembersIsNotAddedAgain) {
+  OneCore bench({.membership = with_learner(false)});
+  bench.append(2, 2, at(1, 1), {membership_entry(2, 2, voters_up_to(3))}, 2);
+  bench.lead();
+  acknowledge(bench, {2, 3});
+  bench.give(Reconfigure{{1}, {2}, with_learner(false)});
+  EXPECT_EQ(bench.answered<Refused>().at(0).code, Code::bad_request);
+}
+
 TEST(Pitfall, P58_ARequestThatOnlyLacksTheRemovedIdsChangesNothing) {
   OneCore bench = leading({.membership = with_removed(voters_up_to(3), {{9}})});
   bench.give(Reconfigure{{1}, {1}, voters_up_to(3)});
