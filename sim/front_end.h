@@ -6,7 +6,8 @@
 // because a front end that starts without a member of the group does not know where the members are. The front end
 // checks these laws:
 //   I56 a read of a revision always has the same result, at every member, until the revision is compacted
-//   I60 a local read shows no older state than the front end or the node's member has shown before
+//   I60 a local read shows no older state than the front end or the node's member has shown before; while the
+//       member is cut off, only what the member has shown counts
 //   I63 a write ends when its caller leaves; a write that is reported as not sent is never applied
 #pragma once
 
