@@ -102,12 +102,8 @@ session::Write write_of(const auto& request) {
           .opening = request.opening};
 }
 
-}  // namespace
-
-void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
-  const std::uint32_t timeout_ms = std::min(request.timeout_ms, timeout_ms_max);
-  const Duration timeout = timeout_ms == 0 ? options_.request_timeout : Duration::milliseconds(timeout_ms);
-  const Instant deadline = seams_.loop.now() + timeout;
+// Only a host may say that a write is admitted. A request that it forwards for a client does not get its rights.
+void take_marks_of_forwarder(net::Request& request) {
   if (auto* write = std::get_if<net::SessionWrite>(&request.body); write != nullptr && request.outsider != nullptr) {
     write->is_admitted = write->is_admitted && request.outsider->may_be_host;
   }
@@ -116,6 +112,15 @@ void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
     client.may_be_host = false;
     request.outsider = std::make_shared<node::Principal>(std::move(client));
   }
+}
+
+}  // namespace
+
+void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
+  const std::uint32_t timeout_ms = std::min(request.timeout_ms, timeout_ms_max);
+  const Duration timeout = timeout_ms == 0 ? options_.request_timeout : Duration::milliseconds(timeout_ms);
+  const Instant deadline = seams_.loop.now() + timeout;
+  take_marks_of_forwarder(request);
   if (may_forward(request)) {
     Group* const own = find(roles::group_of(request.body));
     if (own != nullptr && !own->node().core().is_leader() && !own->node().stopped()) {
