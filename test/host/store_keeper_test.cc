@@ -402,5 +402,16 @@ TEST_F(StoresOfHosts, LessMemoryCountsOnceItLasts) {
   EXPECT_TRUE(status(1).too_small.empty());
 }
 
+TEST_F(StoresOfHosts, ANewLeaderKnowsHowLongItHasHadLessMemory) {
+  fill("kv", 10);
+  host(3).options.quota_bytes = small_memory / 2;
+  host(3).options.seed = 4;
+  host(3).restart();
+  first_.run(Duration::seconds(610));
+  ASSERT_EQ(host(1).told(net::TransferLeadership{"kv", member(3).id}).error.code, Code::ok);
+  first_.run(Duration::seconds(1));
+  EXPECT_NEAR(static_cast<double>(status(1).quota_bytes), small_memory / 2.0, small_memory / 20.0);
+}
+
 }  // namespace
 }  // namespace zraft::host::test

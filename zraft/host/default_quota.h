@@ -8,6 +8,7 @@
 //     one holds a second state while it installs a snapshot.
 //   - A member with less memory than the quota in force assumes lowers it only when that memory has lasted
 //     (node/room_history.h), and only if the store fits there. Otherwise that member may fail by itself.
+//   - A member whose other stores suddenly leave too little room for this one, as when it joins, lowers nothing.
 // If more than half of the voters lack room, the quota falls at once.
 #pragma once
 

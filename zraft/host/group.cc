@@ -137,9 +137,10 @@ Group::Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, n
             options, std::move(recovered)),
       keeper_(loop, node_),
       comparison_(loop, node_),
-      store_keeper_(loop, node_, usage_, *parts_.transport, parts_.room, [this](LogLevel level, const auto& text) {
-        if (log_sink_) log_sink_(level, "group " + entry_.group + ": " + entry_.peer + ": " + text);
-      }) {
+      store_keeper_(loop, node_, usage_, *parts_.transport, parts_.room, parts_.own_room,
+                    [this](LogLevel level, const auto& text) {
+                      if (log_sink_) log_sink_(level, "group " + entry_.group + ": " + entry_.peer + ": " + text);
+                    }) {
   parts_.snapshots->set_lost([this] { node_.replace_snapshot(); });
   entry_.peer = current_peer();
   on_state_changed();

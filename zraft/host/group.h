@@ -75,6 +75,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
     std::unique_ptr<snapshots::PeerSnapshots> snapshots;
     std::unique_ptr<node::Transport> transport;
     std::unique_ptr<node::GroupLog> log;
+    node::RoomHistory& own_room;  // of the shard; outlives the group
     KeyFinder keys = {};  // of the state machine
     StoreRoom room = {};  // of the host, like the next two
     std::shared_ptr<HostMemory> memory = {};

@@ -312,6 +312,7 @@ class Shard {
   LogRelief relief_;
   std::unique_ptr<storage::Wal> wal_;    // null: the log is not read yet; the same for mesh_
   std::unique_ptr<net::PeerMesh> mesh_;
+  node::RoomHistory own_room_;
   Succession succession_;
   std::map<directories::PeerKey, std::unique_ptr<Group>> peers_;
   std::uint64_t members_ended_ = 0;

@@ -155,6 +155,7 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
                      .snapshots = snapshots_of(entry, std::move(found)),
                      .transport = mesh_->transport_for(entry.group_id, entry.self, deliver),
                      .log = wal_->log_of(entry.log),
+                     .own_room = own_room_,
                      .keys = keys,
                      .room = around_.room,
                      .memory = options_.memory,

@@ -34,6 +34,7 @@ bool is_host_of(const Shard::Sender& sender, std::string_view peer) {
 // members that depend on that host.
 void Shard::beat() {
   const auto room = around_.room == nullptr ? std::nullopt : std::optional(around_.room->now());
+  if (room) own_room_.note(room->total, 0, seams_.loop.now());
   for (const directories::PeerKey& key : mesh_->beat(room)) to_wake_.insert(key);
   if (wake_timer_ == node::TimerId{}) wake_some();
   relieve_memory();

@@ -60,8 +60,14 @@ std::uint64_t SharedRoom::memory_needed() const {
 }
 
 StoreKeeper::StoreKeeper(node::Loop& loop, node::Node& node, const kv::StoreUsage& usage,
-                         const node::Transport& transport, StoreRoom room, Say say)
-    : loop_(loop), node_(node), usage_(usage), transport_(transport), room_(std::move(room)), say_(std::move(say)) {
+                         const node::Transport& transport, StoreRoom room, node::RoomHistory& own_room, Say say)
+    : loop_(loop),
+      node_(node),
+      usage_(usage),
+      transport_(transport),
+      room_(std::move(room)),
+      own_room_(own_room),
+      say_(std::move(say)) {
   on_applied();
 }
 

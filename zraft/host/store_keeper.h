@@ -52,9 +52,9 @@ class StoreKeeper {
  public:
   using Say = std::function<void(LogLevel, const std::string&)>;
 
-  // The referenced objects must outlive this one. `usage` follows the store.
+  // The referenced objects must outlive this one. `usage` follows the store, and `own_room` the totals of `room`.
   StoreKeeper(node::Loop& loop, node::Node& node, const kv::StoreUsage& usage, const node::Transport& transport,
-              StoreRoom room, Say say);
+              StoreRoom room, node::RoomHistory& own_room, Say say);
   ~StoreKeeper();
   StoreKeeper(const StoreKeeper&) = delete;
   StoreKeeper& operator=(const StoreKeeper&) = delete;
@@ -87,6 +87,7 @@ class StoreKeeper {
   const kv::StoreUsage& usage_;
   const node::Transport& transport_;
   const StoreRoom room_;
+  node::RoomHistory& own_room_;
   const Say say_;
   std::uint64_t bytes_ = 0;       // the bytes that this store has taken from `room_`
   std::uint64_t doubled_ = 0;     // the same, if it has a chosen quota
@@ -95,7 +96,6 @@ class StoreKeeper {
   std::map<raft::NodeId, Report> reports_;  // those that have not changed since the store shrank
   std::vector<raft::NodeId> told_small_;
   const Instant began_ = loop_.now();
-  mutable node::RoomHistory own_room_;
   bool has_warned_ = false;
   bool is_proposing_ = false;
   node::TimerId timer_;
