@@ -396,5 +396,25 @@ TEST_F(MemoryOfAHost, ClientsGiveWayToTheStoreAndDoNotLowerItsQuota) {
   EXPECT_EQ(world_.host().load().client_links, 0U);
 }
 
+TEST_F(MemoryOfAHost, WatchesGiveWayToTheStoreAndOtherClientsStay) {
+  start(64 * mebibyte);
+  Caller watcher(world_);
+  Caller reader(world_, world_.world.add_host("reader"));
+  watcher.greet();
+  reader.greet();
+  watcher.request(1, net::Watch{.group = "kv", .is_persistent = true, .query = encode(kv::Query(kv::Get{"a"}))});
+  ASSERT_EQ(watcher.reply_to(1).error.code, Code::ok);
+  const node::Allowance::Charge others(world_.options.memory->watches, 22 * mebibyte);
+  world_.run(Duration::seconds(2));
+  EXPECT_FALSE(watcher.is_closed());
+  for (int keys = 0; keys < 2'400; keys += 20) {
+    ASSERT_TRUE(put(keys, 20, 5'000, 0)) << keys;
+    world_.run(Duration::milliseconds(10));
+  }
+  world_.run(Duration::seconds(2));
+  EXPECT_TRUE(watcher.is_closed());
+  EXPECT_FALSE(reader.is_closed());
+}
+
 }  // namespace
 }  // namespace zraft::host::test
