@@ -206,6 +206,24 @@ TEST_F(RightsTest, ALeaseIsUsedByThoseWhoMayWriteItsKeys) {
             Status::Code::permission_denied);
 }
 
+// The check of a renewal may have seen the keys of a lagging member.
+TEST_F(RightsTest, APutDoesNotRelyOnTheCheckOfARenewal) {
+  apply(kv::KeepHistory{});
+  own(7, "app/lock");
+  kv::Txn puts;
+  for (int key = 0; key < 100; ++key)
+    puts.then.push_back({kv::PutOperation{.key = "app/" + std::to_string(key), .lease = 7}});
+  apply(puts);
+  pb::LeaseKeepAliveRequest renewal;
+  renewal.set_id(7);
+  ASSERT_FALSE(call("/etcdserverpb.Lease/LeaseKeepAlive", renewal)->answers.empty());
+  apply(kv::Txn{.then = {{kv::PutOperation{.key = "lock", .lease = 7}}}});
+  pb::PutRequest put;
+  put.set_key("app/pin");
+  put.set_lease(7);
+  EXPECT_TRUE(call("/etcdserverpb.KV/Put", put)->answers.empty());
+}
+
 TEST_F(RightsTest, AStreamEndsAsSoonAsItsClientLosesARight) {
   add_gates(methods_, *group_);
   pb::WatchRequest request;

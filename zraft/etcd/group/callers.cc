@@ -103,7 +103,9 @@ void Callers::begin_turns() {
 
 void Callers::check_leases(const Sender& sender, std::vector<std::int64_t> leases, Checked then) {
   std::erase_if(large_leases_, [now = loop_.now()](const auto& one) { return one.second.second < now; });
-  const std::string name = text_of(sender.client) + '\0' + sender.client.common_name;
+  // What a lagging member has shown must not decide a write.
+  const bool may_lag = sender.ask == &MemberReads::ask_even_if_lagging;
+  const std::string name = text_of(sender.client) + '\0' + sender.client.common_name + (may_lag ? '1' : '0');
   for (; !leases.empty() && large_leases_.contains({name, leases.back()}); leases.pop_back()) {
     if (const Result<> may = large_leases_.at({name, leases.back()}).first; !may) return then(fail(may));
   }
