@@ -88,6 +88,7 @@ class MembersTest : public SessionBench {
   // Changes the membership like a leader: through a joint membership or directly. A learner that is to be promoted has
   // caught up at the next request.
   Error take(const net::ChangeMembers& wanted) {
+    if (is_denied_) return {Code::denied, "this client is no admin"};
     if (wanted.expected != index_) return {Code::peers_changed, "the members are others by now"};
     if (wanted.wanted == membership_) return {};
     changes_.push_back(wanted.wanted);
@@ -115,6 +116,7 @@ class MembersTest : public SessionBench {
       peer.term = {2};
       peer.membership = membership_;
       peer.membership_index = index_;
+      if (is_denied_) peer.commit = index_;
       status.peers.push_back(peer);
       if (member.peer != leader_ || !do_learners_catch_up_) continue;
       for (const raft::NodeId id : std::vector(membership_.promoting)) {
@@ -162,6 +164,7 @@ class MembersTest : public SessionBench {
   raft::Index index_{1};
   std::string leader_;
   bool do_learners_catch_up_ = true;
+  bool is_denied_ = false;  // each change
   int looks_ = 0;
   std::function<bool(const net::RequestBody&)> silent_;
   std::uint64_t last_id_ = 0;  // of a request
@@ -367,6 +370,16 @@ TEST_F(MembersTest, AChangeThatIsCompleteAlreadySucceeds) {
   change(to({"x@a:1"}, {}, {}));
   expect_done();
   EXPECT_TRUE(changes_.empty());
+}
+
+TEST_F(MembersTest, AClientWithoutTheRightToAChangeBelievesOnlyALeaderWithAQuorum) {
+  is_denied_ = true;
+  change(to({"x@a:1"}, {}, {}));
+  expect_done();
+  results_.clear();
+  dead_ = {"b:1", "c:1"};
+  change(to({"x@a:1"}, {}, {}));
+  expect_refused(Code::timeout, "no admin");
 }
 
 TEST_F(MembersTest, SetMembersNeedsTheExpectedMembers) {

@@ -15,6 +15,7 @@
 #include "zraft/client/copy_gate.h"
 #include "zraft/client/status_rows.h"
 #include "zraft/net/peer_name.h"
+#include "zraft/raft/quorum.h"
 
 namespace zraft::client {
 namespace {
@@ -145,7 +146,7 @@ class Changing final : public Looking {
     if (std::ranges::any_of(change_.voters, catches_up))
       return wait("the new members catch up", fetching_of(rows, now));
     if (!has_changed_) return check_members(rows, leader);
-    confirm(leader);
+    confirm(rows, leader);
   }
 
   // The membership was as desired from the start. Reports an error if a desired member does not run.
@@ -159,19 +160,25 @@ class Changing final : public Looking {
         return look_again(text + "; start its node, or see zraft health");
       }
     }
-    confirm(leader);
+    confirm(rows, leader);
   }
 
   // The status may be that of a deposed leader, or have a membership that is never committed. The answer to a change
-  // that changes nothing needs a quorum.
-  void confirm(const MemberStatus& leader) {
+  // that changes nothing needs a quorum. A client without the right to send one goes by the terms of a quorum.
+  void confirm(const Rows& rows, const MemberStatus& leader) {
     const net::PeerStatus& status = leader.status;
-    if (has_committed_ && status.membership_index <= status.commit) return finish({});
+    const bool is_committed = status.membership_index <= status.commit;
+    if (has_committed_ && is_committed) return finish({});
+    const auto has_its_term = [&](raft::NodeId id) {
+      return std::ranges::any_of(rows, [&](const MemberStatus& row) {
+        return row.error.code == Code::ok && row.status.self == id && row.status.term == status.term;
+      });
+    };
+    const bool is_shown = is_committed && status.membership.valid() && raft::is_quorum(status.membership, has_its_term);
     ask_leader(leader, net::ChangeMembers{group_, status.membership_index, status.membership},
-               [this](const net::Reply& reply) {
-                 // A client without the right to change members can only go by the status.
+               [this, is_shown](const net::Reply& reply) {
                  const Code code = reply.error.code;
-                 code == Code::ok || code == Code::denied ? finish({}) : look_again(reply.error.text);
+                 code == Code::ok || (code == Code::denied && is_shown) ? finish({}) : look_again(reply.error.text);
                });
   }
 
