@@ -43,6 +43,16 @@ TEST_F(Formats, MessagesOfFormatOneAreEncodedAsBefore) {
   EXPECT_GE(std::ranges::count(has_type, true), 12);
 }
 
+TEST_F(Formats, ARefusedVoteTellsOfLostEntries) {
+  const auto again = [](raft::Body body) {
+    Envelope envelope;
+    envelope.message = {{1}, {2}, {3}, std::move(body)};
+    return decode_envelope(encode(envelope)).value().message.body;
+  };
+  EXPECT_TRUE(std::get<raft::PreVote>(again(raft::PreVote{.is_incomplete = true})).is_incomplete);
+  EXPECT_TRUE(std::get<raft::Vote>(again(raft::Vote{.is_incomplete = true})).is_incomplete);
+}
+
 TEST_F(Formats, ALaterFormatAsksForALaterRelease) {
   found(2);
   std::string message = "ZM\2";

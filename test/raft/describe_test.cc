@@ -26,7 +26,7 @@ TEST(Describe, NamesTheMemberAndItsAction) {
 
 TEST(Describe, EveryKindOfEventHasItsOwnText) {
   std::set<Bytes> words;
-  const auto last = static_cast<int>(Event::Kind::commits);
+  const auto last = static_cast<int>(Event::Kind::ignores);
   for (int kind = 0; kind <= last; ++kind) words.insert(describe({1}, Event{.kind = static_cast<Event::Kind>(kind)}));
   EXPECT_EQ(words.size(), static_cast<std::size_t>(last) + 1);
 }
@@ -38,6 +38,8 @@ TEST(Describe, DescribesMessages) {
   EXPECT_EQ(said(Append{at(2, 7), {6}, {}}), "1->2 at term 3: append nothing after 2^7, commit 6");
   EXPECT_EQ(said(AppendRejected{{7}, at(1, 3)}), "1->2 at term 3: rejects 7, try 1^3");
   EXPECT_EQ(said(RequestVote{at(2, 7), true}), "1->2 at term 3: asks for a vote with 2^7, by transfer");
+  EXPECT_EQ(said(RequestPreVote{{4}, at(2, 7)}), "1->2 at term 3: asks for a pre-vote at term 4 with 2^7");
+  EXPECT_EQ(said(RequestPreVote{{}, at(2, 7)}), "1->2 at term 3: looks for a leader");
 }
 
 TEST(Describe, DescribesWritesAndAnswers) {
@@ -49,6 +51,8 @@ TEST(Describe, DescribesWritesAndAnswers) {
   EXPECT_EQ(describe(Answer{ReadReady{{5}, {6}}}), "read #5 is ready at 6");
   EXPECT_EQ(describe(Answer{Refused{{5}, Code::not_leader, NodeId{2}}}), "refused #5: not_leader, leader is 2");
   EXPECT_EQ(describe(Input{Propose{{5}, "abc"}}), "propose #5 (3 bytes)");
+  EXPECT_EQ(describe(Input{OldEntries{{2}, {5}, at(1, 5), {entry(1, 6)}}}), "1 old entries for 2 after 1^5");
+  EXPECT_EQ(describe(Input{OldEntries{{2}, {5}, std::nullopt}}), "no old entries for 2");
 }
 
 TEST(Describe, DescribesRecordsAndMemberships) {
@@ -60,6 +64,7 @@ TEST(Describe, DescribesRecordsAndMemberships) {
   EXPECT_EQ(describe(Membership{}), "no voters");
   EXPECT_EQ(describe(membership_entry(1, 1, voters_up_to(2))), "1^1 membership 1 2");
   EXPECT_EQ(describe(entry(2, 3, "abc")), "2^3 command of 3 bytes");
+  EXPECT_EQ(describe(Record::make({1}, at(2, 3), EntryType::version, {}, encode_version(12))), "2^3 version 12");
 }
 
 }  // namespace

@@ -188,5 +188,22 @@ TEST(Priority, AFailedHandoverIsRetriedAfterAPause) {
   EXPECT_EQ(told(bench), NodeId{2});
 }
 
+TEST(Handover, TheSuccessorIsAllowedAndHasAnsweredRecently) {
+  OneCore bench = leading();
+  EXPECT_EQ(bench->successor([](NodeId id) { return id != NodeId{2}; }), NodeId{3});
+  bench.pass(ms(300));
+  bench.receive(3, 2, HeartbeatReply{});
+  EXPECT_EQ(bench->successor(), NodeId{3});
+}
+
+TEST(Handover, AsksASilentTargetAtOnceAndFailsIfTheLeaderIsDeposedFirst) {
+  OneCore bench = leading();
+  bench.pass(ms(300));
+  bench.give(Transfer{.id = {1}, .target = NodeId{2}});
+  EXPECT_TRUE(bench.sent_to<Heartbeat>(2));
+  bench.receive(3, 3, StaleTerm{});
+  EXPECT_EQ(bench.answered<Refused>().at(0).code, Code::leader_changed);
+}
+
 }  // namespace
 }  // namespace zraft::raft

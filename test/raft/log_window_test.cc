@@ -132,5 +132,22 @@ TEST(LogWindowDeathTest, RefusesGapsDecreasingTermsAndInvalidIndexes) {
   EXPECT_DEATH(log_of({5}, at(4, 20)).truncate_from({20}), "inside its snapshot");
 }
 
+TEST(LogWindow, ItsBaseIsAPositionLikeAnyOther) {
+  LogWindow log = log_of({3, 3}, at(2, 5));
+  EXPECT_EQ(log.last_with_term_at_most({3}, {5}), at(2, 5));
+  EXPECT_EQ(log.meta_at({5}), log.base());
+  log.drop_to({6});
+  log.drop_to({6});
+  EXPECT_EQ(log.bytes(), entry(3, 7).size());
+}
+
+TEST(LogWindow, ForgetsTheMembershipsBeforeThatOfItsBase) {
+  LogWindow log = log_of({});
+  for (const std::uint64_t index : {1U, 2U, 3U}) log.append(membership_entry(1, index, voters_up_to(index)));
+  log.drop_to({2});
+  ASSERT_EQ(log.memberships().size(), 2U);
+  EXPECT_EQ(log.memberships().front().index, Index{2});
+}
+
 }  // namespace
 }  // namespace zraft::raft

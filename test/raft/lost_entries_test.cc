@@ -304,5 +304,29 @@ TEST(LostEntries, TheLogOnTheDiskForgetsThem) {
   EXPECT_EQ(output.write->truncate_from, Index{1});
 }
 
+TEST(LostEntries, AreReportedAgainOnlyIfTheLeaderStillCountsOnThem) {
+  OneCore bench = with_a_loss();
+  bench.receive(2, 1, ReadIndex{.attempt = bench.sent_to<LostEntries>(2).value().attempt, .index = {5}});
+  bench.pass(ms(300));
+  bench.receive(2, 1, Heartbeat{});
+  EXPECT_FALSE(bench.sent_to<LostEntries>(2));
+  bench.receive(2, 1, Heartbeat{.match = at(1, 4)});
+  EXPECT_TRUE(bench.sent_to<LostEntries>(2));
+}
+
+TEST(LostEntries, NoOfferOfASnapshotIsAcknowledgedBeforeTheLeaderKnowsOfThem) {
+  OneCore bench = with_a_loss();
+  bench.receive(2, 1, OfferSnapshot{at(0, 0)});
+  EXPECT_FALSE(bench.sent_to<Appended>(2));
+}
+
+TEST(LostEntries, TheirReportIsASignOfLifeAndMayLackNothingThatWasAcknowledged) {
+  OneCore bench = leading();
+  bench.pass(ms(200));
+  bench.receive(2, 2, LostEntries{.attempt = 7, .last = bench->log().last()});
+  EXPECT_EQ(std::get<Leader>(bench->role()).progresses.find({2})->answered(), bench.now());
+  EXPECT_EQ(bench.story(), std::vector<Bytes>{});
+}
+
 }  // namespace
 }  // namespace zraft::raft

@@ -77,6 +77,40 @@ TEST_F(OldEntriesOfLeader, ThatComeTooLateAreNotSent) {
   EXPECT_FALSE(bench_.sent_to<Append>(3));
 }
 
+TEST_F(OldEntriesOfLeader, MayBeginAtTheMatch) {
+  bench_.receive(3, 3, AppendRejected{.rejected = {3}, .hint = at(1, 2)});
+  answer(2, at(0, 0), {entry(1, 1)});
+  EXPECT_EQ(bench_.sent_to<Append>(3).value().previous, at(0, 0));
+}
+
+TEST_F(OldEntriesOfLeader, ThatNobodyHasAskedForAreNotSent) {
+  bench_.give(OldEntries{.member = {2}, .asked = {4}, .previous = std::nullopt});
+  bench_.give(OldEntries{.member = {9}, .asked = {4}, .previous = std::nullopt});
+  EXPECT_TRUE(bench_.everything_sent().empty());
+}
+
+TEST_F(OldEntriesOfLeader, ReplaceAProbeFromTheMemoryThatWasLost) {
+  EXPECT_TRUE(bounds().empty());
+  bench_.receive(3, 3, HeartbeatReply{});
+  EXPECT_EQ(bounds(), std::vector{at(UINT64_MAX, 3)});
+  EXPECT_FALSE(bench_.sent_to<Append>(3));
+}
+
+TEST_F(OldEntriesOfLeader, AreNotMissedWhileTheWindowHasRoom) {
+  reject_probe();
+  answer(1, at(1, 1), {entry(2, 2)});
+  bench_.receive(3, 3, Appended{{2}});
+  answer(2, at(2, 2), {entry(2, 3)});
+  bench_.forget();
+  bench_.receive(3, 3, HeartbeatReply{});
+  EXPECT_FALSE(bench_.sent_to<Append>(3));
+}
+
+TEST_F(OldEntriesOfLeader, ForAMemberWithALossHaveNoLaterTermThanItsLog) {
+  bench_.receive(3, 3, LostEntries{.attempt = 7, .last = at(1, 2)});
+  EXPECT_EQ(bounds(), std::vector{at(1, 2)});
+}
+
 TEST(ProposalForATerm, IsRefusedInAnyOtherTerm) {
   OneCore bench = leading({.hard_state = {.term = {1}, .vote = {}}});
   const Index before = last(bench);

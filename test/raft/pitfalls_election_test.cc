@@ -339,5 +339,13 @@ TEST(Pitfall, P14_AfterTheLossOfALeaderTwoOfThreeElectANewOne) {
   EXPECT_TRUE(cluster.leader());
 }
 
+TEST(Pitfall, P06_OnlyTheFirstAnswerOfAVoterCounts) {
+  OneCore bench;
+  bench.stand();
+  bench.receive(2, 1, PreVote{{2}, false});
+  bench.receive(2, 1, PreVote{{2}, true});
+  EXPECT_TRUE(bench.is_pre_candidate());
+}
+
 }  // namespace
 }  // namespace zraft::raft

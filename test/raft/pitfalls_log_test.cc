@@ -427,5 +427,38 @@ TEST(Pitfall, P35_TheLogInMemoryIsLimited) {
   EXPECT_FALSE(bench.answered<Refused>().empty());
 }
 
+TEST(SeveralProposals, AreAcceptedUpToTheFirstThatDoesNotFit) {
+  OneCore bench = leading({.config = {.uncommitted_bytes_max = (2 * record_header_size) + 15}});
+  bench.give(Propose{.id = {1}, .data = Bytes(21, 'x'), .sizes = {10, 10, 1}});
+  EXPECT_EQ(bench.answered<Accepted>().at(0).count, 1U);
+  EXPECT_EQ(last(bench), Index{3});
+}
+
+TEST(InvalidRejections, OfAStrangerOrOfUnsentEntriesCauseNoMessage) {
+  OneCore bench = leading();
+  bench.receive(9, 2, AppendRejected{.rejected = {2}, .hint = at(1, 1)});
+  bench.receive(2, 2, AppendRejected{.rejected = {9}, .hint = at(1, 1)});
+  EXPECT_TRUE(bench.everything_sent().empty());
+}
+
+TEST(ACorruptLeader, WhoseLogConflictsAtTheCommitIndexIsReported) {
+  OneCore bench;
+  bench.append(2, 3, at(1, 1), {entry(2, 2)}, 2);
+  bench.forget();
+  bench.append(2, 3, at(3, 2), {});
+  EXPECT_TRUE(bench.everything_sent().empty());
+  EXPECT_TRUE(bench.story().at(0).contains("one of the two logs is corrupt"));
+}
+
+TEST(OnlyALeader, AnnouncesItsCommitIndexAndKnowsTheClusterTimeAndASuccessor) {
+  OneCore follower;
+  follower.give(Announce{});
+  EXPECT_TRUE(follower.everything_sent().empty());
+  EXPECT_FALSE(follower->cluster_time(follower.now()));
+  EXPECT_FALSE(follower->successor());
+  const OneCore leader = leading();
+  EXPECT_EQ(leader->cluster_time(leader.now() + ms(5)), ClusterTime{ms(5).ns});
+}
+
 }  // namespace
 }  // namespace zraft::raft

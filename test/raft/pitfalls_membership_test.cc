@@ -486,5 +486,50 @@ TEST(Pitfall, P73_OnlyAnElectionThatTheLeaderRequestedBypassesItsProtection) {
   EXPECT_FALSE(own.sent_to<RequestVote>(2)->transfer);
 }
 
+TEST(Reachable, AreTheMembersAndThoseJustRemovedAndEachChangeIsTold) {
+  SnapshotMeta base{.last = at(1, 1), .membership = with_learner(false), .membership_index = {1}, .time = {}};
+  base.membership.voters = {{1}};
+  Core core({.group = bench_group, .self = {1}}, {.hard_state = {{1}, {}}, .base = base, .snapshot = base}, Instant{});
+  EXPECT_TRUE(core.take_output().membership_changed);
+  core.step(Instant{}, Tick{});
+  for (Output output = core.take_output(); output.write; output = core.take_output()) {
+    core.step(Instant{}, Written{output.write->id});
+  }
+  core.step(Instant{}, Reconfigure{.id = {1}, .expected = {1}, .wanted = voters_up_to(1)});
+  EXPECT_TRUE(core.take_output().membership_changed);
+  EXPECT_EQ(core.membership().members.size(), 1U);
+  EXPECT_EQ(core.reachable().size(), 4U);
+}
+
+TEST(AChange, CannotAddTheMemberThatItPushesOutOfTheListOfRemovedOnes) {
+  Membership membership = with_removed(voters_up_to(3), {{4}});
+  membership.members.push_back({{5}, "a learner"});
+  while (membership.removed.size() < removed_max) membership.removed.push_back({100 + membership.removed.size()});
+  OneCore bench = leading({.membership = membership});
+  bench.give(Reconfigure{.id = {1}, .expected = {1}, .wanted = with_learner(false)});
+  EXPECT_EQ(bench.answered<Refused>().at(0).code, Code::bad_request);
+}
+
+TEST(AChange, OfLearnersNeedsNoRecentAnswerOfTheVotersAndKeepsTheNotes) {
+  Membership membership = voters_up_to(3);
+  membership.notes[{2}] = "kept";
+  OneCore bench = leading({.membership = membership});
+  bench.pass(ms(300));
+  bench.give(Reconfigure{.id = {1}, .expected = {1}, .wanted = with_learner(false)});
+  EXPECT_EQ(bench->membership().members.size(), 4U);
+  EXPECT_EQ(note_of(bench->membership(), {2}), "kept");
+}
+
+TEST(ARemovedMember, ThatHasItsRemovalInItsLogAsksUntilItIsToldOfIt) {
+  OneCore removed({.membership = with_removed(without(3, 1), {{1}})});
+  removed.pass(ms(5'000));
+  removed.tick();
+  const RequestPreVote search = removed.sent_to<RequestPreVote>(2).value();
+  EXPECT_EQ(search.membership, Index{1});
+  OneCore leader = leading({.membership = with_removed(voters_up_to(3), {{4}})});
+  leader.receive(4, 1, search);
+  EXPECT_TRUE(leader.sent_to<Removed>(4));
+}
+
 }  // namespace
 }  // namespace zraft::raft

@@ -386,5 +386,29 @@ TEST(Pitfall, P39_TheOnlyVoterLeadsAtOnceDespiteAnEarlierPromise) {
   EXPECT_TRUE(bench->is_leader());
 }
 
+TEST(WaitingReads, OfAFollowerAreRefusedWhenItsTimerExpires) {
+  for (const std::uint32_t priority : {0U, 1U}) {
+    Membership membership = voters_up_to(3);
+    membership.members[0].priority = priority;
+    OneCore bench({.membership = membership});
+    bench.receive(2, 1, Heartbeat{});
+    bench.give(ReadBarrier{{1}, ReadFrom::anywhere});
+    bench.tick();
+    EXPECT_EQ(bench.is_pre_candidate(), priority == 1);
+    EXPECT_EQ(bench.answered<Refused>().size(), 1U);
+    bench.give(ReadBarrier{{2}, ReadFrom::anywhere});
+    EXPECT_EQ(bench.answered<Refused>().size(), 1U);
+  }
+}
+
+// The number of a follower's attempt may be the id of a request here.
+TEST(WaitingReads, OfAFollowerAreNotAnsweredToTheCallerOfALeaderThatStepsDown) {
+  OneCore bench = leading();
+  bench.receive(2, 2, RequestReadIndex{.attempt = 7});
+  bench.receive(3, 3, StaleTerm{});
+  ASSERT_TRUE(bench.is_follower());
+  EXPECT_TRUE(bench.answered<Refused>().empty());
+}
+
 }  // namespace
 }  // namespace zraft::raft

@@ -151,5 +151,50 @@ TEST(Progresses, P58_FollowTheMembershipAndKeepTheStateOfRemainingMembers) {
   EXPECT_EQ(progresses.find({3})->match(), Index{});
 }
 
+TEST(Progress, ContinuesAfterWhatTheAnswerToAProbeAcknowledges) {
+  Progress progress({2}, {10}, Instant{});
+  EXPECT_TRUE(progress.on_appended({3}));
+  EXPECT_EQ(progress.next(), Index{4});
+}
+
+TEST(Progress, ALateAnswerDoesNotShortenALease) {
+  Progress progress = replicating(1);
+  progress.on_round({}, Instant{} + ms(20), ms(100));
+  progress.on_round({}, Instant{} + ms(10), ms(100));
+  EXPECT_EQ(progress.lease_end(), Instant{} + ms(120));
+}
+
+TEST(Progress, ASnapshotEmptiesTheWindowAndEndsAfterTheMatch) {
+  Progress progress = replicating(1);
+  progress.on_sent({9}, 100);
+  progress.begin_snapshot(at(1, 5));
+  EXPECT_EQ(progress.inflight_messages() + progress.inflight_bytes(), 0U);
+  EXPECT_FALSE(progress.can_send(limits));
+  EXPECT_FALSE(progress.on_rejected({9}, {1}));
+  EXPECT_TRUE(progress.on_appended({5}));
+  progress.end_snapshot();
+  EXPECT_EQ(progress.next(), Index{6});
+}
+
+TEST(Progress, ProbesWhereTheEntriesFromTheDiskBegin) {
+  Progress progress({2}, {10}, Instant{});
+  progress.on_sent_old(at(1, 3), at(1, 5), 100);
+  EXPECT_EQ(progress.old_previous(), at(1, 3));
+  EXPECT_FALSE(progress.can_send(limits));
+  progress.probe_again();
+  EXPECT_TRUE(progress.can_send(limits));
+  EXPECT_EQ(progress.next(), Index{4});
+}
+
+TEST(Progress, ProbesAgainAfterTheMatchWithAnEmptyWindow) {
+  Progress progress = replicating(3);
+  progress.set_term_max({1});
+  progress.on_sent({9}, 100);
+  progress.probe_again();
+  EXPECT_EQ(progress.state(), Progress::State::probe);
+  EXPECT_EQ(progress.bound(), at(UINT64_MAX, 3));
+  EXPECT_EQ(progress.inflight_messages() + progress.inflight_bytes(), 0U);
+}
+
 }  // namespace
 }  // namespace zraft::raft

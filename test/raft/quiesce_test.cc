@@ -271,5 +271,48 @@ TEST(Quiesce, AQuiescedFollowerProtectsALeaderWhoseProcessIsAlive) {
   EXPECT_TRUE(other.sent_to<PreVote>(3)->granted) << "the leader's process is silent too";
 }
 
+// Answers whether the leader's next heartbeat to member 2 may be the last one, after a long time without activity.
+bool offers_quiescence(OneCore& bench) {
+  beat(bench, {2, 3}, ms(1'000), false);
+  bench.tick();
+  return bench.sent_to<Heartbeat>(2).value().may_quiesce;
+}
+
+TEST(Quiesce, NotBeforeTheLeaderHasAppliedItsLog) {
+  OneCore bench = leading(quiescing());
+  bench.auto_apply(false);
+  bench.give(Propose{{1}, "x"});
+  for (const std::uint64_t id : {2U, 3U}) bench.receive(id, 2, Appended{last(bench)});
+  EXPECT_FALSE(offers_quiescence(bench));
+}
+
+TEST(Quiesce, NotWhileAVoterHasAHigherPriorityThanTheLeader) {
+  OneCore::Setup setup = quiescing();
+  setup.membership.members[2].priority = 2;
+  OneCore bench = leading(setup);
+  EXPECT_FALSE(offers_quiescence(bench));
+}
+
+TEST(Quiesce, NoAgreementFromBeforeTheLastActivityCounts) {
+  for (const bool is_late : {false, true}) {
+    OneCore bench = leading(quiescing());
+    ASSERT_TRUE(offers_quiescence(bench));
+    const HeartbeatReply agreement{.sent = bench.now(), .quiesces = true};
+    if (!is_late) bench.receive(2, 2, agreement);
+    bench.give(Wake{});
+    if (is_late) bench.receive(2, 2, agreement);
+    ASSERT_TRUE(offers_quiescence(bench));
+    bench.receive(3, 2, HeartbeatReply{.sent = bench.now(), .quiesces = true});
+    EXPECT_FALSE(bench->is_quiesced()) << is_late;
+  }
+}
+
+TEST(Quiesce, ALeaderThatWakesGoesOnIfTheProcessesOfAQuorumWereHeard) {
+  OneCore bench = quiet_leader();
+  bench.pass(ms(10'000));
+  bench.give_all({Heard{{{NodeId{2}, bench.now()}}}, Wake{}, Tick{}});
+  EXPECT_TRUE(bench->is_leader());
+}
+
 }  // namespace
 }  // namespace zraft::raft

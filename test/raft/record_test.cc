@@ -76,6 +76,7 @@ TEST(Record, HasTheDocumentedLayout) {
 
 TEST(Record, APayloadInTwoPartsGivesTheSameBytes) {
   EXPECT_EQ(Record::make({9}, at(3, 7), EntryType::command, {-5}, "put col", "our blue").bytes(), sample().bytes());
+  EXPECT_EQ(Record::make({9}, at(3, 7), EntryType::command, {-5}, "put col", "our grey").payload(), "put colour grey");
 }
 
 TEST(Record, AnEmptyPayloadIsARecord) {
@@ -143,6 +144,38 @@ TEST(Record, DamageInMemoryIsDetected) {
   ASSERT_TRUE(record && record->is_intact());
   (*owner)[record_header_size] = '!';
   EXPECT_FALSE(record->is_intact());
+}
+
+TEST(Record, KnowsWhetherItHasABufferOfItsOwn) {
+  const auto buffer = std::make_shared<const Bytes>(Record::make({9}, at(1, 1), EntryType::noop, {}, "odd").bytes());
+  Record record = sample();
+  EXPECT_TRUE(record.is_alone());
+  ASSERT_TRUE(record.read(buffer, *buffer));
+  EXPECT_FALSE(record.is_alone());
+  const Record copy = record.alone();
+  EXPECT_TRUE(copy.is_alone());
+  EXPECT_EQ(copy.bytes(), *buffer);
+  EXPECT_EQ(copy.bytes().data(), copy.owner().get());
+}
+
+TEST(Record, AHeaderWithARightChecksumStillNeedsValidFields) {
+  const auto with_length = [](std::size_t length) {
+    Bytes field;
+    Encoder(field).u32(static_cast<std::uint32_t>(length));
+    return Record::parse_header(with(4, field));
+  };
+  EXPECT_TRUE(with_length(record_payload_max));
+  EXPECT_FALSE(with_length(record_payload_max + 1));
+  EXPECT_FALSE(parse(with(0, "RZ")));
+  EXPECT_EQ(parse(with(3, "\5")).value().type(), EntryType::version);
+}
+
+TEST(Record, OfAVersionHasThatOfTheProgramSinceVersion11) {
+  EXPECT_EQ(encode_version(11), Bytes("\x0b\0", 2));
+  EXPECT_EQ(decode_version(encode_version(11, 7)), 11);
+  EXPECT_EQ(decode_program_version(encode_version(11, 7)), 7U);
+  EXPECT_EQ(decode_version(encode_version(10, 7)), 0);
+  EXPECT_EQ(decode_program_version(encode_version(10, 7)), 0U);
 }
 
 }  // namespace

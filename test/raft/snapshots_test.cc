@@ -427,5 +427,43 @@ TEST(Snapshots, TheMembershipOfAnInstalledSnapshotIsReported) {
   EXPECT_TRUE(core.take_output().membership_changed);
 }
 
+TEST(Snapshots, OneThatIsNotNewerOrFreesNothingWritesNothing) {
+  OneCore bench;
+  bench.append(2, 2, at(1, 1), {entry(2, 2)}, 2);
+  bench.forget();
+  bench.give(SnapshotSaved{meta(at(2, 2))});
+  bench.give(SnapshotSaved{meta(at(2, 2))});
+  EXPECT_EQ(bench.story(), std::vector<Bytes>{"1 has saved a snapshot up to 2^2"});
+  EXPECT_TRUE(bench.writes().empty());
+}
+
+TEST(Snapshots, AnInstalledOneVoidsTheEntriesOfTheSameTurn) {
+  OneCore bench;
+  bench.give_all({Receive{{{2}, {1}, {2}, Append{at(1, 1), {}, {entry(2, 2)}}}}, SnapshotInstalled{meta(at(2, 5))}});
+  EXPECT_TRUE(bench.writes().at(0).entries.empty());
+}
+
+TEST(Snapshots, OneThatIsInstalledWithoutALeaderIsAcknowledgedToNobody) {
+  OneCore bench({.hard_state = {{2}, {}}});
+  bench.give(SnapshotInstalled{meta(at(2, 5))});
+  EXPECT_TRUE(bench.everything_sent().empty());
+}
+
+TEST(Snapshots, AMachineThatHasInstalledOneDoesNotHang) {
+  OneCore bench;
+  bench.auto_apply(false);
+  bench.append(2, 2, at(1, 1), {entry(2, 2), entry(2, 3)}, 3);
+  bench.pass(ms(600));
+  bench.give(SnapshotInstalled{meta(at(2, 2))});
+  bench.give(Tick{});
+  EXPECT_TRUE(bench.is_pre_candidate());
+}
+
+TEST(Snapshots, OneThatCoversAllEntriesAfterAGapTruncatesNothing) {
+  Core core({.group = bench_group, .self = {1}},
+            {.hard_state = {{2}, {}}, .snapshot = meta(at(2, 5)), .later = {entry(2, 4), entry(2, 5)}}, Instant{});
+  EXPECT_FALSE(core.take_output().write.value().truncate_from);
+}
+
 }  // namespace
 }  // namespace zraft::raft

@@ -147,5 +147,23 @@ TEST(Membership, AnyBytesDecodeToAMembershipOrAnError) {
   EXPECT_FALSE(decode_membership(huge)) << "lengths are checked before memory is allocated";
 }
 
+TEST(Membership, ItsLearnersToPromoteAndItsLeavingVotersAreSortedMembers) {
+  Membership membership = joint();
+  membership.promoting = {{7}};
+  EXPECT_FALSE(membership.valid());
+  membership = joint();
+  membership.leaving = {{5}, {4}};
+  EXPECT_FALSE(membership.valid());
+}
+
+TEST(Membership, AnEmptyNoteReplacesNone) {
+  Membership present = voters_up_to(1);
+  Membership wanted = present;
+  present.notes[{1}] = "kept";
+  wanted.notes[{1}] = "";
+  keep_notes(present, wanted);
+  EXPECT_EQ(note_of(wanted, {1}), "kept");
+}
+
 }  // namespace
 }  // namespace zraft::raft

@@ -111,7 +111,7 @@ void Core::quiesce() {
 
 // Only answers to heartbeats that were sent after the last activity count.
 void Core::take_agreement(Leader& role, NodeId member, Instant sent) {
-  if (sent < role.disturbed) return;
+  if (sent <= role.disturbed) return;
   if (std::ranges::find(role.agreed, member) == role.agreed.end()) role.agreed.push_back(member);
   try_to_quiesce(role);
 }

@@ -85,13 +85,11 @@ void Core::ask_leader_again(Follower& role) {
   send(*role.leader, RequestReadIndex{*role.attempt});
 }
 
+// Requires: the caller replaces the role next.
 void Core::refuse_reads(Follower& role) {
   for (const auto* list : {&role.asked, &role.reads}) {
     for (const RequestId id : *list) out_.answers.emplace_back(Refused{id, Code::not_leader, std::nullopt});
   }
-  role.asked.clear();
-  role.reads.clear();
-  role.attempt.reset();
 }
 
 // The answer to an earlier attempt does not answer the reads of a later one (P37).

@@ -145,7 +145,6 @@ void Core::promote(Leader& role) {
   for (const NodeId learner : membership().promoting) {
     const Progress* progress = role.progresses.find(learner);
     if (!can_vote(*progress) || !has_caught_up(*progress)) continue;
-    std::erase(wanted.promoting, learner);
     wanted.voters.insert(std::ranges::lower_bound(wanted.voters, learner), learner);
   }
   if (wanted.voters != membership().voters) adopt(role, first_step(membership(), std::move(wanted)));
