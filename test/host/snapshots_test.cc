@@ -281,6 +281,34 @@ TEST(HostSnapshots, P64_ALaggingMemberFetchesOneAndContinuesFromThere) {
   EXPECT_TRUE(world.host(lags).paths("part-").empty());
 }
 
+TEST(HostSnapshots, AFailedRemovalIsFinishedAtAnIdleMemberAndAtARemovedOne) {
+  for (const bool is_removed : {false, true}) {
+    SnapshotWorld world(3);
+    HostWorld& host = world.host(3);
+    host.mounted.log = &host.log_disk;
+    world.start();
+    world.create({1, 2, 3});
+    world.write(1);
+    ASSERT_TRUE(world.agree({1, 2, 3}));
+    ASSERT_EQ(host.told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
+    world.write(1);
+    ASSERT_TRUE(world.agree({1, 2, 3}));
+    host.host().serve({.body = net::SaveSnapshot{"kv"}}, [](const net::Reply& /*reply*/) {});
+    while (world.complete(3).size() < 2) ASSERT_TRUE(host.world.run_one());
+    host.disk.set_settings({.fail_sync_ppm = 1'000'000});
+    ASSERT_TRUE(world.wait([&] { return world.has_said(3, "cannot remove an old snapshot"); }));
+    host.disk.set_settings({});
+    ASSERT_FALSE(host.paths("tmp-").empty());
+    const std::uint64_t leader = world.leader();
+    const net::ChangeMembers removal{"kv", world.status(leader).membership_index, world.members({1, 2})};
+    if (is_removed) {
+      ASSERT_EQ(world.host(leader).told(removal).error.code, Code::ok);
+    }
+    EXPECT_TRUE(world.wait([&] { return host.paths("tmp-").empty(); })) << is_removed;
+    EXPECT_EQ(world.complete(3).size(), 1U);
+  }
+}
+
 TEST(HostSnapshots, ANewMemberFetchesOne) {
   SnapshotWorld world(3);
   world.start();

@@ -374,6 +374,7 @@ void Shard::retire(directories::PeerKey key) {
     retired.membership = *membership_of(key);
     if (Group* const peer = find(key)) {
       peer->snapshots().drop_fetch();
+      peer->snapshots().remove_leftovers();
       view.term = peer->node().core().term();
       retired.entries = entries_in(peer->node().core().log());
       retired.last_write = storage::last_write(retired.entries, peer->node().core().log().base().last);

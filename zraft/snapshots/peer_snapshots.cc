@@ -17,6 +17,7 @@ constexpr std::uint64_t reserved_bytes_max = std::uint64_t{96} << 20;
 constexpr std::uint64_t reserved_share = 6;  // of a small disk
 constexpr Duration measuring_pause = Duration::seconds(10);
 constexpr Duration measuring_pause_near_the_end = Duration::milliseconds(100);
+constexpr Duration pause_after_failed_removal = Duration::seconds(30);
 
 std::uint64_t room_in(storage::Files& files) {
   const auto space = files.space();
@@ -367,10 +368,26 @@ void PeerSnapshots::want_one() {
 void PeerSnapshots::remove(raft::Position position) {
   on_disk<Result<>>([&files = seams_.files, directory = peer_.directory,
                      position] { return storage::remove_snapshot(files, directory, position); },
-                    [this](const Result<>& removed) {
-                      if (removed) return;
-                      tell_(LogLevel::warning, "cannot remove an old snapshot: " + removed.error().text);
-                    });
+                    [this](const Result<>& removed) { on_removed(removed); });
+}
+
+// It must not remove a snapshot by its position again: a new one may have taken the place of a damaged one.
+void PeerSnapshots::remove_leftovers() {
+  on_disk<Result<>>([&files = seams_.files, directory = peer_.directory] {
+                      return storage::remove_temporary_snapshots(files, directory, {UINT64_MAX});
+                    },
+                    [this](const Result<>& removed) { on_removed(removed); });
+}
+
+void PeerSnapshots::on_removed(const Result<>& removed) {
+  if (removed) return;
+  tell_(LogLevel::warning, "cannot remove an old snapshot: " + removed.error().text);
+  if (std::exchange(will_remove_leftovers_, true)) return;
+  seams_.loop.wake_at(seams_.loop.now() + pause_after_failed_removal, [this, life = lifetime_.watch()] {
+    if (life.is_over()) return;
+    will_remove_leftovers_ = false;
+    remove_leftovers();
+  });
 }
 
 // The last copy of the pin may be destroyed on another loop.

@@ -88,6 +88,8 @@ class PeerSnapshots final : public node::Snapshots {
   void fetch(const raft::Fetch& wanted, Fetched done) override;
   [[nodiscard]] bool is_fetching() const override { return fetcher_ != nullptr; }
   void drop_fetch() override;
+  // Finishes the removals that have failed. It runs by itself some time after each failure.
+  void remove_leftovers();
   [[nodiscard]] std::uint64_t newest_bytes() const override { return complete_.empty() ? 0 : complete_.back().bytes(); }
   [[nodiscard]] bool has_room(std::uint64_t bytes) override;
   void read(raft::Position position, Use use, Done done) override;
@@ -120,6 +122,7 @@ class PeerSnapshots final : public node::Snapshots {
   void on_damaged(raft::Position position, const Error& why);
   void want_one();
   void remove(raft::Position position);
+  void on_removed(const Result<>& removed);
   void remove_partial(raft::Index up_to);
   // The snapshot is not removed while the pin exists, and for `keep` after that.
   [[nodiscard]] std::shared_ptr<void> pin(raft::Position position, Duration keep);
@@ -144,6 +147,7 @@ class PeerSnapshots final : public node::Snapshots {
   std::map<raft::NodeId, std::string> addresses_;
   std::unique_ptr<SnapshotFetcher> fetcher_;
   bool may_have_partial_ = true;  // on the disk; an earlier process may have left one
+  bool will_remove_leftovers_ = false;
   static constexpr Duration trust_time = Duration::seconds(60);
   struct LastFetched {
     raft::Position last;

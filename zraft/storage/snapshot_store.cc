@@ -193,13 +193,16 @@ Result<> remove_snapshot(Files& files, const std::string& directory, raft::Posit
   if (!present) return fail(present);
   if (!*present) return {};
   if (auto taken = take_name(files, directory, position); !taken) return taken;
+  return remove_temporary_snapshots(files, directory, position.index);
+}
+
+Result<> remove_temporary_snapshots(Files& files, const std::string& directory, raft::Index up_to) {
   if (auto synced = files.sync_directory(directory); !synced) return synced;
   const auto names = files.list(directory);
   if (!names) return fail(names);
-  // An error may have left those of earlier snapshots.
   for (const std::string& folder : *names) {
     const auto its = parse_snapshot_name(temporary_prefix, folder);
-    if (!its || position.index < its->index) continue;
+    if (!its || up_to < its->index) continue;
     if (auto removed = remove_parts(files, directory, folder); !removed) return removed;
     if (auto removed = remove_tree(files, join(directory, folder)); !removed) return removed;
   }

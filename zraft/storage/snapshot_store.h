@@ -120,6 +120,8 @@ constexpr std::size_t files_kept_open_max = 16;
 
 // Succeeds if the snapshot does not exist. Files that are open stay readable.
 [[nodiscard]] Result<> remove_snapshot(Files& files, const std::string& directory, raft::Position position);
+// Removes what a failed removal or write has left of the snapshots up to this index.
+[[nodiscard]] Result<> remove_temporary_snapshots(Files& files, const std::string& directory, raft::Index up_to);
 // Removes all snapshots, and the directory unless it has other entries.
 [[nodiscard]] Result<> remove_all_snapshots(Files& files, const std::string& directory);
 
