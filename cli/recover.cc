@@ -62,7 +62,8 @@ std::string cut_off_text(const Recovery& recovery) {
          "the old group next to the new one.\n";
 }
 
-std::string report(const Recovery& recovery) {
+// `node`: the data directory of the chosen copy, which may lie in the subdirectory of a shard.
+std::string report(const Recovery& recovery, const std::string& node) {
   const directories::GroupCopy& chosen = recovery.survey.copies[recovery.chosen];
   const std::string& group = chosen.entry.group;
   const std::string& peer = chosen.entry.peer;
@@ -86,7 +87,7 @@ std::string report(const Recovery& recovery) {
   if (chosen.membership.is_joint()) text += "A membership change was in progress. The recovery ends it.\n";
   text += lost_text(recovery) + cut_off_text(recovery);
   if (!recovery.made) return text + "Nothing was changed.\n";
-  return text + "Next:\n- start zraftd on " + directory + "\n- zraft add " + group +
+  return text + "Next:\n- start zraftd on " + node + "\n- zraft add " + group +
          " NAME@HOST:PORT, for each new member" +
          "\n- before an old member can come back: zraft --hosts HOST:PORT destroy " + group +
          " NAME@HOST:PORT\n";
@@ -147,7 +148,8 @@ Outcome run_recover(const Command& command, const Recover& recover) {
     for (const std::string& problem : made->problems) problems += "zraft: " + problem + "\n";
     recovery.made = std::move(*made);
   }
-  return {Exit::done, command.format == Format::json ? recovery_json(recovery) : report(recovery), problems};
+  const std::string& node = directories->nodes[recovery.survey.copies[recovery.chosen].host];
+  return {Exit::done, command.format == Format::json ? recovery_json(recovery) : report(recovery, node), problems};
 }
 
 }  // namespace zraft::cli

@@ -110,6 +110,17 @@ class Recover(SystemTest):
         node.start()
         wait.until("it serves", lambda: self.zraft("get", "key0").stdout == "value0\n")
 
+    def test_the_advice_names_the_directory_of_the_node_for_a_group_on_any_shard(self):
+        node, = self.start_group(1, *SHARDS)
+        groups = ["one", "two", "three", "four"]
+        for group in groups:
+            self.expect(None, 0, "create", group, node.peer)
+        self.assertEqual(node.stop(), 0)
+        told = [self.expect(None, 0, "recover", group, "--data", str(node.data), "--apply").stdout for group in groups]
+        self.assertIn(f"{node.data}/shard-", "".join(told))
+        for text in told:
+            self.assertIn(f"start zraftd on {node.data}\n", text)
+
     def test_invalid_recoveries_are_refused_and_change_nothing(self):
         node, = self.start_group(1)
         self.assertEqual(node.stop(), 0)

@@ -38,6 +38,7 @@ Result<> open_shard(Directories& directories, const Paths& places, std::size_t n
   directories.hosts.push_back(
       {.name = path, .files = **files, .log_files = **log_files, .snapshot_files = **snapshot_files});
   directories.shards.push_back(number);
+  directories.nodes.push_back(places.data);
   return {};
 }
 

@@ -20,6 +20,7 @@ struct Directories {
   std::vector<std::unique_ptr<storage::RealFiles>> files;
   std::vector<StoppedHost> hosts;  // one for each shard that has had a group, or one for an empty node
   std::vector<std::size_t> shards;       // the shard numbers of `hosts`
+  std::vector<std::string> nodes;        // the data directories of their nodes
 
   // Errors: not_found.
   [[nodiscard]] Result<storage::RealFiles*> open(const std::string& path);
