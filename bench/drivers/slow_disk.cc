@@ -222,9 +222,10 @@ int main(int argc, char** argv) {
   getrlimit(RLIMIT_NOFILE, &files);
   files.rlim_cur = files.rlim_max;
   setrlimit(RLIMIT_NOFILE, &files);
-  // A disk does not wait for a free processor. Only root gets this priority.
+  // A disk does not wait for a free processor. Only root gets this priority. The threads must take turns: in rmdir,
+  // the kernel may spin until another one has run.
   const sched_param priority{.sched_priority = 1};
-  sched_setscheduler(0, SCHED_FIFO, &priority);
+  sched_setscheduler(0, SCHED_RR, &priority);
 
   fuse_args arguments = FUSE_ARGS_INIT(1, argv);
   const fuse_lowlevel_ops ops = operations();
