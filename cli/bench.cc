@@ -21,7 +21,7 @@
 #include "cli/number_range.h"
 #include "cli/output.h"
 #include "zraft/client/async_client.h"
-#include "zraft/client/exactly_once.h"
+#include "zraft/client/writes/proposer.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/system_seed.h"
 #include "zraft/net/tcp_network.h"
@@ -54,7 +54,7 @@ class Load {
           loop_, network_, client::Settings{.hosts = command.hosts, .group = command.group, .name = "zraft bench"},
           random_.fork()));
       if (bench.exactly_once)
-        writers_.emplace_back(std::make_unique<client::ExactlyOnce>(loop_, *sessions_.back(), random_.fork()));
+        writers_.emplace_back(std::make_unique<client::Proposer>(loop_, *sessions_.back(), random_.fork()));
     }
     Bytes& value = std::get<kv::Put>(put_).value;
     value.reserve(bench.value_bytes);
@@ -174,7 +174,7 @@ class Load {
   net::TcpNetwork network_;
   Random random_;
   std::vector<std::unique_ptr<client::AsyncClient>> sessions_;
-  std::vector<std::unique_ptr<client::ExactlyOnce>> writers_;  // by connection; empty: write without sessions
+  std::vector<std::unique_ptr<client::Proposer>> writers_;  // by connection; empty: write without sessions
   kv::Command put_ = kv::Put{};  // all have the same value
   struct {
     std::uint64_t next = 0;  // the next key

@@ -62,13 +62,20 @@ std::vector<GroupRow> groups_of(const LogReport& found, const std::string& wante
 }
 
 raft::Position last_of(const raft::Recovered& state) {
-  return state.entries.empty() ? state.base.last : state.entries.back().position();
+  return state.entries.empty() ? state.base.last : state.entries.back().last();
 }
 
 std::uint64_t entries_in(const LogReport& found) {
   std::uint64_t sum = 0;
-  for (const auto& [log, state] : found.log.groups) sum += state.entries.size();
+  for (const auto& [log, state] : found.log.groups) sum += raft::count_entries(state.entries);
   return sum;
+}
+
+// A record for each.
+std::vector<raft::Record> entries_of(const raft::Recovered& state) {
+  std::vector<raft::Record> entries;
+  for (const raft::Record& record : state.entries) std::ranges::move(record.split(), std::back_inserter(entries));
+  return entries;
 }
 
 std::uint64_t batches_in(const LogReport& found) {
@@ -98,8 +105,8 @@ std::string log_text(const LogReport& found, const DumpOptions& options) {
     const raft::HardState& hard = group.state->hard_state;
     groups.push_back({group.name, group.peer, storage::hex(group.log.value), std::to_string(hard.term.value),
                       hard.vote ? std::to_string(hard.vote->value) : "", text_of(group.state->base.last),
-                      text_of(last_of(*group.state)), std::to_string(group.state->entries.size())});
-    for (const raft::Record& entry : group.state->entries) {
+                      text_of(last_of(*group.state)), std::to_string(raft::count_entries(group.state->entries))});
+    for (const raft::Record& entry : entries_of(*group.state)) {
       entries.push_back({group.name, std::to_string(entry.index().value), std::to_string(entry.term().value),
                          name_of(entry.type()), std::to_string(entry.payload().size()), text_of(entry.time())});
       if (options.with_payloads) entries.back().push_back(payload_text(entry));
@@ -124,7 +131,7 @@ Json json_of(const LogReport& found, const GroupRow& group) {
           {"base", group.state->base.last.index.value},
           {"last_term", last.term.value},
           {"last", last.index.value},
-          {"entries", group.state->entries.size()}};
+          {"entries", raft::count_entries(group.state->entries)}};
 }
 
 Json json_of(const GroupRow& group, const raft::Record& entry) {
@@ -150,7 +157,7 @@ std::string json_of(const LogReport& found, const DumpOptions& options) {
   }
   for (const GroupRow& group : groups_of(found, options.group)) {
     text += line_of(json_of(found, group));
-    for (const raft::Record& entry : group.state->entries) {
+    for (const raft::Record& entry : entries_of(*group.state)) {
       Json json = json_of(group, entry);
       if (options.with_payloads) json["payload"] = payload_text(entry);
       text += line_of(json);

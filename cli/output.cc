@@ -184,8 +184,9 @@ std::string recovery_table(const Recovery& recovery) {
     }
     lines.push_back({recovery.directories[copy.host], copy.entry.peer, kind_of(copy),
                      number(copy.log.hard_state.term.value), text_of(copy.last()),
-                     copy.snapshot ? text_of(copy.snapshot->meta.last) : "", number(copy.log.entries.size()),
-                     number(copy.membership_index.value), members, at == recovery.chosen ? "yes" : ""});
+                     copy.snapshot ? text_of(copy.snapshot->meta.last) : "",
+                     number(raft::count_entries(copy.log.entries)), number(copy.membership_index.value), members,
+                     at == recovery.chosen ? "yes" : ""});
   }
   return table(lines);
 }
@@ -311,7 +312,7 @@ std::string recovery_json(const Recovery& recovery) {
                       {"last_term", copy.last().term.value},
                       {"last", copy.last().index.value},
                       {"snapshot", copy.snapshot ? Json(copy.snapshot->meta.last.index.value) : Json(nullptr)},
-                      {"entries", copy.log.entries.size()},
+                      {"entries", raft::count_entries(copy.log.entries)},
                       {"problem", copy.problem.empty() ? Json(nullptr) : Json(copy.problem)},
                       {"members_at", copy.membership_index.value},
                       {"members", std::move(members)},

@@ -23,9 +23,13 @@ void run(BytesView input) {
             header->payload_checksum() == record->payload_checksum(),
         "the header alone says the same");
   CHECK(input.starts_with(record->bytes()) && record->is_intact(), "a record is the front of what it was read from");
-  const auto again =
-      raft::Record::make(record->group(), record->position(), record->type(), record->time(), record->payload());
+  const auto make = [&record](const auto& payload) {
+    return raft::Record::make(record->group(), record->position(), record->type(), record->time(), payload);
+  };
+  const raft::Record again = record->count() == 1 ? make(record->payload()) : make(record->batch());
   CHECK(again.bytes() == record->bytes(), "a record has one encoding");
+  const raft::Index last = record->last().index;
+  CHECK(record->split().back().bytes() == record->part(last, last).bytes(), "an entry is the same in every part");
 }
 
 }  // namespace

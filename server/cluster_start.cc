@@ -20,7 +20,7 @@
 #include "zraft/etcd/cluster/initial_cluster.h"
 #include "zraft/etcd/cluster/members_page.h"
 #include "zraft/etcd/files/old_files.h"
-#include "zraft/host/formations.h"
+#include "zraft/host/forming/formations.h"
 #include "zraft/machines/store/large_value.h"
 #include "zraft/net/system_seed.h"
 #include "zraft/node/thread_name.h"
@@ -329,7 +329,8 @@ Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& sett
     };
     if (status != nullptr && std::ranges::none_of(status->peers, is_other)) on_end(why);
   };
-  it.network_.emplace(host, *it.loop_);
+  it.network_.emplace(*it.loop_, host.network_settings());
+  options.local_node = std::make_shared<host::LocalRoute>(host.port(), *it.loop_, net::Origin::node);
   it.keeper_.emplace(*it.loop_, *it.network_, std::move(options), Random(net::seed_of_the_system()));
   auto thread = net::LoopThread::start(*it.loop_, "cluster");
   if (!thread) return fail(thread);

@@ -17,8 +17,10 @@
 #include "server/settings.h"
 #include "zraft/etcd/cluster/keeper.h"
 #include "zraft/etcd/files/data_directory.h"
-#include "zraft/host/embedded_network.h"
+#include "zraft/host/embed.h"
+#include "zraft/host/local/local_route.h"
 #include "zraft/net/event_loop.h"
+#include "zraft/net/tcp_network.h"
 
 namespace zraft::server {
 
@@ -66,7 +68,7 @@ class ClusterThread {
   void rehearse_while_waiting(const Settings& settings, const LogSink& log);
 
   std::shared_ptr<net::EventLoop> loop_;  // shared, because tasks of the host may still post to the loop
-  std::optional<host::EmbeddedNetwork> network_;
+  std::optional<net::TcpNetwork> network_;
   std::optional<etcd::ClusterKeeper> keeper_;
   std::atomic<bool> is_stopped_ = false;
   Result<> ending_;

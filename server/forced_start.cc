@@ -10,7 +10,7 @@
 #include "server/certificates.h"
 #include "zraft/directories/stopped_hosts.h"
 #include "zraft/etcd/cluster/member.h"
-#include "zraft/host/formations.h"
+#include "zraft/host/forming/formations.h"
 #include "zraft/net/system_seed.h"
 #include "zraft/net/tcp_network.h"
 #include "zraft/net/tls.h"

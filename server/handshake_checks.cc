@@ -11,7 +11,7 @@
 #include "zraft/net/address.h"
 #include "zraft/net/frame.h"
 #include "zraft/net/tls.h"
-#include "zraft/net/tls_checks.h"
+#include "zraft/net/tls/checks.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::server {

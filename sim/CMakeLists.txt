@@ -19,7 +19,7 @@ add_library(zraft_simcluster STATIC kv_machines.cc kv_client.cc kv_model.cc revi
                                session_client.cc session_clients.cc watch_client.cc revision_checker.cc follower.cc
                                lease_holder.cc locker.cc front_end.cc users.cc restorer.cc scenario.cc
                                cluster.cc cluster_healed.cc connectivity.cc snapshot_state.cc
-                               ledger.cc caller.cc service_cluster.cc service_steps.cc forming_run.cc)
+                               ledger.cc caller.cc local_caller.cc service_cluster.cc service_steps.cc forming_run.cc)
 target_link_libraries(zraft_simcluster PUBLIC zraft_simhistory zraft_backup zraft_machines zraft_etcd_group)
 
 add_executable(zraft-sim main.cc)

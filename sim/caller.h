@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A client of a service run (service_cluster.h). It writes exactly once, as Client::propose() does, and does not wait
-// for its answers. The Ledger judges each outcome.
+// The clients of a service run (service_cluster.h). They write exactly once, and do not wait for their answers. The
+// Ledger judges each outcome.
 #pragma once
 
 #include <algorithm>
@@ -12,17 +12,13 @@
 
 #include "sim/ledger.h"
 #include "sim/network.h"
-#include "zraft/client/exactly_once.h"
+#include "zraft/client/writes/proposer.h"
 
 namespace zraft::sim {
 
 class Caller {
  public:
-  using Place = client::AsyncClient::Place;
-
-  // A caller inside a host keeps the order of its writes, like a handle. Requires: the referenced objects outlive this.
-  Caller(World& world, Fabric& fabric, Ledger& ledger, client::Settings settings, Place place = Place::outside);
-  ~Caller();
+  virtual ~Caller() = default;
   Caller(const Caller&) = delete;
   Caller& operator=(const Caller&) = delete;
 
@@ -30,8 +26,8 @@ class Caller {
   void write(std::uint64_t count, Duration timeout, std::optional<Duration> answer_limit = {});
   void set_command_bytes(std::size_t bytes) { command_bytes_ = bytes; }
   void read(Duration timeout);
-  // Sends single writes from now on, with this mean time between them.
-  void keep_writing(Duration every, Duration timeout);
+  // Sends up to `count_max` writes at once from now on, with this mean time in between.
+  void keep_writing(Duration every, Duration timeout, std::uint64_t count_max = 1);
 
   // A write and a read have succeeded that began at this time or later.
   [[nodiscard]] bool is_served_since(Instant since) const { return since <= std::min(written_, read_); }
@@ -39,24 +35,51 @@ class Caller {
   [[nodiscard]] std::uint64_t writes() const { return writes_; }
   [[nodiscard]] const std::string& last_error() const { return last_error_; }
 
- private:
-  void end(const client::Outcome& outcome, Instant began, Instant& newest_success);
+ protected:
+  // Requires: the referenced objects outlive this.
+  Caller(World& world, Ledger& ledger, HostId host)
+      : world_(world), ledger_(ledger), random_(world.fork()), host_(host) {}
+
+  // The command for a number of the Ledger, and the callback for its outcome.
+  [[nodiscard]] std::pair<Bytes, client::Done> prepare(std::uint64_t write, std::optional<Duration> answer_limit);
+  [[nodiscard]] client::Done prepare_read();
 
   World& world_;
-  Fabric& fabric_;
   Ledger& ledger_;
   Random random_;
-  Process process_;
-  SimLoop loop_;
-  SimNetwork network_;
-  client::AsyncClient client_;
-  client::ExactlyOnce session_;
+
+ private:
+  virtual void send_write(Duration timeout, std::optional<Duration> answer_limit) = 0;
+  virtual void send_read(Duration timeout) = 0;
+  void end(const client::Outcome& outcome, Instant began, Instant& newest_success);
+
+  const HostId host_;
   std::size_t command_bytes_ = 0;  // at least
   std::uint64_t writes_ = 0;
   std::uint64_t under_way_ = 0;
   Instant written_;  // when the newest write began that has succeeded
   Instant read_;     // the same of reads
   std::string last_error_;
+  node::Lifetime lifetime_;
+};
+
+// A process of its own, which writes as Client::propose() does.
+class RemoteCaller final : public Caller {
+ public:
+  RemoteCaller(World& world, Fabric& fabric, Ledger& ledger, client::Settings settings);
+  ~RemoteCaller() override;
+
+ private:
+  RemoteCaller(World& world, Fabric& fabric, Ledger& ledger, client::Settings settings, HostId host);
+  void send_write(Duration timeout, std::optional<Duration> answer_limit) override;
+  void send_read(Duration timeout) override;
+
+  Fabric& fabric_;
+  Process process_;
+  SimLoop loop_;
+  SimNetwork network_;
+  client::AsyncClient client_;
+  client::Proposer proposer_;
 };
 
 }  // namespace zraft::sim

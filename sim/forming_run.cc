@@ -16,10 +16,10 @@
 #include "sim/distributions.h"
 #include "sim/kv_machines.h"
 #include "sim/restorer.h"
-#include "zraft/client/exactly_once.h"
-#include "zraft/host/formations.h"
+#include "zraft/client/writes/proposer.h"
+#include "zraft/host/forming/formations.h"
+#include "zraft/host/local/local_route.h"
 #include "zraft/kv/messages.h"
-#include "zraft/net/inner_link.h"
 
 namespace zraft::sim {
 namespace {
@@ -31,33 +31,20 @@ constexpr Duration write_pause = Duration::milliseconds(25);
 
 // A client in a process, which may be destroyed when that has ended. Like a handle, the client of a program reaches its
 // own host without the network.
-struct ClientProcess final : private node::Network {
-  ClientProcess(World& world, Fabric& fabric, Process own, std::vector<std::string> hosts,
-                host::Host* its_host = nullptr)
+struct ClientProcess {
+  ClientProcess(World& world, Fabric& fabric, Process own, std::vector<std::string> hosts, host::Host* home = nullptr)
       : process(own),
-        home(its_host),
         loop(world, own),
         network(fabric, own, world.name_of(own.host)),
-        client(loop, *this,
-               {.hosts = std::move(hosts), .group = formed_group, .attempt_timeout = Duration::milliseconds(300)},
+        client(loop, network,
+               {.hosts = std::move(hosts),
+                .group = formed_group,
+                .attempt_timeout = Duration::milliseconds(300),
+                .local_node = home == nullptr ? nullptr : std::make_shared<host::LocalRoute>(home->port(), loop)},
                world.fork(),
                home == nullptr ? client::AsyncClient::Place::outside : client::AsyncClient::Place::inside_first_host) {}
 
-  Result<std::unique_ptr<node::Listener>> listen(const std::string& address, Fabric::Accept accept) override {
-    return network.listen(address, std::move(accept));
-  }
-  std::unique_ptr<node::Link> connect(const std::string& address, node::LinkHandler* handler) override {
-    if (home == nullptr || address != client.home()) return network.connect(address, handler);
-    auto [near, far] = net::InnerLink::pair();
-    near->set_handler(handler);
-    near->read_on(loop);
-    far->read_on(loop);
-    home->accept(std::move(far));
-    return std::move(near);
-  }
-
   Process process;
-  host::Host* home;
   SimLoop loop;
   SimNetwork network;
   client::AsyncClient client;
@@ -402,7 +389,7 @@ class FormingRun {
   std::vector<std::unique_ptr<ClientProcess>> programs_;
   std::optional<Nemesis> nemesis_;
   std::optional<ClientProcess> writer_;
-  std::optional<client::ExactlyOnce> session_writes_;
+  std::optional<client::Proposer> session_writes_;
   std::optional<Operator> operator_;
   std::optional<Restorer> restorer_;
   std::set<Process> unsure_;                                    // programs whose call has failed

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A run in which the faults and the writes begin before the group does (host/forming.h). Each host runs a program that
-// calls ensure_group() at every start. Hosts start late, crash and lose their disks. An operator may create or import
-// the group at the same time and die half way, or move a member. A voter may die for good, beside spares.
+// A run in which the faults and the writes begin before the group does (host/forming/forming.h). Each host runs a
+// program that calls ensure_group() at every start. Hosts start late, crash and lose their disks. An operator may
+// create or import the group at the same time and die half way, or move a member. A voter may die for good, beside
+// spares.
 //
 //   I85  No acknowledged write is missing at the end, and only one group ever commits a command.
 //   I86  Without faults and without an operator, the group gets a leader and all its members. A spare has replaced a

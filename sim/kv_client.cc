@@ -120,7 +120,7 @@ void KvClient::send(const Operation& op, Instant deadline) {
     const auto request = session_.query(current_->data, consistency, deadline, std::move(done));
     cancel = [this, request] { session_.cancel(request); };
   } else if (writes_) {
-    const std::uint64_t write = writes_->write(current_->data, deadline, std::move(done));
+    const std::uint64_t write = writes_->write(Bytes(current_->data), deadline, std::move(done));
     cancel = [this, write] { writes_->cancel(write); };
   } else {
     const auto request = session_.propose(current_->data, deadline, std::move(done));

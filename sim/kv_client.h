@@ -17,7 +17,7 @@
 #include "sim/network.h"
 #include "sim/world.h"
 #include "zraft/client/async_client.h"
-#include "zraft/client/exactly_once.h"
+#include "zraft/client/writes/proposer.h"
 #include "zraft/kv/messages.h"
 
 namespace zraft::sim {
@@ -103,7 +103,7 @@ class KvClient {
   SimLoop loop_;
   SimNetwork network_;
   client::AsyncClient session_;
-  std::optional<client::ExactlyOnce> writes_;  // of a client that uses revisions
+  std::optional<client::Proposer> writes_;  // of a client that uses revisions
   std::map<Bytes, std::optional<Bytes>> known_;  // the last known value of each key
   std::map<Bytes, std::uint64_t> versions_;      // and its version; 0: unknown
   std::uint64_t last_value_ = 0;

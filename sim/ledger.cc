@@ -53,10 +53,16 @@ void Ledger::on_applied(SimHost& /*host*/, const directories::CatalogueEntry& /*
 void Ledger::begin_life() {
   ++life_;
   applied_at_.clear();
+  std::ranges::fill(handles_, Newest{});
 }
 
-std::uint64_t Ledger::add_write() {
-  writes_.emplace_back();
+std::size_t Ledger::add_handle() {
+  handles_.emplace_back();
+  return handles_.size() - 1;
+}
+
+std::uint64_t Ledger::add_write(std::optional<std::size_t> handle, bool is_for_term) {
+  writes_.push_back({.index = {}, .applied_at = {}, .handle = handle, .is_for_term = is_for_term});
   return writes_.size() - 1;
 }
 
@@ -65,8 +71,16 @@ void Ledger::on_effect(std::uint64_t write, raft::Index index) {
   if (known.is_refused) broken("I28", write, "is applied, although it was reported as not applied");
   if (known.life == life_ && known.index != index) broken("I27", write, "is applied twice");
   if (known.life != life_) known.applied_at = world_.now();
+  if (known.life != life_ && known.handle) check_order(write, known);
   known.life = life_;
   known.index = index;
+}
+
+void Ledger::check_order(std::uint64_t write, const Write& known) {
+  Newest& newest = handles_.at(*known.handle);
+  const std::uint64_t later = std::max(newest.for_any_leader, known.is_for_term ? newest.for_a_term : 0);
+  if (write < later) broken("I88", write, "takes effect after write " + std::to_string(later) + " of its handle");
+  (known.is_for_term ? newest.for_a_term : newest.for_any_leader) = write;
 }
 
 void Ledger::on_outcome(std::uint64_t write, const client::Outcome& outcome, std::optional<Duration> answer_limit) {

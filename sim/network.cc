@@ -338,7 +338,19 @@ void Fabric::deliver_at(Instant when, WireId id, std::size_t side, Frame frame, 
 
 void Fabric::count_off(WireId id, std::size_t side, const Frame& frame) {
   Wire* wire = find(id);
-  if (wire != nullptr && frame.body) wire->ends[side].queued -= frame.body->size();
+  if (wire == nullptr || !frame.body) return;
+  End& end = wire->ends[side];
+  const bool was_waiting = end.queued > settings_.kernel_buffer;
+  end.queued -= frame.body->size();
+  if (!was_waiting || std::exchange(end.will_hear_of_sending, true)) return;
+  world_.after({}, end.process, EventKind::frame, id << 32, [this, id, side] {
+    Wire* const still = find(id);
+    if (still == nullptr) return;
+    End& sender = still->ends[side];
+    sender.will_hear_of_sending = false;
+    if (!sender.is_told && sender.link != nullptr && sender.link->handler() != nullptr)
+      sender.link->handler()->on_sent();
+  });
 }
 
 void Fabric::arrive(WireId id, std::size_t side, const Frame& frame) {

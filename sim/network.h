@@ -157,6 +157,7 @@ class Fabric {
     Instant line_free_at;
     std::deque<Frame> stalled;  // frames that wait for the path or for the link to open
     std::size_t queued = 0;
+    bool will_hear_of_sending = false;
   };
   struct Wire {
     std::array<End, 2> ends;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sim/churn.h"
+#include "sim/local_caller.h"
 #include "zraft/base/check.h"
 #include "zraft/net/wire.h"
 
@@ -64,8 +65,10 @@ ServiceCluster::ServiceCluster(const Options& options, World::Narrator narrator)
     if (!options_.is_idle) callers_.back()->keep_writing(timeout(), call_timeout);
   }
   if (!options_.is_idle) {
-    resident_ = make_caller_inside(*hosts_.at(random_.below(options_.members)));
-    resident_->keep_writing(timeout(), patience());
+    for (const auto& host : hosts_) {
+      residents_.push_back(std::make_unique<LocalCaller>(world_, ledger_, *host, group_name, /*mixes=*/true));
+      residents_.back()->keep_writing(timeout() * std::ssize(hosts_) * 2, patience(), 4);
+    }
   }
   demand_service();
   settle();
@@ -75,7 +78,7 @@ ServiceCluster::ServiceCluster(const Options& options, World::Narrator narrator)
 ServiceCluster::~ServiceCluster() {
   world_.set_onlooker({});
   callers_.clear();
-  resident_.reset();
+  residents_.clear();
   operator_.reset();
   hosts_.clear();
 }
@@ -193,13 +196,12 @@ Result<> ServiceCluster::await_answer(Duration patience) {
 }
 
 std::unique_ptr<Caller> ServiceCluster::make_caller() {
-  return std::make_unique<Caller>(world_, fabric_, ledger_,
-                                  client::Settings{.hosts = addresses(), .group = group_name});
+  return std::make_unique<RemoteCaller>(world_, fabric_, ledger_,
+                                        client::Settings{.hosts = addresses(), .group = group_name});
 }
 
-std::unique_ptr<Caller> ServiceCluster::make_caller_inside(const SimHost& host) {
-  client::Settings settings{.hosts = {host.address()}, .group = group_name, .origin = net::Origin::node};
-  return std::make_unique<Caller>(world_, fabric_, ledger_, std::move(settings), Caller::Place::inside_first_host);
+std::unique_ptr<Caller> ServiceCluster::make_caller_inside(SimHost& host) {
+  return std::make_unique<LocalCaller>(world_, ledger_, host, group_name, /*mixes=*/false);
 }
 
 void ServiceCluster::set_links(Duration distance, std::int64_t bytes_per_second) {

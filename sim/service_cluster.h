@@ -66,7 +66,7 @@ class ServiceCluster {
   // Makes the links long and slow; with 0, as they were.
   void set_links(Duration distance, std::int64_t bytes_per_second);
   [[nodiscard]] std::unique_ptr<Caller> make_caller();
-  [[nodiscard]] std::unique_ptr<Caller> make_caller_inside(const SimHost& host);
+  [[nodiscard]] std::unique_ptr<Caller> make_caller_inside(SimHost& host);
   [[nodiscard]] std::vector<std::unique_ptr<Caller>>& callers() { return callers_; }
 
   // --- time ---
@@ -125,7 +125,8 @@ class ServiceCluster {
   std::unique_ptr<Operator> operator_;
   std::optional<Result<>> answer_;  // to its last request
   std::vector<std::unique_ptr<Caller>> callers_;
-  std::unique_ptr<Caller> resident_;  // inside a host, whose faults it shares. So no law demands that it is served
+  // One inside each host, whose faults it shares. So no law demands that they are served.
+  std::vector<std::unique_ptr<Caller>> residents_;
   raft::GroupId group_;
   SimHost* leader_ = nullptr;
   Hosts voters_;

@@ -59,7 +59,7 @@ class Steps {
   // Two voters survive this too, because the other one has all committed entries.
   bool lose_entries() {
     SimHost* host = cluster_.voters().size() == 2 ? draw_voter(cluster_.voters()) : draw_victim();
-    if (host == nullptr) return false;
+    if (host == nullptr || cluster_.options().host.shards > 1) return false;
     const bool has_lost = host->lose_newest_batches(random_.below(3) + 1);
     cluster_.cure(*host);
     if (cluster_.settle()) cluster_.pass(cluster_.timeout());  // until the end of the repair is durable
@@ -209,9 +209,7 @@ class Steps {
     const std::int64_t rate = all_bytes / random_.between(2, 7);
     cluster_.world().narrate({}, "the links get " + std::to_string(rate) + " bytes a second");
     cluster_.set_links(distance, rate);
-    SimHost* const home = draw(cluster_.voters());
-    const auto caller =
-        is_well(home) && random_.chance(half) ? cluster_.make_caller_inside(*home) : cluster_.make_caller();
+    const auto caller = draw_caller();
     if (calm_down()) send_large_writes(*caller, bytes);
     cluster_.set_links({}, 0);
     return true;
@@ -246,6 +244,11 @@ class Steps {
     std::erase_if(spared,
                   [this](SimHost* host) { return !is_well(host) || !is_well_without(cluster_.voters(), host); });
     return draw_voter(spared);
+  }
+
+  std::unique_ptr<Caller> draw_caller() {
+    SimHost* const home = draw(cluster_.voters());
+    return is_well(home) && random_.chance(half) ? cluster_.make_caller_inside(*home) : cluster_.make_caller();
   }
 
   bool inflict(SimHost* host, Harm harm) {
@@ -308,7 +311,7 @@ class Steps {
   std::unique_ptr<Caller> begin_load() {
     if (!cluster_.options().has_blocking_machines || !calm_down()) return nullptr;
     set_command_time(draw_between(random_, Duration::milliseconds(10), Duration::milliseconds(20)));
-    std::unique_ptr<Caller> caller = cluster_.make_caller();
+    std::unique_ptr<Caller> caller = draw_caller();
     const bool is_served = cluster_.demand_service(*caller, cluster_.patience(), "I68: a new client is not served");
     return is_served ? std::move(caller) : nullptr;
   }
@@ -416,6 +419,7 @@ ServicePlan draw_service_plan(std::uint64_t seed) {
   cluster.has_old_program = random.chance(300'000);
   cluster.is_idle = random.chance(half);
   plan.steps = draw_steps(random);
+  if (random.chance(half)) cluster.host.shards = 2 + random.below(2);
   return plan;
 }
 
@@ -424,6 +428,7 @@ std::string describe(const ServicePlan& plan) {
   std::string text = "service of " + std::to_string(cluster.members) + " members, election " +
                      std::to_string(cluster.host.host.election_timeout.to_milliseconds()) + "ms to " +
                      std::to_string(cluster.host.longest_timeout().to_milliseconds()) + "ms";
+  if (cluster.host.shards > 1) text += ", " + std::to_string(cluster.host.shards) + " shards";
   if (cluster.has_blocking_machines) text += ", machines that block";
   if (cluster.has_old_program) text += ", an old program";
   if (cluster.is_idle) text += ", idle";

@@ -10,6 +10,7 @@
 #include "sim/distributions.h"
 #include "zraft/base/check.h"
 #include "zraft/host/host_memory.h"
+#include "zraft/host/local/handle.h"
 #include "zraft/raft/describe.h"
 #include "zraft/storage/directory.h"
 
@@ -57,20 +58,21 @@ Result<> SimHost::start(Disk& data) {
     options_.host.memory = std::make_shared<host::HostMemory>();
     options_.host.memory->logs = options_.log_memory;
   }
-  running_ = std::unique_ptr<Running>(new Running{SimLoop(world_, process_),
-                                                  SimNetwork(fabric_, process_, options_.host.name),
-                                                  SimWorker(world_, process_, options_.worker_delay),
-                                                  SimWorker(world_, process_, options_.worker_delay),
-                                                  {},
-                                                  {},
-                                                  {}});
+  const auto new_worker = [this] { return SimWorker(world_, process_, options_.worker_delay); };
+  running_.reset(new Running{.loops = std::vector(options_.shards + 1, SimLoop(world_, process_)),
+                             .network = SimNetwork(fabric_, process_, options_.host.name),
+                             .log_worker = new_worker(),
+                             .worker = new_worker(),
+                             .callback_worker = new_worker()});
+  running_->hub = host::MemberHub::make(host::MemberHub::Seams{
+      .loop = &running_->loops.back(), .network = &running_->network, .pool = &running_->callback_worker});
   if (options_.snapshot_delay) running_->snapshot_worker.emplace(world_, process_, *options_.snapshot_delay);
   std::vector<host::Host::Seams> seams;
   running_->files.reserve(options_.shards);
   running_->data.reserve(options_.shards);
   for (std::size_t number = 0; number < options_.shards; ++number) {
     SimFiles& files = running_->files.emplace_back(disk_, process_, directories::directory_of_shard(number));
-    seams.push_back({.loop = running_->loop,
+    seams.push_back({.loop = running_->loops[number],
                      .network = running_->network,
                      .log_worker = running_->log_worker,
                      .worker = running_->worker,
@@ -78,6 +80,7 @@ Result<> SimHost::start(Disk& data) {
                      .files = running_->data.emplace_back(data, process_, directories::directory_of_shard(number)),
                      .log_files = files,
                      .snapshot_files = files,
+                     .on_view = std::bind_front(&host::MemberHub::on_view, running_->hub.get()),
                      .snapshot_overhead = options_.snapshot_overhead});
   }
   refusal_.reset();
@@ -111,6 +114,7 @@ Result<> SimHost::start(Disk& data) {
     return fail(has_crashed ? Code::stopped : why.code, why.text);
   }
   host_ = std::move(*opened);
+  running_->hub->open({.port = host_->port(), .log_sink = say, .random = random_.fork()});
   world_.narrate(id_, "is up");
   look();
   return {};
@@ -191,8 +195,13 @@ void SimHost::end(Ending ending) {
   world_.kill(process_);
   fabric_.on_end(process_, ending);
   disk_.on_end(ending);
+  for (const auto& handle : running_->handles) handle->close("the process has ended");
   host_.reset();
   running_.reset();
+}
+
+std::weak_ptr<host::LocalMember::State> SimHost::open_handle(const std::string& group) {
+  return running_->handles.emplace_back(host::LocalMember::State::make(*running_->hub, group, {}).value());
 }
 
 void SimHost::look() {

@@ -20,6 +20,7 @@
 #include "sim/worker.h"
 #include "sim/world.h"
 #include "zraft/host/host.h"
+#include "zraft/host/local_member.h"
 
 namespace zraft::sim {
 
@@ -101,6 +102,9 @@ class SimHost : private host::Watcher {
   [[nodiscard]] Duration command_time() const { return command_time_; }
   [[nodiscard]] std::string address() const { return options_.host.listen; }
   [[nodiscard]] host::Host* host() { return host_.get(); }
+  // What is behind a LocalMember of the program in this process. No callback runs after the process has ended.
+  // Requires: the host is up.
+  [[nodiscard]] std::weak_ptr<host::LocalMember::State> open_handle(const std::string& group);
   // Null if this host does not run the member.
   [[nodiscard]] const host::Group* peer(raft::GroupId group, raft::NodeId member) const;
   // Ends the process. Then its disk loses up to `count` of the newest batches of the log. Returns false if it lost
@@ -127,13 +131,16 @@ class SimHost : private host::Watcher {
  private:
   // Everything that exists only as long as the process.
   struct Running {
-    SimLoop loop;
+    std::vector<SimLoop> loops;  // one for each shard, and one for the hub
     SimNetwork network;
     SimWorker log_worker;
     SimWorker worker;
-    std::optional<SimWorker> snapshot_worker;
-    std::vector<SimFiles> files;  // one for each shard
-    std::vector<SimFiles> data;   // the same for its data directory
+    SimWorker callback_worker;
+    std::optional<SimWorker> snapshot_worker = {};
+    std::vector<SimFiles> files = {};  // one for each shard
+    std::vector<SimFiles> data = {};   // the same for its data directory
+    std::shared_ptr<host::MemberHub> hub = {};
+    std::vector<std::shared_ptr<host::LocalMember::State>> handles = {};
   };
 
   Result<> start(Disk& data);

@@ -23,7 +23,7 @@ class SimWorker : public node::Worker {
       const Duration took = world_.run_on_worker(work);
       // As in a real pool, `work` keeps what it has captured until `then` has run.
       world_.after(took, process_, EventKind::worker, 1,
-                   [work = std::move(work), then = std::move(then)]() mutable { then(); });
+                   [work = std::move(work), then = std::move(then)]() mutable { then ? then() : void(); });
     };
     world_.after(draw_exponential(random_, mean_), process_, EventKind::worker, 0,
                  [this, job = std::move(job)]() mutable { gate_.pass(process_, EventKind::worker, std::move(job)); });

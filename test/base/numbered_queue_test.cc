@@ -34,6 +34,13 @@ TEST(NumberedQueue, BehavesLikeAMap) {
       model[last] = queue.insert(last, step);
     } else if (what == 4) {
       model[near] = queue.insert(near, step);
+    } else if (step % 101 == 0) {
+      NumberedPairs erased;
+      const std::size_t count =
+          queue.erase_up_to(near, [&](auto number, int item) { erased.emplace_back(number, item); });
+      ASSERT_EQ(erased, NumberedPairs(model.begin(), model.upper_bound(near)));
+      ASSERT_EQ(count, erased.size());
+      model.erase(model.begin(), model.upper_bound(near));
     } else if (const auto next = model.lower_bound(what % 2 == 0 ? 0 : near); next != model.end()) {
       queue.erase(next->first);
       model.erase(next);
@@ -43,6 +50,9 @@ TEST(NumberedQueue, BehavesLikeAMap) {
     ASSERT_EQ(queue.size(), model.size());
     ASSERT_EQ(queue.contains(near), model.contains(near));
     ASSERT_EQ(pairs_from(queue, near), NumberedPairs(model.lower_bound(near), model.end()));
+    const auto before = queue.before(near);
+    ASSERT_EQ(before == queue.end(), model.lower_bound(near) == model.begin());
+    ASSERT_TRUE(before == queue.end() || (*before).first == std::prev(model.lower_bound(near))->first);
     if (model.empty()) continue;
     ASSERT_EQ(queue.first_number(), model.begin()->first);
     ASSERT_EQ(queue.front(), model.begin()->second);

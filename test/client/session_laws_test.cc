@@ -148,7 +148,7 @@ class SessionLawsTest : public LongBench {
   }
   net::Reply on(const net::SessionWrites& writes) {
     net::Results results;
-    for (const BytesView command : writes.commands.list) {
+    for (const BytesView command : writes.commands) {
       if (random_->chance(50'000)) break;
       net::Reply one = on(net::SessionWrite{.sequence = writes.sequence + results.each.size(),
                                             .acknowledged = writes.acknowledged,

@@ -83,17 +83,20 @@ TEST_F(SessionLifeTest, W19_IsSafeForItsTimeoutAfterTheLastAnsweredRequestWasSen
 }
 
 // One of two attempts was answered, and it is unknown which. The earlier one counts.
-TEST_F(SessionLifeTest, CountsTheSafeTimeFromTheFirstAttempt) {
+TEST_F(SessionLifeTest, CountsTheSafeTimeFromTheAttemptThatIsAnswered) {
   make(two_hosts());
   start();
   reply(only(), net::SessionOpened{{9}});
   EXPECT_TRUE(fresh().empty()) << "answers the question for the members";
   write("x");
   const Instant first = loop_.now();
-  (void)only();
+  const Ask slow = only();
   wait_ms(320);
-  reply(only(), net::Data{"1"});
+  const Ask second = only();
+  reply(slow, net::Data{"1"});
   EXPECT_EQ(long_->safe_until(), first + Duration::milliseconds(3000));
+  reply(second, net::Data{"1"});
+  EXPECT_LE(long_->safe_until(), loop_.now() + Duration::milliseconds(3000 - 10));
 }
 
 TEST_F(SessionLifeTest, SurvivesAHangingHost) {

@@ -29,7 +29,7 @@ class SharedWrites : public LongBench {
         text += ask.body<net::SessionWrite>().data.bytes.front();
         continue;
       }
-      for (const BytesView command : ask.body<net::SessionWrites>().commands.list) text += command.front();
+      for (const BytesView command : ask.body<net::SessionWrites>().commands) text += command.front();
     }
     return text;
   }
@@ -73,9 +73,10 @@ TEST_F(SharedWrites, AreRepeatedAfterEarlyResults) {
   reply(ask, net::EarlyResults{0, {{{"A", {7}}}}});
   reply(ask, Error{Code::timeout_unknown_outcome, "the leader has stepped down"});
   const Ask again = next_within(100);
-  EXPECT_EQ(again.body<net::SessionWrites>().acknowledged, 0U);
+  EXPECT_EQ(shown({again}), "bc");
+  EXPECT_EQ(again.body<net::SessionWrites>().acknowledged, 1U);
   EXPECT_EQ(again.body<net::SessionWrites>().skipped, 0U);
-  reply(again, net::Results{{{}, {"B", {8}}}});
+  reply(again, net::Results{{{"B", {8}}}});
   EXPECT_EQ(shown(fresh()), "c");
   EXPECT_EQ(all_told(), "a: A, b: B");
 }
@@ -114,7 +115,7 @@ TEST_F(SharedWrites, StayWithinTheWindow) {
   begin();
   write_all(std::string(session_window, 'a') + "bc");
   const Ask first = only();
-  ASSERT_EQ(first.body<net::SessionWrites>().commands.list.size(), session_window);
+  ASSERT_EQ(first.body<net::SessionWrites>().commands.size(), session_window);
   reply(first, net::Results{std::vector<node::Settled>(session_window, {"", {5}})});
   EXPECT_EQ(shown(fresh()), "bc");
 }

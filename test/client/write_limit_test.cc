@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // When a session refuses writes. The state machine of these tests applies one write in 5 ms.
-#include "zraft/client/write_limit.h"
+#include "zraft/client/writes/write_limit.h"
 
 #include <gtest/gtest.h>
 

@@ -19,6 +19,7 @@
 #include "test/net_real/tls_files.h"
 #include "zraft/client/client.h"
 #include "zraft/host/embed.h"
+#include "zraft/host/host.h"
 #include "zraft/host/recovery.h"
 #include "zraft/kv/messages.h"
 #include "zraft/machines/memory_kv.h"
@@ -644,6 +645,42 @@ TEST_F(Handles, BlockedGroupsDelayNoOtherAndCannotWaitForTheNode) {
 }
 
 // --- callbacks that break the rules ---
+
+TEST_F(Handles, AProposalEndsInTimeWhileTheProgramHoldsUpTheShard) {
+  const auto member = alone();
+  ASSERT_EQ(outcome_of(*member, "first"), "ok");
+  std::promise<void> may_end;
+  nodes_[0]->post([this, released = may_end.get_future()](Host&) {
+    told_.add("held");
+    released.wait();
+  });
+  ASSERT_TRUE(told_.gets("held"));
+  const auto call_handle = [&](void*) { told_.add("released by " + member->view().self); };
+  member->propose_in_term(member->view(), "never", std::shared_ptr<void>(nullptr, call_handle), 10ms, nullptr);
+  EXPECT_EQ(outcome_of(member->wait_for(&LocalMember::propose, "never", 10ms)), "timeout");
+  EXPECT_TRUE(told_.gets("released"));
+  may_end.set_value();
+  EXPECT_EQ(outcome_of(*member, "last"), "ok");
+  EXPECT_EQ(applied_[0].all().size(), 2U);
+}
+
+TEST_F(Handles, RequestsThatHaveTimedOutDoNotPileUpBeforeAShardThatIsHeldUp) {
+  const auto member = alone();
+  std::promise<void> may_end;
+  nodes_[0]->post([this, released = may_end.get_future()](Host&) {
+    told_.add("held");
+    released.wait();
+  });
+  ASSERT_TRUE(told_.gets("held"));
+  bool is_refused = false;
+  for (int count = 0; count < 100 && !is_refused; ++count) {
+    const Result<Bytes> answer = member->wait_for(&LocalMember::query, Bytes(std::size_t{8} << 20, 'x'), 20ms);
+    is_refused = !answer && answer.error().text.contains("too many requests wait");
+  }
+  may_end.set_value();
+  EXPECT_TRUE(is_refused);
+  EXPECT_EQ(outcome_of(*member, "last"), "ok");
+}
 
 TEST_F(Handles, ACallbackThatThrowsIsLogged) {
   // NOLINTNEXTLINE(bugprone-std-exception-baseclass): a program may throw anything

@@ -10,10 +10,10 @@
 
 #include "test/net_real/real_world.h"
 #include "zraft/host/embed.h"
-#include "zraft/host/embedded_network.h"
 #include "zraft/host/host.h"
 #include "zraft/kv/messages.h"
 #include "zraft/machines/memory_kv.h"
+#include "zraft/net/tcp_network.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::host {
@@ -106,7 +106,10 @@ TEST_F(SecondShard, ServesAConnectionAndItsWatches) {
   expect_a_write_and_its_event<net::TcpNetwork>(*loop_, settings);
 }
 
-TEST_F(SecondShard, ServesAFrontEnd) { expect_a_write_and_its_event<EmbeddedNetwork>(*host_, *loop_); }
+TEST_F(SecondShard, ServesTheConnectionOfAFrontEnd) {
+  const net::NetworkSettings settings = host_->network_settings();
+  expect_a_write_and_its_event<net::TcpNetwork>(*loop_, settings);
+}
 
 TEST_F(SecondShard, ServesCallsInsideTheProcess) {
   ASSERT_TRUE(host_->propose("kv", put(), timeout));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The default quota of a store of 400 bytes, for the reports of three voters.
-#include "zraft/host/default_quota.h"
+#include "zraft/host/store/default_quota.h"
 
 #include <gtest/gtest.h>
 

@@ -2,13 +2,13 @@
 //
 // Hosts that form, join and repair a group by themselves, and what an operator has done on purpose. The simulator's
 // runs with --forming cover the faults.
-#include "zraft/host/formations.h"
+#include "zraft/host/forming/formations.h"
 
 #include <gtest/gtest.h>
 
 #include "test/host/five_hosts.h"
 #include "zraft/client/first_ids.h"
-#include "zraft/host/spares.h"
+#include "zraft/host/forming/spares.h"
 
 namespace zraft::host::test {
 namespace {

@@ -7,8 +7,8 @@
 
 #include "test/host/snapshot_world.h"
 #include "test/net/fake_network.h"
-#include "zraft/client/exactly_once.h"
-#include "zraft/host/large_answers.h"
+#include "zraft/client/writes/proposer.h"
+#include "zraft/host/links/large_answers.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/memory_kv.h"
@@ -70,7 +70,7 @@ class Forwarding : public testing::Test {
   std::uint64_t leader_ = 0;
   std::uint64_t home_ = 0;
   std::optional<client::AsyncClient> client_;
-  std::optional<client::ExactlyOnce> writes_;
+  std::optional<client::Proposer> writes_;
   std::optional<client::Outcome> outcome_;
   Instant ended_;
   raft::Index applied_at_end_;
@@ -264,7 +264,7 @@ TEST_F(ForwardedQueries, LargeAnswersWaitWhileTheLinkIsBehindAndSmallOnesPass) {
   loop_.advance(Duration::seconds(2));
   EXPECT_EQ(sent_, "3 ok, 1 timeout, ");
   queued_ = 0;
-  loop_.advance(Duration::milliseconds(10));
+  answers_.release();
   EXPECT_EQ(sent_, "3 ok, 1 timeout, 2 ok, ");
 }
 

@@ -189,6 +189,32 @@ TEST_F(MemoryOfAHost, IdleSessionsKeepNoCopiesOfALargeValue) {
   EXPECT_TRUE(std::holds_alternative<kv::Done>(kv::decode_outcome(std::get<net::Data>(reply.body).data).value()));
 }
 
+TEST_F(MemoryOfAHost, ABatchOfSmallWritesThatFailGetsFewCopiesOfALargeValue) {
+  start(128 * mebibyte);
+  ASSERT_EQ(world_.propose("kv", kv::encode(kv::Command(kv::Put{"a", Bytes(mebibyte, 'v')}))).error.code, Code::ok);
+  const node::SessionId session = std::get<net::SessionOpened>(open_session().body).session;
+  const auto applied_of_batch = [&](std::uint64_t first, std::uint64_t acknowledged) {
+    constexpr std::size_t count = 30;
+    Bytes packed;
+    for (std::size_t at = 0; at < count; ++at) {
+      Encoder(packed).bytes(kv::encode(kv::Command(kv::CompareAndPut{"a", std::nullopt, "1"})));
+    }
+    const net::Reply reply = world_.told(net::SessionWrites{.group = "kv",
+                                                            .session = session,
+                                                            .sequence = first,
+                                                            .acknowledged = acknowledged,
+                                                            .commands = {piece_of(std::move(packed)), count}});
+    return std::ranges::count_if(std::get<net::Results>(reply.body).each,
+                                 [](const node::Settled& one) { return one.index != raft::Index{}; });
+  };
+  EXPECT_EQ(applied_of_batch(1, 0), 4);
+  EXPECT_EQ(world_.told(net::SaveSnapshot{.group = "kv"}).error.code, Code::ok);
+  world_.restart();
+  world_.run(Duration::seconds(2));
+  EXPECT_EQ(applied_of_batch(5, 0), 0) << "the snapshot has the sizes";
+  EXPECT_EQ(applied_of_batch(5, 4), 4);
+}
+
 TEST_F(MemoryOfAHost, AGroupThatOutrunsItsSnapshotsWaitsAndOthersDoNot) {
   world_.options.max_segment_size = 16 * mebibyte;  // a further one would need the worker
   start(16 * mebibyte);

@@ -39,11 +39,13 @@ class WritesInOneRequest : public ::testing::TestWithParam<std::size_t> {
     return alice_->reply_to(last_id_);
   }
   net::Reply write(std::uint64_t sequence, const std::vector<Bytes>& commands, const std::string& group = "kv") {
+    Bytes packed;
+    for (const BytesView command : commands) Encoder(packed).bytes(command);
     return ask(net::SessionWrites{.group = group,
                                   .session = session_,
                                   .sequence = sequence,
                                   .is_ordered = is_ordered_,
-                                  .commands = {.owner = nullptr, .list = {commands.begin(), commands.end()}},
+                                  .commands = {piece_of(std::move(packed)), commands.size()},
                                   .skipped = skipped_});
   }
   // Counted from the entry that has opened the session. 0: refused.

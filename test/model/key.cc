@@ -88,7 +88,8 @@ class Key {
 
   // Cluster time is never read by the core, and no member of a search has another group or a damaged record.
   void add(const Record& record) {
-    put(record.position(), record.type(), record.type() == EntryType::membership ? record.payload_checksum() : 0);
+    put(record.position(), record.count(), record.type());
+    add(record.type() == EntryType::membership ? record.payload_checksum() : 0);
   }
   void add(const Membership& membership) {
     // A member has the same name and priority in all memberships of a search, and no note.

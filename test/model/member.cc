@@ -49,7 +49,8 @@ class Turn {
       case Kind::propose: return request({id}, raft::Propose{id, "x"});
       case Kind::propose_in_term:
         return request({id}, raft::Propose{.id = id, .data = "x", .term = {core().term().value + details.number - 1}});
-      case Kind::propose_two: return request({id}, raft::Propose{.id = id, .data = "xx", .sizes = {1, 1}});
+      case Kind::propose_two:
+        return request({id}, raft::Propose{.id = id, .data = {}, .batch = {.commands = {"x", "x"}}});
       case Kind::read: return read(id);
       case Kind::change: return change(id, details.number);
       case Kind::transfer:
@@ -215,14 +216,14 @@ class Turn {
       }
       for (const raft::Answer& answer : output.answers) take_answer(answer);
       for (const raft::Record& record : output.apply) {
-        expect(is_durable(member_, record.position()), "an entry is applied before it is durable here");
+        expect(is_durable(member_, record.last()), "an entry is applied before it is durable here");
         expect(member_.disk.applied < record.index(), "an entry is applied twice");
-        if (bounds_.has_machines_on_disk && !member_.hangs) member_.disk.applied = record.index();
+        if (bounds_.has_machines_on_disk && !member_.hangs) member_.disk.applied = record.last().index;
       }
       if (output.fetch) member_.fetch = output.fetch;
       is_membership_told_ = is_membership_told_ || output.membership_changed;
       member_.old_reads.insert(member_.old_reads.end(), output.old_reads.begin(), output.old_reads.end());
-      if (!output.apply.empty() && !member_.hangs) step(raft::Applied{output.apply.back().index()});
+      if (!output.apply.empty() && !member_.hangs) step(raft::Applied{output.apply.back().last().index});
       if (output.write) member_.writes.push_back(std::move(*output.write));
       if (output.write && !bounds_.has_slow_disks) write_oldest();
     }
@@ -238,11 +239,11 @@ class Turn {
     if (write.hard_state) disk.hard_state = *write.hard_state;
     if (write.base && bounds_.has_old_log) keep_old(write.base->last);
     if (write.base) disk.base = *write.base;
-    std::erase_if(disk.entries, [&](const raft::Record& record) {
-      return record.index() <= disk.base.last.index || (write.truncate_from && *write.truncate_from <= record.index());
-    });
+    if (write.truncate_from) raft::erase_entries_from(disk.entries, *write.truncate_from);
+    raft::erase_entries_up_to(disk.entries, disk.base.last.index);
     for (const raft::Record& record : write.entries) {
-      expect(record.index() == disk.base.last.index + disk.entries.size() + 1, "a write leaves a gap, or overwrites");
+      expect(record.index() == disk.base.last.index + raft::count_entries(disk.entries) + 1,
+             "a write leaves a gap, or overwrites");
       disk.entries.push_back(record);
     }
     step(raft::Written{write.id});
@@ -255,7 +256,9 @@ class Turn {
       return member_.old.clear();
     }
     for (const raft::Record& record : member_.disk.entries) {
-      if (record.index() <= base.index) member_.old.push_back(record);
+      for (const raft::Record& entry : record.split()) {
+        if (entry.index() <= base.index) member_.old.push_back(entry);
+      }
     }
   }
 
@@ -328,8 +331,8 @@ class Turn {
       config.election_timeout = config.election_timeout / 2;
     } else if (kind == Kind::lose) {
       const raft::Index kept = std::max({disk.snapshot.last.index, disk.applied, raft::Index{1}});
-      if (disk.entries.empty() || disk.entries.back().index() <= kept) return false;
-      disk.entries.pop_back();
+      if (disk.entries.empty() || disk.entries.back().last().index <= kept) return false;
+      raft::erase_entries_from(disk.entries, disk.entries.back().last().index);
       disk.hard_state.is_incomplete = true;
     } else if (kind == Kind::restore) {
       if (!member_.copy) return false;
@@ -397,8 +400,9 @@ std::optional<Effects> Member::take(Kind kind, const Details& details, const Bou
 }
 
 std::optional<raft::Term> term_on(const raft::Recovered& disk, raft::Index index) {
-  if (index <= disk.base.last.index || index - disk.base.last.index > disk.entries.size()) return std::nullopt;
-  return disk.entries[index - disk.base.last.index - 1].term();
+  const auto record = raft::find_entry(disk.entries, index);
+  if (record == disk.entries.end() || index < record->index()) return std::nullopt;
+  return record->term();
 }
 
 }  // namespace zraft::model

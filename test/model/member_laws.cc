@@ -83,7 +83,7 @@ std::string_view check_state(const Member& member) {
   }
   if (core.has_more()) return "a committed entry is not given out";
   if (member.writes.empty()) {
-    const raft::Position last = disk.entries.empty() ? disk.base.last : disk.entries.back().position();
+    const raft::Position last = disk.entries.empty() ? disk.base.last : disk.entries.back().last();
     if (disk.hard_state != core.hard_state()) return "a term, a vote or a loss is not saved";
     if (last != log.last() || disk.base != log.base()) return "the log on the disk is not that of the core";
     if (core.durable() != last.index) return "a durable entry does not count";

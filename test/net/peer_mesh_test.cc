@@ -654,7 +654,7 @@ TEST_F(PeerMeshTest, HoldsRequestsWhileTheLinkIsBehindAndLetsTheirSendersTakeTur
   EXPECT_EQ(sent(), "a") << "entries alone hold nothing up";
   EXPECT_EQ(answers, std::vector<Code>{Code::timeout});
   link.queued = 0;
-  loop_.advance(Duration::milliseconds(10));
+  forwarder.release();
   EXPECT_EQ(sent(), "acXYZd") << "a turn counts bytes";
   forwarder.close("the test is over");
   loop_.run_posted();

@@ -159,7 +159,7 @@ std::vector<Sample> requests() {
                       .is_for_leader = true})},
       {"session_writes",
        request(SessionWrites{
-           .group = "kv", .session = {9}, .sequence = 4, .acknowledged = 3, .commands = {nullptr, {"set x", ""}}})},
+           .group = "kv", .session = {9}, .sequence = 4, .acknowledged = 3, .commands = {"set x", ""}})},
       {"keep_alive", request(KeepAlive{.group = "kv", .session = {9}, .acknowledged = 3})},
       {"close_session", request(CloseSession{.group = "kv", .session = {9}})},
       {"watch", request(Watch{.group = "kv",

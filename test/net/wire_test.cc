@@ -227,10 +227,10 @@ TEST(Wire, W48_RejectsImpossibleCountsAtOnce) {
 
 TEST(Wire, LimitsTheWritesOfARequest) {
   for (const std::size_t count : {std::size_t{0}, SessionWrites::count_max, SessionWrites::count_max + 1}) {
-    const Request request{.body = SessionWrites{.commands = {nullptr, std::vector<BytesView>(count)}}};
+    const Request request{.body = SessionWrites{.commands = {piece_of(Bytes(4 * count, 0)), count}}};
     EXPECT_EQ(decode_request(encode(request)).has_value(), count == SessionWrites::count_max) << count;
   }
-  const Request named{.body = SessionWrites{.commands = {nullptr, {"x"}}, .client = std::string(257, 'n')}};
+  const Request named{.body = SessionWrites{.commands = {"x"}, .client = std::string(257, 'n')}};
   EXPECT_FALSE(decode_request(encode(named)).has_value());
 }
 

@@ -99,6 +99,19 @@ TEST(EventLoop, RunsTasksOfOtherThreadsOnItsOwnThread) {
   done.wait([](int count) { return count == 4000; });
 }
 
+TEST(EventLoop, RunsItsOwnTaskAfterAnEarlierOneOfAnotherThread) {
+  OwnLoop loop;
+  std::string order;
+  loop->post([&] {
+    loop->post([&] { order += 'a'; });
+    std::thread([&] { loop->post([&] { order += 'b'; }); }).join();
+    loop->post([&] { order += 'c'; });
+    loop->post([&] { loop->stop(); });
+  });
+  loop.run();
+  EXPECT_EQ(order, "abc");
+}
+
 TEST(EventLoop, RunsTimersInOrderAndNeverEarly) {
   OwnLoop loop;
   const Instant start = loop->now();

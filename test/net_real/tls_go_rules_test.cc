@@ -13,8 +13,8 @@
 
 #include "test/net_real/tls_files.h"
 #include "zraft/net/tls.h"
-#include "zraft/net/tls_checks.h"
-#include "zraft/net/tls_go_certificate.h"
+#include "zraft/net/tls/checks.h"
+#include "zraft/net/tls/go_certificate.h"
 
 namespace zraft::net {
 namespace {

@@ -13,8 +13,8 @@
 #include "test/net_real/tls_files.h"
 #include "zraft/net/tcp_socket.h"
 #include "zraft/net/tls.h"
-#include "zraft/net/tls_loading.h"
-#include "zraft/net/tls_pem.h"
+#include "zraft/net/tls/loading.h"
+#include "zraft/net/tls/pem.h"
 
 namespace zraft::net {
 namespace {

@@ -97,10 +97,12 @@ class FakeObserver final : public Observer {
   explicit FakeObserver(Journal& journal) : journal_(journal) {}
 
   void on_event(const raft::Event& event) override { events.push_back(event); }
-  void on_applied(const raft::Record& record, Outcome& effects) override {
-    applied.push_back(record.position());
-    for (const Change& change : effects.changes) changed.push_back(change.key);
-    if (effects.refusal.code != Code::ok) refused.push_back(record.index());
+  void on_applied(const AppliedEntries& entries) override {
+    entries.show_each([this](const raft::Record& record, const Outcome& effects) {
+      applied.push_back(record.position());
+      for (const Change& change : effects.changes) changed.push_back(change.key);
+      if (effects.refusal.code != Code::ok) refused.push_back(record.index());
+    });
   }
   void on_ended(const RequestTimes& times) override { ended.push_back(times); }
   void on_installed(const raft::SnapshotMeta& snapshot) override { installed.push_back(snapshot.last); }

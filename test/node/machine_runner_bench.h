@@ -61,9 +61,11 @@ class MachineRunnerBench : public ::testing::Test, protected MachineRunner::Owne
     return snapshots.stored[at(1, index)]["all"];
   }
 
-  void on_applied(const raft::Record& record, Outcome& outcome) override {
-    EXPECT_EQ(record.index(), runner->applied());
-    results.push_back(std::string(record.payload()) + "=" + outcome.result);
+  void on_applied(const AppliedEntries& entries) override {
+    EXPECT_EQ(entries.last(), runner->applied());
+    entries.show_each([this](const raft::Record& record, const Outcome& outcome) {
+      results.push_back(std::string(record.payload()) + "=" + outcome.result);
+    });
   }
   void on_applied_to(raft::Index index) override { applied_to.push_back(index.value); }
   void on_saved(const raft::SnapshotMeta& meta) override { saved.push_back(meta.last.index.value); }

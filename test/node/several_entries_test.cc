@@ -10,14 +10,8 @@ namespace {
 
 class SeveralEntries : public NodeBench {
  protected:
-  void propose_all(const std::string& who, const std::vector<Bytes>& commands) {
-    Bytes data;
-    std::vector<std::uint32_t> sizes;
-    for (const Bytes& command : commands) {
-      data += command;
-      sizes.push_back(static_cast<std::uint32_t>(command.size()));
-    }
-    node->propose_all(raft::EntryType::command, data, sizes, loop.now() + Duration::seconds(60),
+  void propose_all(const std::string& who, std::initializer_list<BytesView> commands) {
+    node->propose_all(raft::EntryType::command, {.commands = commands}, loop.now() + Duration::seconds(60),
                       [this, who](Reply reply) { note(who, std::move(reply)); });
     loop.run();
   }
@@ -83,7 +77,7 @@ TEST_F(SeveralEntries, P35_StayWithinTheLimitOfUncommittedEntries) {
   make();
   lead();
   propose_all("some", {"a", "b", "c", "d"});
-  propose_all("none", {"e", "f"});
+  propose_all("none", {Bytes(raft::record_header_size, 'e'), "f"});
   acknowledge(2);
   EXPECT_EQ(results_of("some"), "1@3 2@4 3@5 ");
   EXPECT_EQ(results_of("none"), "busy");

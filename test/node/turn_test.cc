@@ -163,7 +163,7 @@ TEST_F(NodeTurn, TheModeDecidesAboutEntriesButTermAndVoteAreAlwaysDurable) {
 TEST_F(NodeTurn, TheStateMachineReceivesCommandsInTheOrderOfTheLog) {
   make({.hard_state = {{2}, {}}});
   bring(2, 2, raft::Append{at(1, 1), {4}, {entry(2, 2, "a"), entry(2, 3, "b"), entry(2, 4, "c")}});
-  const raft::Record noop = raft::Record::make(raft::bench_group, at(2, 5), raft::EntryType::noop, {}, {});
+  const raft::Record noop = raft::Record::make(raft::bench_group, at(2, 5), raft::EntryType::noop, {}, "");
   bring(2, 2, raft::Append{at(2, 4), {5}, {noop}});
   EXPECT_EQ(machine.all, "abc");
   EXPECT_EQ(observer.applied, (std::vector<raft::Position>{at(1, 1), at(2, 2), at(2, 3), at(2, 4), at(2, 5)}));
@@ -431,7 +431,7 @@ TEST_F(NodeTurn, W56_AFollowerWithAFullLogAcceptsNoEntriesButVotes) {
   EXPECT_EQ(node->core().log().last().index, raft::Index{1});
   bring(2, 2, raft::Heartbeat{{1}, {}});
   EXPECT_EQ(sent<raft::HeartbeatReply>().size(), 1U);
-  const raft::Record noop = raft::Record::make(raft::bench_group, at(3, 2), raft::EntryType::noop, {}, {});
+  const raft::Record noop = raft::Record::make(raft::bench_group, at(3, 2), raft::EntryType::noop, {}, "");
   bring(3, 3, raft::Append{at(1, 1), {1}, {noop}});
   EXPECT_EQ(sent<raft::Appended>().size(), 1U) << "without its first entry, a new leader could not answer reads";
   forget();

@@ -28,7 +28,9 @@ class QueuedWrites : public NodeBench {
     loop.run();
   }
   void write_all(const Bytes& letters, Duration timeout = Duration::seconds(60)) {
-    queue_->propose_all(raft::EntryType::command, letters, std::vector<std::uint32_t>(letters.size(), 1),
+    Bytes packed;
+    for (const char& letter : letters) Encoder(packed).bytes({&letter, 1});
+    queue_->propose_all(raft::EntryType::command, {.commands = {piece_of(std::move(packed)), letters.size()}},
                         loop.now() + timeout, [this](Reply reply) { note("all", std::move(reply)); });
     loop.run();
   }

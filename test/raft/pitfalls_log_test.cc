@@ -429,9 +429,17 @@ TEST(Pitfall, P35_TheLogInMemoryIsLimited) {
 
 TEST(SeveralProposals, AreAcceptedUpToTheFirstThatDoesNotFit) {
   OneCore bench = leading({.config = {.uncommitted_bytes_max = (2 * record_header_size) + 15}});
-  bench.give(Propose{.id = {1}, .data = Bytes(21, 'x'), .sizes = {10, 10, 1}});
+  bench.give(Propose{.id = {1}, .data = {}, .batch = {.commands = {"0123456789", "0123456789", "x"}}});
   EXPECT_EQ(bench.answered<Accepted>().at(0).count, 1U);
   EXPECT_EQ(last(bench), Index{3});
+}
+
+// The head has the name in a client's certificate.
+TEST(SeveralProposals, WithAVeryLongHeadGetARecordEach) {
+  OneCore bench = leading();
+  bench.give(Propose{.id = {1}, .data = {}, .batch = {.head = Bytes(2'000, 'n'), .commands = {"a", "b"}}});
+  EXPECT_EQ(bench.answered<Accepted>().at(0).count, 2U);
+  EXPECT_EQ(bench->log().record_of(last(bench)).payload(), Bytes(2'000, 'n') + "b");
 }
 
 TEST(InvalidRejections, OfAStrangerOrOfUnsentEntriesCauseNoMessage) {

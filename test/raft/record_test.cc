@@ -31,17 +31,60 @@ Bytes with(std::size_t offset, BytesView field) {
   return bytes.replace(44, 4, checksum);
 }
 
-TEST(Record, SeveralInOneBufferAreLikeSingleOnes) {
-  std::vector<Record> all{sample()};
-  const std::vector<std::uint32_t> sizes{2, 0, 1};
-  Record::make_all({9}, at(3, 8), EntryType::session, {5}, "abcd", sizes, all);
-  ASSERT_EQ(all.size(), 4U);
-  for (const auto& [index, text] : {std::pair(8U, "ab"), {9U, ""}, {10U, "c"}}) {
-    const Record& made = all[index - 7];
-    EXPECT_EQ(made.bytes(), Record::make({9}, at(3, index), EntryType::session, {5}, text).bytes());
-    EXPECT_TRUE(made.index() == Index{index} && made.is_intact());
-    EXPECT_TRUE(made.owner() == all[1].owner() && !made.is_alone());
+// The head is "h" and a counter that begins at 255.
+Record sample_batch() {
+  Bytes head = "h";
+  Encoder(head).u64(255);
+  return Record::make({9}, at(3, 8), EntryType::session, {5}, Batch{head, 1, {"ab", "", "c", "d"}});
+}
+
+Record single(std::uint64_t index, BytesView command) {
+  Bytes head = "h";
+  Encoder(head).u64(255 + index - 8);
+  return Record::make({9}, at(3, index), EntryType::session, {5}, head, command);
+}
+
+TEST(ABatchRecord, StandsForTheRecordsOfItsEntries) {
+  const auto batch = parse(sample_batch().bytes());
+  ASSERT_TRUE(batch);
+  EXPECT_EQ(batch->last(), at(3, 11));
+  const std::vector<Record> each = batch->split();
+  ASSERT_EQ(each.size(), 4U);
+  for (const auto& [index, text] : {std::pair(8U, "ab"), {9U, ""}, {10U, "c"}, {11U, "d"}}) {
+    EXPECT_EQ(each[index - 8].bytes(), single(index, text).bytes());
   }
+}
+
+TEST(ABatchRecord, HasTheSameEntriesInEachPart) {
+  const Record whole = sample_batch();
+  const std::vector<Record> each = whole.split();
+  for (std::uint64_t from = 8; from <= 11; ++from) {
+    for (std::uint64_t to = from; to <= 11; ++to) {
+      const auto part = parse(whole.part({from}, {to}).bytes());
+      ASSERT_TRUE(part && part->index() == Index{from} && part->last() == at(3, to));
+      for (const Record& one : part->split()) EXPECT_EQ(one.bytes(), each[one.index().value - 8].bytes());
+    }
+  }
+}
+
+TEST(ABatchRecord, IsNotAcceptedWithAFlippedBitOrAnyEndCutOff) {
+  const Bytes bytes(sample_batch().bytes());
+  for (std::size_t bit = 0; bit < bytes.size() * 8; ++bit) {
+    Bytes flipped = bytes;
+    flipped[bit / 8] = static_cast<char>(flipped[bit / 8] ^ (1 << (bit % 8)));
+    EXPECT_FALSE(parse(flipped)) << bit;
+    EXPECT_FALSE(parse(bytes.substr(0, bit / 8))) << bit;
+  }
+}
+
+// A new checksum must not cover up damage in the memory.
+TEST(ABatchRecord, GivesCorruptPartsIfItIsCorrupt) {
+  auto bytes = std::make_shared<Bytes>(sample_batch().bytes());
+  const auto batch = Record::parse(bytes, *bytes);
+  ASSERT_TRUE(batch);
+  bytes->back() = 'x';
+  EXPECT_FALSE(batch->part({8}, {9}).is_intact());
+  EXPECT_FALSE(batch->part({11}, {11}).is_intact());
 }
 
 TEST(Record, IsDecodedAsItWasEncoded) {
@@ -80,7 +123,7 @@ TEST(Record, APayloadInTwoPartsGivesTheSameBytes) {
 }
 
 TEST(Record, AnEmptyPayloadIsARecord) {
-  const auto record = parse(Record::make({9}, at(1, 1), EntryType::noop, {}, {}).bytes());
+  const auto record = parse(Record::make({9}, at(1, 1), EntryType::noop, {}, "").bytes());
   ASSERT_TRUE(record);
   EXPECT_EQ(record->payload(), "");
 }
@@ -129,7 +172,7 @@ TEST(Record, TheHeaderIsReadableIfThePayloadIsLost) {
 }
 
 TEST(Record, AnUnknownVersionOrTypeIsUnsupportedNotCorrupt) {
-  EXPECT_EQ(parse(with(2, "\x02")).error().code, Code::unsupported);
+  EXPECT_EQ(parse(with(2, "\x03")).error().code, Code::unsupported);
   EXPECT_EQ(parse(with(3, "\x09")).error().code, Code::unsupported);
   EXPECT_EQ(parse(with(3, BytesView("\0", 1))).error().code, Code::unsupported);
 }

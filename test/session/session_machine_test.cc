@@ -26,21 +26,33 @@ TEST(SessionMachine, W29_AfterAnExceptionTheStateMachineRunsOffTheLoop) {
   EXPECT_TRUE(SessionMachine::open(std::make_unique<Throwing>()).value()->may_block());
 }
 
-TEST(SessionEntries, OfSeveralWritesSkipOnlyBeforeTheFirst) {
-  const std::vector<BytesView> commands{"a", "b"};
-  EXPECT_EQ(encode_all({{9}, 8, 3, false, {}, true, 2}, commands, "").entries,
-            encode(Write{{9}, 8, 3, false, "a", true, 2}) + encode(Write{{9}, 9, 3, false, "b", true, 0}));
+std::vector<Bytes> entries_of(const raft::Batch& batch) {
+  std::vector<Bytes> entries;
+  for (const raft::Record& one : raft::Record::make({1}, {{1}, {1}}, raft::EntryType::session, {}, batch).split()) {
+    entries.emplace_back(one.payload());
+  }
+  return entries;
 }
 
 TEST(SessionEntries, OfSeveralWritesAreLikeThoseOfSingleOnes) {
-  const std::vector<BytesView> commands{"first", ""};
   for (const BytesView client : {"", "alice"}) {
-    const Bytes first = encode(Write{{9}, 255, 3, true, "first"}, client);
-    const Bytes second = encode(Write{{9}, 256, 3, true, ""}, client);
-    const EncodedWrites all = encode_all({{9}, 255, 3, true, {}}, commands, client);
-    EXPECT_EQ(all.entries, first + second);
-    EXPECT_EQ(std::vector<std::size_t>(all.sizes.begin(), all.sizes.end()), (std::vector{first.size(), second.size()}));
+    for (const bool is_ordered : {false, true}) {
+      EXPECT_EQ(entries_of(batch_of({{9}, 255, 3, true, {}, is_ordered}, {"first", ""}, client)),
+                (std::vector{encode(Write{{9}, 255, 3, true, "first", is_ordered}, client),
+                             encode(Write{{9}, 256, 3, true, "", is_ordered}, client)}));
+    }
   }
+}
+
+// The code of the refusal; ok: the write is to be applied.
+Code decide(SessionTable& table, const Write& write) {
+  node::Outcome outcome;
+  return table.is_to_apply(*table.enter(write, {}).value(), write, outcome) ? Code::ok : outcome.refusal.code;
+}
+
+void keep_reply(SessionTable& table, SessionId session, std::uint64_t sequence, const Bytes& result) {
+  table.keep_reply(*table.enter({session, sequence, 0, false, ""}, {}).value(), sequence,
+                   {}, result);
 }
 
 // --- exactly once (thesis 6.3) ---
@@ -110,11 +122,9 @@ TEST_F(Sessions, P79_W28_TheSizeOfTheAnswersIsLimited) {
   SessionTable table(false);
   const auto id = table.open({.nonce = {1, 1}, .timeout_ms = 1'000}, {}, {9}, {});
   ASSERT_TRUE(id.has_value());
-  table.told(*id, 1, {.result = Bytes(reply_bytes_max, 'x')});
-  const Write more{*id, 2, 0, false, "b"};
-  EXPECT_FALSE(table.begin_write(more, {}).apply);
-  EXPECT_EQ(table.begin_write(more, {}).reply->refusal.code, Code::busy);
-  EXPECT_TRUE(table.begin_write({*id, 2, 1, false, "b"}, {}).apply);
+  keep_reply(table, *id, 1, Bytes(reply_bytes_max, 'x'));
+  EXPECT_EQ(decide(table, {*id, 2, 0, false, "b"}), Code::busy);
+  EXPECT_EQ(decide(table, {*id, 2, 1, false, "b"}), Code::ok);
 }
 
 // The client cannot acknowledge a large answer before it has the answer to an earlier write.
@@ -122,11 +132,11 @@ TEST_F(Sessions, TheOldestWriteIsAcceptedEvenIfLaterOnesWereAnswered) {
   SessionTable table(false);
   const auto id = table.open({.nonce = {1, 1}, .timeout_ms = 1'000}, {}, {9}, {});
   ASSERT_TRUE(id.has_value());
-  table.told(*id, 3, {.result = Bytes(reply_bytes_max, 'x')});
-  EXPECT_FALSE(table.begin_write({*id, 2, 0, false, "b"}, {}).apply);
-  EXPECT_TRUE(table.begin_write({*id, 1, 0, false, "a"}, {}).apply);
-  table.told(*id, 1, {.result = "done"});
-  EXPECT_TRUE(table.begin_write({*id, 2, 1, false, "b"}, {}).apply) << "write 2 is now the oldest";
+  keep_reply(table, *id, 3, Bytes(reply_bytes_max, 'x'));
+  EXPECT_EQ(decide(table, {*id, 2, 0, false, "b"}), Code::busy);
+  EXPECT_EQ(decide(table, {*id, 1, 0, false, "a"}), Code::ok);
+  keep_reply(table, *id, 1, "done");
+  EXPECT_EQ(decide(table, {*id, 2, 1, false, "b"}), Code::ok) << "write 2 is now the oldest";
 }
 
 TEST_F(Sessions, P80_ARepeatedOpeningOpensOneSession) {

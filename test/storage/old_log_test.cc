@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "test/storage/log_life.h"
+#include "zraft/base/codec.h"
 #include "zraft/base/random.h"
 
 namespace zraft::test {
@@ -31,14 +32,25 @@ class OldSegments : public testing::Test {
       life_->run();
     }
   }
+  // Appends one record with this many entries.
+  void append_batch(std::size_t count, std::size_t bytes) {
+    Bytes packed;
+    for (std::size_t at = 0; at < count; ++at) Encoder(packed).bytes(std::to_string(at) + std::string(bytes, 'b'));
+    const raft::Batch batch{.head = "0123456789abc", .counter_at = 2, .commands = {piece_of(std::move(packed)), count}};
+    const auto record =
+        raft::Record::make(group_a, {{term_}, {committed_.size() + 1}}, raft::EntryType::session, {}, batch);
+    for (const raft::Record& one : record.split()) committed_.push_back(one);
+    life_->write(group_a, {.id = {}, .hard_state = {{.term = {term_}, .vote = {}}}, .entries = {record}});
+    life_->run();
+  }
   void overwrite(std::size_t count) {
     committed_.erase(committed_.end() - static_cast<std::ptrdiff_t>(count), committed_.end());
     life_->write(group_a, {.id = {}, .truncate_from = raft::Index{committed_.size() + 1}, .entries = {}});
     ++term_;
     append(1);
   }
-  void release() {
-    base_ = committed_.back().position();
+  void release(std::size_t kept = 0) {
+    base_ = committed_.at(committed_.size() - 1 - kept).position();
     life_->release(group_a, base_.term.value, base_.index.value);
     life_->idle();
   }
@@ -52,7 +64,9 @@ class OldSegments : public testing::Test {
       if (!*found) continue;
       const auto [previous, entries] = found->value_or(node::OldLogReader::Found{});
       EXPECT_EQ(previous, index + count == 0 ? raft::Position{} : committed_.at(index + count - 1).position());
-      for (const raft::Record& record : entries) EXPECT_EQ(record.bytes(), committed_.at(index + count++).bytes());
+      for (const raft::Record& record : entries) {
+        for (const raft::Record& one : record.split()) EXPECT_EQ(one.bytes(), committed_.at(index + count++).bytes());
+      }
     }
     return count;
   }
@@ -81,6 +95,18 @@ TEST_F(OldSegments, GiveTheCommittedEntriesAfterTruncationsAndRestarts) {
     if (random.chance(600'000)) overwrite(1 + random.below(4));
     release();
     if (random.chance(200'000)) restart();
+    const std::uint64_t after = random.below(base_.index.value);
+    EXPECT_EQ(read_after(after), base_.index.value - after) << "round " << round;
+  }
+}
+
+TEST_F(OldSegments, GiveTheCommittedEntriesIfCutsAndSnapshotsFallInsideRecords) {
+  Random random(8);
+  for (int round = 0; round < 40; ++round) {
+    for (int batch = 0; batch < 3; ++batch) append_batch(10 + random.below(50), random.below(400));
+    if (random.chance(600'000)) overwrite(1 + random.below(9));
+    release(random.below(10));
+    if (random.chance(300'000)) restart();
     const std::uint64_t after = random.below(base_.index.value);
     EXPECT_EQ(read_after(after), base_.index.value - after) << "round " << round;
   }

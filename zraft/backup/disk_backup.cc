@@ -24,10 +24,12 @@ Result<raft::SnapshotMeta> replay(const directories::StoppedHost& host, const di
     if (Result<> restored = node::restore_machine(machine, **reader, meta.last.index); !restored) return fail(restored);
   }
   for (const raft::Record& record : copy.log.entries) {
-    if (record.index() <= meta.last.index) continue;
-    if (const auto applied = node::guarded([&] { return machine.apply(record); }); !applied) return fail(applied);
-    meta.last = record.position();
-    meta.time = record.time();
+    for (const raft::Record& entry : record.split()) {
+      if (entry.index() <= meta.last.index) continue;
+      if (const auto applied = node::guarded([&] { return machine.apply(entry); }); !applied) return fail(applied);
+      meta.last = entry.position();
+      meta.time = entry.time();
+    }
   }
   if (Result<> committed = node::guarded([&] { return machine.commit(meta.last.index); }); !committed) {
     return fail(committed);

@@ -166,6 +166,7 @@ class FieldReader {
   void check(bool holds) {
     if (!holds) in_.fail();
   }
+  [[nodiscard]] Decoder& input() { return in_; }  // for a field with a decoder of its own
   // Reads the alternative with this number, counted from 1. Returns false if the variant has no such alternative.
   template <class... Alternatives>
   bool alternative(std::size_t number, std::variant<Alternatives...>& value) {

@@ -21,6 +21,7 @@ class LongQueue {
   [[nodiscard]] const T& operator[](std::size_t at) const {
     return pieces_[(head_ + at) / piece][(head_ + at) % piece];
   }
+  [[nodiscard]] T& front() { return pieces_.front()[head_]; }
   [[nodiscard]] const T& front() const { return (*this)[0]; }
   [[nodiscard]] const T& back() const { return pieces_.back().back(); }
 

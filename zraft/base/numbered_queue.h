@@ -54,8 +54,12 @@ class NumberedQueue {
 
   [[nodiscard]] bool empty() const { return size_ == 0; }
   [[nodiscard]] std::size_t size() const { return size_; }
-  // Requires, for both: the queue is not empty.
+  // Requires, for these three: the queue is not empty.
   [[nodiscard]] std::uint64_t first_number() const { return slot(begin_).number; }
+  // True if the last item has the number before this one. May be false if later items were erased.
+  [[nodiscard]] bool is_after_last(std::uint64_t number) const {
+    return number != 0 && slot(end_ - 1).number == number - 1 && slot(end_ - 1).item;
+  }
   [[nodiscard]] T& front() { return *slot(begin_).item; }
 
   // Null: there is no such item.
@@ -78,6 +82,25 @@ class NumberedQueue {
   // Requires, for both: the item exists, and its destructor does not use this queue.
   void erase(std::uint64_t number) { erase_at(place_of(number)); }
   void pop_front() { erase_at(begin_); }
+  // Shows each item up to this number to `last_look`, and erases it. Returns their number.
+  std::size_t erase_up_to(std::uint64_t number, const auto& last_look) {
+    Slot* const ring = slots_.data();
+    const std::size_t mask = capacity_ - 1;
+    std::size_t count = 0;
+    std::size_t place = begin_;
+    for (const std::size_t end = end_; place < end; ++place) {
+      Slot& first = ring[place & mask];
+      if (!first.item) continue;
+      if (number < first.number) break;
+      last_look(first.number, std::as_const(*first.item));
+      first.item.reset();
+      ++count;
+    }
+    begin_ = place;
+    size_ -= count;
+    if (capacity_ > slots_kept) shrink();
+    return count;
+  }
   // Frees the ring of an empty queue. A small one otherwise stays for the next items.
   void shrink() {
     if (empty()) *this = NumberedQueue();
@@ -87,6 +110,13 @@ class NumberedQueue {
   [[nodiscard]] auto begin() const { return Iterator(*this, begin_); }
   // The first item whose number is at least `number`.
   [[nodiscard]] auto from(std::uint64_t number) { return Iterator(*this, place_of(number)); }
+  [[nodiscard]] auto from(std::uint64_t number) const { return Iterator(*this, place_of(number)); }
+  // The last item whose number is below `number`.
+  [[nodiscard]] auto before(std::uint64_t number) const {
+    std::size_t place = place_of(number);
+    while (place > begin_ && !slot(place - 1).item) --place;
+    return Iterator(*this, place == begin_ ? end_ : place - 1);
+  }
   [[nodiscard]] std::default_sentinel_t end() const { return {}; }
 
  private:

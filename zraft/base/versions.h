@@ -37,7 +37,8 @@ constexpr std::uint16_t v11 = 11;
 constexpr std::uint16_t v12 = 12;
 
 // A node can be asked to form or join a group by itself. Leases have checkpoints. A member admits the writes that it
-// forwards, and tells more of its memory.
+// forwards, and tells more of its memory. A record can hold a batch of entries. A session counts the results
+// that it does not keep.
 constexpr std::uint16_t v13 = 13;
 
 constexpr std::uint16_t newest = v13;

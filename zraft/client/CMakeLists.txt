@@ -1,2 +1,3 @@
 # SPDX-License-Identifier: Apache-2.0
-zraft_layer(client DEPENDS zraft_node zraft_net zraft_kv)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
+zraft_layer(client SOURCES ${sources} DEPENDS zraft_node zraft_net zraft_kv)

@@ -10,6 +10,7 @@
 #include "zraft/base/fields.h"
 #include "zraft/base/versions.h"
 #include "zraft/client/connection.h"
+#include "zraft/client/local_node.h"
 
 namespace zraft::client {
 namespace {
@@ -18,11 +19,6 @@ constexpr Duration sweep_interval = Duration::milliseconds(10);
 constexpr std::size_t hints_in_a_row = 8;    // then the client tries another host: two hosts may name each other
 constexpr std::size_t refusals_at_once = 3;  // redirects that are followed without a pause
 constexpr const char* unchanged = "; nothing was changed";
-
-std::uint32_t milliseconds_until(Instant deadline, Instant now) {
-  const Duration left = deadline - now + Duration::nanoseconds(999'999);  // rounded up
-  return static_cast<std::uint32_t>(std::clamp<std::int64_t>(left.to_milliseconds(), 1, UINT32_MAX));
-}
 
 std::uint32_t staleness_ms(const net::ReadChoice& choice) {
   if (choice.consistency != net::Consistency::bounded) return 0;
@@ -39,6 +35,18 @@ MoveOnlyFunction<void(Repeated)> with_outcome(Done done) {
 }
 
 }  // namespace
+
+std::uint32_t milliseconds_until(Instant deadline, Instant now) {
+  const Duration left = deadline - now + Duration::nanoseconds(999'999);  // rounded up
+  return static_cast<std::uint32_t>(std::clamp<std::int64_t>(left.to_milliseconds(), 1, UINT32_MAX));
+}
+
+// A node may have said already that nothing was changed.
+Error error_after(std::size_t refusals, const std::string& last) {
+  const std::string rest = last + (last.ends_with(unchanged) ? "" : unchanged);
+  if (refusals > 0) return {Code::timeout, "it did not succeed in time; the last answer was: " + rest};
+  return {Code::all_failed, "no node could be reached in time; the last failure was: " + rest};
+}
 
 AsyncClient::AsyncClient(node::Loop& loop, node::Network& network, Settings settings, Random random, Place place)
     : loop_(loop),
@@ -97,18 +105,40 @@ RequestNumber AsyncClient::repeat(Repeat&& repeat) {
   request.attempt_timeout = repeat.attempt_timeout;
   request.refresh = std::move(repeat.refresh);
   request.done = std::move(repeat.done);
-  request.on_early = std::move(repeat.on_early);
   request.is_repeatable = true;
-  request.is_in_doubt = repeat.is_in_doubt;
   request.is_for_leader = !std::holds_alternative<net::Watch>(request.body);  // no member forwards a watch
   return request.is_for_leader ? RequestNumber{last_id_} : RequestNumber{};
+}
+
+RequestNumber AsyncClient::send_once(net::RequestBody&& body, Instant deadline, Failures failures,
+                                     std::function<void(Repeated)> on_reply) {
+  Request& request = begin(std::move(body), deadline);
+  request.on_attempt = std::move(on_reply);
+  request.failures = std::move(failures);
+  request.is_repeatable = true;
+  return {last_id_};
+}
+
+Repeated AsyncClient::take_local_reply(net::Reply&& reply, const Failures* failures) {
+  note_term(reply);
+  connection(home_).note_answer();
+  Repeated answer{.reply = std::move(reply), .sent = {}, .host = {}};
+  if (answer.reply.error.code == Code::ok) {
+    learn_members(home_);
+    return answer;
+  }
+  if (failures != nullptr) answer.failures = *failures;
+  answer.pause = judge_refusal(home_, answer.reply, answer.failures);
+  answer.is_outcome_unknown = answer.reply.error.code == Code::timeout_unknown_outcome;
+  answer.failures.last = answer.reply.error;
+  if (answer.is_outcome_unknown) answer.failures.silent = home_;
+  return answer;
 }
 
 AsyncClient::Request& AsyncClient::begin(net::RequestBody&& body, Instant deadline) {
   Request& request = requests_.try_emplace(requests_.end(), ++last_id_, std::move(body), deadline)->second;
   request.is_too_many = requests_.size() > settings_.requests_max;
   arm_sweep();
-  if (joins_line(last_id_, request)) return request;
   new_.push_back(last_id_);
   if (new_.size() > 1) return request;
   loop_.post([this, life = lifetime_.watch()] {
@@ -129,10 +159,9 @@ void AsyncClient::cancel(RequestNumber number) {
   auto taken = requests_.extract(number.value);
   if (taken.empty()) return;
   Request& request = taken.mapped();
-  leave_line(number.value, request, std::nullopt);
   Error error{Code::cancelled, "it was cancelled; nothing was changed"};
   if (may_be_done(request)) {
-    request.is_in_doubt = true;
+    request.is_outcome_unknown = true;
     error = {Code::timeout_unknown_outcome, "cancelled before " + request.host + " answered: it may have been applied"};
   }
   loop_.post([request = std::move(request), error = std::move(error), life = lifetime_.watch()]() mutable {
@@ -145,9 +174,12 @@ bool AsyncClient::may_be_done(RequestNumber request) const {
   return found == requests_.end() || may_be_done(found->second);
 }
 
-Error AsyncClient::last_failure(RequestNumber request) const {
+Failures AsyncClient::failures_of(RequestNumber request) const {
   const auto found = requests_.find(request.value);
-  return found == requests_.end() ? Error{} : found->second.last_failure;
+  if (found == requests_.end()) return {.silent = home_};
+  Failures failures = found->second.failures;
+  if (found->second.is_out) failures.silent = found->second.host;
+  return failures;
 }
 
 // --- the choice of a host ---
@@ -184,8 +216,10 @@ void AsyncClient::attempt(std::uint64_t id) {
   Request& request = found->second;
   if (request.is_too_many) return end(id, Code::busy, "this client has too many requests in flight (requests_max)");
   Connection* const to = choose(request);
-  if (to == nullptr) return try_again(id, request.last_failure, settings_.pause_min);
+  if (to == nullptr) return try_again(id, request.failures.last, settings_.pause_min);
   assign(request.host, to->host());
+  request.is_direct = is_direct(request);
+  if (request.is_direct) return send_directly(id, request);
   if (to->is_up()) return send(id, *to);
   to->set_waiting(id);
   to->open();
@@ -195,32 +229,55 @@ void AsyncClient::send(std::uint64_t id, Connection& to) {
   Request& request = requests_.at(id);
   if (to.queued_bytes() > settings_.queue_bytes_max) {
     std::string why = to.host() + " reads requests too slowly (queue_bytes_max is reached): send less";
-    if (request.is_repeatable) return try_again(id, {Code::busy, std::move(why)}, pause_after(request.refusals));
+    if (request.is_repeatable)
+      return try_again(id, {Code::busy, std::move(why)}, pause_after(request.failures.refusals));
     return end(id, Code::busy, std::move(why));
   }
-  if (request.refresh) request.refresh(request.body);
-  request.is_out = true;
-  request.is_stuck = false;
-  request.sent = loop_.now();
-  if (!request.is_in_doubt) request.first_sent = request.sent;
-  const bool is_to_home = request.is_for_leader && to.host() == home_;
-  request.is_at_home = is_to_home && has_member_at_home();
+  net::Request sent = begin_attempt(id, request);
   // The body is lent, because it may be large.
   const Connection::Expects expects = Connection::expects_of(request);
-  net::Request sent{.id = id,
-                    .timeout_ms = milliseconds_until(request.deadline, request.sent),
-                    .body = std::move(request.body),
-                    .is_for_leader = is_to_home};
+  sent.body = std::move(request.body);
   to.send(sent, expects);
   request.body = std::move(sent.body);
 }
 
-void AsyncClient::try_again(std::uint64_t id, Error why, Duration pause) {
+// Returns the request without its body.
+net::Request AsyncClient::begin_attempt(std::uint64_t id, Request& request) {
+  if (request.refresh) request.refresh(request.body);
+  request.is_out = true;
+  request.is_stuck = false;
+  request.sent = loop_.now();
+  if (!request.is_outcome_unknown) request.first_sent = request.sent;
+  const bool is_to_home = request.is_for_leader && request.host == home_;
+  request.is_at_home = is_to_home && has_member_at_home();
+  return {.id = id, .timeout_ms = milliseconds_until(request.deadline, request.sent), .is_for_leader = is_to_home};
+}
+
+bool AsyncClient::is_direct(const Request& request) const {
+  const bool is_of_watch =
+      std::holds_alternative<net::Watch>(request.body) || std::holds_alternative<net::CancelWatch>(request.body);
+  return settings_.local_node != nullptr && !is_of_watch && settings_.local_node->has_address(request.host);
+}
+
+void AsyncClient::send_directly(std::uint64_t id, Request& request) {
+  net::Request sent = begin_attempt(id, request);
+  sent.body = request.is_pinned ? std::move(request.body) : net::RequestBody(request.body);
+  auto answer = [this, id, host = request.host, life = lifetime_.watch()](net::Reply&& reply) {
+    reply.id = id;
+    if (life.is_over()) return;
+    connection(host).note_answer();
+    on_reply(host, std::move(reply));
+  };
+  settings_.local_node->serve(std::move(sent), std::move(answer));
+}
+
+void AsyncClient::try_again(std::uint64_t id, Error why, Duration pause, node::Cause cause) {
   Request& request = requests_.at(id);
   request.is_out = false;
-  request.last_failure = std::move(why);
-  if (request.is_pinned) return end(id, Code::all_failed, request.last_failure.text);
-  if (hold(id, request, pause)) return;
+  request.failures.last = std::move(why);
+  if (request.is_pinned) return end(id, Code::all_failed, request.failures.last.text);
+  if (request.is_outcome_unknown) request.failures.silent = request.host;
+  if (request.on_attempt) return tell(requests_.extract(id).mapped(), {.cause = cause}, pause);
   if (std::holds_alternative<net::Watch>(request.body)) {
     // The host may have set the watch already, and accepts each id only once.
     auto again = requests_.extract(id);
@@ -248,21 +305,22 @@ void AsyncClient::wake_waiting() {
     waiting_.erase(waiting_.begin());
     attempt(id);
   }
-  if (!lines_.empty()) release_soon();
 }
 
 void AsyncClient::end(std::uint64_t id, net::Reply&& reply) {
   const auto taken = requests_.extract(id);
   if (taken.empty()) return;
-  leave_line(id, taken.mapped(), reply.error.code);
   tell(taken.mapped(), std::move(reply));
 }
 
-void AsyncClient::tell(Request& request, net::Reply&& reply) {
-  request.done({.reply = std::move(reply),
-                .is_in_doubt = request.is_in_doubt,
-                .sent = request.first_sent,
-                .host = std::move(request.host)});
+void AsyncClient::tell(Request& request, net::Reply&& reply, std::optional<Duration> pause) {
+  Repeated ended{.reply = std::move(reply),
+                 .is_outcome_unknown = request.is_outcome_unknown,
+                 .sent = request.first_sent,
+                 .host = std::move(request.host),
+                 .pause = pause,
+                 .failures = std::move(request.failures)};
+  request.on_attempt ? request.on_attempt(std::move(ended)) : request.done(std::move(ended));
 }
 
 void AsyncClient::end(std::uint64_t id, Code code, std::string text) {
@@ -277,12 +335,20 @@ void AsyncClient::on_up(Connection& connection) {
   }
 }
 
-void AsyncClient::on_reply(const std::string& host, net::Reply&& reply) {
-  if (reply.is_early()) return on_early_reply(host, std::move(reply));
+void AsyncClient::note_term(const net::Reply& reply) {
   if (const auto* data = std::get_if<net::Data>(&reply.body)) term_ = std::max(term_, data->term);
-  if (const auto* results = std::get_if<net::Results>(&reply.body)) term_ = std::max(term_, results->term);
+  if (const net::Results* results = reply.results()) term_ = std::max(term_, results->term);
+}
+
+void AsyncClient::on_reply(const std::string& host, net::Reply&& reply) {
+  note_term(reply);
+  if (reply.is_early()) return on_early_reply(host, std::move(reply));
   if (!reply.leader.empty() || std::holds_alternative<net::Status>(reply.body)) look_for_wrong_nodes(reply);
   const std::uint64_t id = reply.id;
+  if (auto late = overdue_.empty() ? decltype(overdue_)::node_type() : overdue_.extract({host, id})) {
+    if (reply.error.code == Code::ok) late.mapped()({.reply = std::move(reply), .sent = {}, .host = host});
+    return;
+  }
   const auto found = requests_.find(id);
   // A late success is valid, even if the request was sent to another host meanwhile.
   if (found != requests_.end() && !found->second.is_pinned && !found->second.is_write &&
@@ -306,11 +372,10 @@ void AsyncClient::on_reply(const std::string& host, net::Reply&& reply) {
 
 // The callback is copied, because it may end the request.
 void AsyncClient::on_early_reply(const std::string& host, net::Reply&& reply) {
-  term_ = std::max(term_, std::get<net::EarlyResults>(reply.body).results.term);
   const auto found = requests_.find(reply.id);
-  if (found == requests_.end() || found->second.on_early == nullptr) return;
+  if (found == requests_.end() || found->second.on_attempt == nullptr) return;
   if (found->second.host == host) found->second.vouched = loop_.now();
-  const auto on_early = found->second.on_early;
+  const auto on_early = found->second.on_attempt;
   on_early({.reply = std::move(reply), .sent = found->second.first_sent, .host = host});
 }
 
@@ -319,54 +384,56 @@ void AsyncClient::on_served(const std::string& leader) {
   learn_members(leader);
 }
 
-// All codes that are retried mean that nothing was applied, or that the request is safe to repeat.
 void AsyncClient::on_refusal(std::uint64_t id, Request& request, net::Reply&& reply) {
-  if (std::holds_alternative<net::Data>(reply.body)) return end(id, std::move(reply));  // an error of the state machine
-  ++request.refusals;
-  request.cause = reply.cause;
-  const bool is_first = request.refusals <= refusals_at_once;
+  const Code code = reply.error.code;
+  const std::optional<Duration> pause = judge_refusal(request.host, reply, request.failures);
+  const bool is_of_time = code == Code::timeout || code == Code::timeout_unknown_outcome;
+  if (!pause || (is_of_time && request.is_write)) return end(id, std::move(reply));
+  if (code == Code::timeout_unknown_outcome) request.is_outcome_unknown = request.is_repeatable;  // or a forwarded read
+  try_again(id, std::move(reply.error), *pause, reply.cause);
+}
+
+// Learns from a refusal. Returns the pause before the next attempt, or nothing if the refusal is final. All codes that
+// are retried mean that nothing was applied, except for timeout_unknown_outcome.
+std::optional<Duration> AsyncClient::judge_refusal(const std::string& host, net::Reply& reply, Failures& failures) {
+  if (std::holds_alternative<net::Data>(reply.body)) return std::nullopt;  // an error of the state machine
+  ++failures.refusals;
+  const bool is_first = failures.refusals <= refusals_at_once;
   const Code code = reply.error.code;
   const bool lacks_member = code == Code::not_found || code == Code::stopped || code == Code::loading;
-  if (request.host == home_ && (lacks_member || reply.newest < versions::v12)) {
+  if (host == home_ && (lacks_member || reply.newest < versions::v12)) {
     away_until_ = loop_.now() + settings_.attempt_timeout;
   }
   switch (code) {
     case Code::not_leader: {
-      if (request.refusals % hints_in_a_row == 0) {
+      if (failures.refusals % hints_in_a_row == 0) {
         hosts_.set_leader({});
       } else {
-        hosts_.follow(request.host, reply.leader);
+        hosts_.follow(host, reply.leader);
       }
-      const bool is_hopeful = !reply.leader.empty() && is_first;
       if (reply.leader.empty()) reply.error.text = "no leader: a majority of the members must run and reach each other";
-      return try_again(id, std::move(reply.error), is_hopeful ? Duration{} : pause_after(request.refusals));
+      return !reply.leader.empty() && is_first ? Duration{} : pause_after(failures.refusals);
     }
     case Code::not_found:
       // This host has no member of the group. The group does not exist only if no host has one.
-      hosts_.forget_leader(request.host);
-      request.without.insert(request.host);
-      connection(request.host).doubt();
+      hosts_.forget_leader(host);
+      failures.without.insert(host);
+      connection(host).suspect();
       // Its member was removed from the group, and names one that is still in it.
-      if (hosts_.leader().empty() && !reply.leader.empty()) hosts_.follow(request.host, reply.leader);
-      if (request.without.size() >= hosts_.all().size()) return end(id, std::move(reply));
-      return try_again(id, std::move(reply.error), is_first ? Duration{} : pause_after(request.refusals));
+      if (hosts_.leader().empty() && !reply.leader.empty()) hosts_.follow(host, reply.leader);
+      if (failures.without.size() >= hosts_.all().size()) return std::nullopt;
+      return is_first ? Duration{} : pause_after(failures.refusals);
     case Code::stopped:
-      hosts_.forget_leader(request.host);
-      connection(request.host).avoid();
-      return try_again(id, std::move(reply.error), Duration{});
+      hosts_.forget_leader(host);
+      connection(host).avoid();
+      return Duration{};
+    case Code::timeout_unknown_outcome:
+      if (!reply.leader.empty()) hosts_.follow(host, reply.leader);
+      return pause_after(failures.refusals);
     case Code::busy:
     case Code::loading:
-      return try_again(id, std::move(reply.error), pause_after(request.refusals));
-    case Code::timeout:
-      if (!request.is_write) return try_again(id, std::move(reply.error), pause_after(request.refusals));
-      return end(id, std::move(reply));
-    case Code::timeout_unknown_outcome:
-      if (!reply.leader.empty()) hosts_.follow(request.host, reply.leader);
-      if (request.is_write && !request.is_repeatable) return end(id, std::move(reply));
-      request.is_in_doubt = request.is_repeatable;  // otherwise it is a forwarded read
-      return try_again(id, std::move(reply.error), pause_after(request.refusals));
-    default:
-      return end(id, std::move(reply));
+    case Code::timeout: return pause_after(failures.refusals);
+    default: return std::nullopt;
   }
 }
 
@@ -400,10 +467,11 @@ void AsyncClient::probe(const std::string& host) {
 void AsyncClient::on_lost(Connection& connection, const Error& why) {
   const std::string host = connection.host();
   hosts_.forget_leader(host);
+  overdue_.erase(overdue_.lower_bound({host, 0}), overdue_.upper_bound({host, UINT64_MAX}));
   const std::set<std::uint64_t> never_sent = connection.take_waiting();
   std::vector<std::uint64_t> lost;
   for (const auto& [id, request] : requests_) {
-    if (request.host == host && request.is_out) lost.push_back(id);
+    if (request.host == host && request.is_out && !request.is_direct) lost.push_back(id);
   }
   for (const std::uint64_t id : never_sent) {
     if (requests_.contains(id)) try_again(id, why, Duration{});
@@ -411,7 +479,7 @@ void AsyncClient::on_lost(Connection& connection, const Error& why) {
   for (const std::uint64_t id : lost) {
     const auto found = requests_.find(id);
     if (found == requests_.end()) continue;
-    found->second.is_in_doubt = true;
+    found->second.is_outcome_unknown = true;
     if (!found->second.is_write) {
       try_again(id, why, Duration{});
       continue;
@@ -428,7 +496,7 @@ void AsyncClient::on_lost(Connection& connection, const Error& why) {
 
 // True if an attempt may have changed something: it was sent, and its outcome is unknown.
 bool AsyncClient::may_be_done(const Request& request) {
-  if (request.is_repeatable) return request.is_out || request.is_in_doubt;
+  if (request.is_repeatable) return request.is_out || request.is_outcome_unknown;
   return request.is_write && request.is_out;
 }
 
@@ -453,7 +521,7 @@ void AsyncClient::sweep_at(Instant due, bool is_late) {
     for (const auto& [id, request] : requests_) {
       const bool awaits_change = std::holds_alternative<net::AwaitStatus>(request.body) ||
                                  std::holds_alternative<net::QueryChanges>(request.body);
-      if (!awaits_change || !request.is_out || connection(request.host).is_doubted()) return arm_sweep();
+      if (!awaits_change || !request.is_out || connection(request.host).is_suspect()) return arm_sweep();
       first = std::min(first, request.deadline);
     }
     sweep_at(first, true);
@@ -463,12 +531,12 @@ void AsyncClient::sweep_at(Instant due, bool is_late) {
 void AsyncClient::sweep() {
   const Instant now = loop_.now();
   std::set<std::string> silent;
-  std::map<std::string, bool> doubted;  // true: a request waits for its answer
+  std::map<std::string, bool> suspects;  // true: a request waits for its answer
   Instant owes_since = Instant::never();
   for (const auto& [host, connection] : connections_) {
     connection->note_progress(now);
     if (connection->is_silent(now)) silent.insert(host);
-    if (connection->is_doubted()) doubted[host] = false;
+    if (connection->is_suspect()) suspects[host] = false;
     owes_since = std::min(owes_since, connection->owes_since().value_or(Instant::never()));
   }
   std::set<std::string> idle = silent;  // silent hosts without a request that waits for them
@@ -479,7 +547,7 @@ void AsyncClient::sweep() {
     // This request may wait for minutes, so it must not keep a bad connection open.
     if (std::holds_alternative<net::AwaitStatus>(request.body) && now < request.deadline) continue;
     is_leader_wanted |= !request.is_pinned && !request.is_local;
-    if (request.is_out && doubted.contains(request.host)) doubted[request.host] = true;
+    if (request.is_out && suspects.contains(request.host)) suspects[request.host] = true;
     if (request.deadline <= now) {
       over.push_back(id);
     } else if (request.is_out && waits_long(request)) {
@@ -495,14 +563,15 @@ void AsyncClient::sweep() {
     const auto found = requests_.find(id);
     if (found == requests_.end()) continue;
     hosts_.forget_leader(found->second.host);
-    found->second.is_in_doubt = true;
+    found->second.is_outcome_unknown = true;
+    if (found->second.on_attempt) overdue_.try_emplace({found->second.host, id}, found->second.on_attempt);
     try_again(id, {Code::timeout, found->second.host + " does not answer"}, Duration{});
   }
   for (const auto& [host, connection] : connections_) {
     // Closes dead connections, because a new one may work.
     if (connection->is_ignored(now) || idle.contains(host)) connection->give_up();
   }
-  for (const auto& [host, is_awaited] : doubted) connection(host).leave_if_doubted(is_awaited);
+  for (const auto& [host, is_awaited] : suspects) connection(host).leave_if_suspect(is_awaited);
   const bool is_overdue = owes_since <= now - settings_.attempt_timeout / 8;
   if (is_overdue && is_leader_wanted && next_look_ <= now) look_around(now, owes_since);
   if (next_probe_ <= now) probe_slow_readers(now);
@@ -517,20 +586,13 @@ bool AsyncClient::is_late(const Request& request, Instant now) {
 }
 
 void AsyncClient::on_deadline(std::uint64_t id, Request& request) {
-  const auto line = lines_.find(request.line);
-  if (line != lines_.end() && line->second.held.contains({request.sequence, id})) {
-    request.last_failure = line->second.last_failure;  // which holds up this write too
-    if (request.last_failure.code == Code::timeout_unknown_outcome) {
-      request.last_failure.text = "an earlier write was not answered";
-    }
-    request.refusals = line->second.refusals;
-    if (request.last_failure.code == Code::ok && !may_be_done(request)) {
-      return end(id, Code::timeout, std::string("earlier writes were not answered in time") + unchanged);
-    }
+  if (request.on_attempt) {
+    request.is_outcome_unknown = may_be_done(request);
+    return try_again(id, request.failures.last, Duration{});
   }
   if (request.is_repeatable && may_be_done(request)) {
-    request.is_in_doubt = true;
-    const std::string& why = request.last_failure.text;
+    request.is_outcome_unknown = true;
+    const std::string& why = request.failures.last.text;
     return end(id, Code::timeout_unknown_outcome,
                request.host + " did not answer in time: the request may have been applied" +
                    (why.empty() ? "" : "; the last failure was: " + why));
@@ -540,17 +602,12 @@ void AsyncClient::on_deadline(std::uint64_t id, Request& request) {
                request.host + " did not answer in time: the write may have been applied");
   }
   if (request.is_pinned) return end(id, Code::timeout, request.host + " did not answer in time");
-  if (request.is_out || request.last_failure.code == Code::ok) {
+  if (request.is_out || request.failures.last.code == Code::ok) {
     return end(id, Code::timeout,
                request.host.empty() ? "no node was available in time; nothing was changed"
                                     : request.host + " did not answer in time; nothing was changed");
   }
-  const bool was_heard = request.refusals > 0;
-  const std::string& why = request.last_failure.text;  // a node may have said already that nothing was changed
-  end(id, was_heard ? Code::timeout : Code::all_failed,
-      (was_heard ? "it did not succeed in time; the last answer was: "
-                 : "no node could be reached in time; the last failure was: ") +
-          why + (why.ends_with(unchanged) ? "" : unchanged));
+  end(id, {.id = id, .error = error_after(request.failures.refusals, request.failures.last.text)});
 }
 
 }  // namespace zraft::client

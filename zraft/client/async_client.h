@@ -4,7 +4,7 @@
 //   - A write that was sent and not answered is never sent again. It ends with timeout_unknown_outcome.
 //   - Reads, and writes that were refused without an effect, are retried until their deadline.
 //   - Requests that the group recognizes when they are repeated (repeat()) are retried in every case.
-//   - Ordered writes of a session are sent, and sent again, in the order of their numbers (ordered_writes.cc).
+//   - The writes of a session are retried by their Proposer (writes/proposer.h). Here they get one attempt each time.
 //   - Each callback is called once, after the call has returned, and at most 10 ms after the deadline.
 //   - After a failure, a host is avoided for a time that grows with each failure, with jitter.
 //   - While an answer of the leader is overdue, other hosts are asked for the leader. If one names a leader of a later
@@ -14,7 +14,8 @@
 //   - A connection that seems to have reached the wrong node is closed, so that its name is resolved again.
 //   - Time in which a large request or answer is moving over a slow link does not count as silence.
 //   - A client inside a node leaves all this to the node's member, which forwards its requests. It only tries again
-//     after a refusal. It goes to other hosts by itself while its *home* runs no member.
+//     after a refusal. It goes to other hosts by itself while its *home* runs no member. It calls the node
+//     directly if it has Settings::local_node.
 // Uses only the seams Loop and Network, so the simulator runs the same code. Not thread-safe. For threads: client.h.
 #pragma once
 
@@ -46,13 +47,27 @@ struct RequestNumber {
   friend constexpr auto operator<=>(RequestNumber, RequestNumber) = default;
 };
 
+// What has gone wrong with the attempts of a request so far.
+struct Failures {
+  std::size_t refusals = 0;            // in a row
+  std::set<std::string> without = {};  // hosts that do not have the group
+  Error last = {};                     // of the newest attempt
+  std::string silent = {};             // the last host that has not answered
+};
+// The error of a request that has had no effect until its deadline. `last`: the text of its last failure.
+[[nodiscard]] Error error_after(std::size_t refusals, const std::string& last);
+[[nodiscard]] std::uint32_t milliseconds_until(Instant deadline, Instant now);  // rounded up
+
 // The outcome of a request that may have been sent more than once.
 struct Repeated {
   net::Reply reply;
   // Another attempt was sent and not answered. It may have taken effect, whatever `reply` says.
-  bool is_in_doubt = false;
+  bool is_outcome_unknown = false;
   Instant sent;      // when the first attempt was sent that this may be the answer to
   std::string host;  // the host that answered; reply.id is the id of the request on its connection
+  // Only for a single attempt, if it has failed and is worth another one: after this pause, and with these failures.
+  std::optional<Duration> pause = {};
+  Failures failures = {};
 };
 
 // Receives the events of watches, and the loss of connections. Called on the loop.
@@ -66,11 +81,6 @@ class EventSink {
   // The connection to this host is lost, and with it all its watches.
   virtual void on_link_lost(const std::string& host, const Error& why) = 0;
 };
-
-// The errors that the client gives to a request, whatever its commands are.
-[[nodiscard]] constexpr bool is_of_time(Code code) {
-  return code == Code::timeout || code == Code::all_failed || code == Code::timeout_unknown_outcome;
-}
 
 // How long a part of a node waits for another node that should answer at once. The operator has chosen the election
 // timeout to suit the network and the disks. A shorter one does not make the node less patient.
@@ -100,8 +110,8 @@ class AsyncClient {
 
   // False if the request has certainly had no effect so far.
   [[nodiscard]] bool may_be_done(RequestNumber request) const;
-  // Returns the error of the newest failed attempt of a request, if any.
-  [[nodiscard]] Error last_failure(RequestNumber request) const;
+  // An attempt in flight counts as silent. Without a request, so does the node of this process.
+  [[nodiscard]] Failures failures_of(RequestNumber request) const;
 
   // Sends a request to one host, without retries. Errors: timeout; all_failed (the host is unreachable, or the
   // connection broke).
@@ -123,11 +133,19 @@ class AsyncClient {
     Duration attempt_timeout{};  // then it is sent again, perhaps to another host; 0: see Settings
     MoveOnlyFunction<void(net::RequestBody&)> refresh;  // called before each attempt; may be null
     MoveOnlyFunction<void(Repeated)> done;
-    bool is_in_doubt = false;  // it was part of an earlier request that may have taken effect
-    std::function<void(Repeated)> on_early = nullptr;  // gets net::EarlyResults
   };
   // Returns 0 for a Watch, which cannot be cancelled this way, because each attempt has its own id.
   RequestNumber repeat(Repeat&& repeat);
+  // One attempt of such a request, for a caller that retries by itself; see Repeated::pause. `on_reply` also gets early
+  // replies.
+  RequestNumber send_once(net::RequestBody&& body, Instant deadline, Failures failures,
+                          std::function<void(Repeated)> on_reply);
+  // The node of this process, while it has a member of the group. A caller may give it such an attempt directly, and
+  // then passes each reply through take_local_reply(). `failures` may be null.
+  [[nodiscard]] LocalNode* node_with_member() const {
+    return has_member_at_home() ? settings_.local_node.get() : nullptr;
+  }
+  [[nodiscard]] Repeated take_local_reply(net::Reply&& reply, const Failures* failures);
 
   // Requires: the sink is removed before it is destroyed.
   void add_sink(EventSink* sink) { sinks_.push_back(sink); }
@@ -162,42 +180,24 @@ class AsyncClient {
     Instant deadline;
     MoveOnlyFunction<void(Repeated)> done;
     MoveOnlyFunction<void(net::RequestBody&)> refresh = nullptr;
-    std::function<void(Repeated)> on_early = nullptr;
+    std::function<void(Repeated)> on_attempt = nullptr;  // of send_once(), instead of `done`
     Duration attempt_timeout{};  // see Repeat
     bool is_write = false;
     bool is_repeatable = false;
-    bool is_in_doubt = false;  // an attempt was sent and not answered
+    bool is_outcome_unknown = false;  // an attempt was sent and not answered
     bool is_pinned = false;    // for one host, without retries
     bool is_local = false;     // any member may answer
     bool is_for_leader = true;
     bool is_at_home = false;   // sent to the member there, which always answers
     bool is_too_many = false;  // beyond requests_max
     bool is_out = false;       // sent to `host`, which has not answered
-    bool is_ordered = false;
-    node::SessionId session;  // of writes, with the first sequence number
-    std::uint64_t sequence = 0;
-    node::SessionId line;  // `session`, while the request is in its Line
+    bool is_direct = false;    // Settings::local_node has it
     std::string host;
     Instant sent;
     Instant vouched;                // when a status or an early reply last showed that `host` can be working on it
     bool is_stuck = false;          // of a query: the newest status shows that it cannot
     Instant first_sent;             // the first attempt in doubt; otherwise equal to `sent`
-    std::size_t refusals = 0;       // in a row
-    std::set<std::string> without;  // hosts that do not have the group
-    Error last_failure;             // of the newest attempt
-    node::Cause cause{};            // of a refusal, until the request is taken back
-  };
-
-  // The writes of one session that go in order (ordered_writes.cc).
-  struct Line {
-    std::set<std::pair<std::uint64_t, std::uint64_t>> held;  // sequence and id of requests that wait for their turn
-    std::set<std::uint64_t> released;  // requests with an attempt in progress
-    std::size_t window = SIZE_MAX;     // the maximum size of `released`
-    std::optional<Instant> resumes;    // set after a failure, until the line goes on
-    bool has_moved = false;            // a request has ended since the line went on
-    bool has_refusal = false;          // and one has ended with an error other than a timeout
-    Error last_failure;                // until a write succeeds again
-    std::size_t refusals = 0;  // of the request that has failed first
+    Failures failures;
   };
 
   // Returns a new request, whose first attempt follows when the present task has ended.
@@ -207,16 +207,21 @@ class AsyncClient {
   void attempt_new();
   void attempt(std::uint64_t id);
   void send(std::uint64_t id, Connection& to);
-  void try_again(std::uint64_t id, Error why, Duration pause);
+  [[nodiscard]] bool is_direct(const Request& request) const;
+  void send_directly(std::uint64_t id, Request& request);
+  [[nodiscard]] net::Request begin_attempt(std::uint64_t id, Request& request);
+  void try_again(std::uint64_t id, Error why, Duration pause, node::Cause cause = {});
   void end(std::uint64_t id, net::Reply&& reply);
   void end(std::uint64_t id, Code code, std::string text);
-  static void tell(Request& request, net::Reply&& reply);
+  static void tell(Request& request, net::Reply&& reply, std::optional<Duration> pause = {});
   void on_reply(const std::string& host, net::Reply&& reply);
   void on_early_reply(const std::string& host, net::Reply&& reply);
   void on_served(const std::string& leader);
   void learn_members(const std::string& host);
   void on_event(const std::string& host, net::WatchEvent event);
   void on_refusal(std::uint64_t id, Request& request, net::Reply&& reply);
+  [[nodiscard]] std::optional<Duration> judge_refusal(const std::string& host, net::Reply& reply, Failures& failures);
+  void note_term(const net::Reply& reply);
   void on_up(Connection& connection);
   void on_lost(Connection& connection, const Error& why);
   void look_around(Instant now, Instant overdue_since);
@@ -227,7 +232,9 @@ class AsyncClient {
   void look_for_wrong_nodes(const net::Reply& reply);
   [[nodiscard]] Connection& connection(const std::string& host);
   [[nodiscard]] bool is_usable(const std::string& host);
-  [[nodiscard]] bool has_member_at_home() const { return !home_.empty() && away_until_ <= loop_.now(); }
+  [[nodiscard]] bool has_member_at_home() const {
+    return !home_.empty() && (away_until_ == Instant{} || away_until_ <= loop_.now());
+  }
   [[nodiscard]] Connection* choose(const Request& request);
   [[nodiscard]] Duration pause_after(std::size_t refusals);
   [[nodiscard]] static bool may_be_done(const Request& request);
@@ -238,11 +245,6 @@ class AsyncClient {
   void on_deadline(std::uint64_t id, Request& request);
   [[nodiscard]] bool is_late(const Request& request, Instant now);
   void wake_waiting();
-  [[nodiscard]] bool joins_line(std::uint64_t id, Request& request);
-  [[nodiscard]] bool hold(std::uint64_t id, Request& request, Duration pause);
-  void leave_line(std::uint64_t id, const Request& request, std::optional<Code> answer);  // empty: it has none
-  void release_soon();
-  void release_held();
 
   node::Loop& loop_;
   node::Network& network_;
@@ -260,9 +262,9 @@ class AsyncClient {
   std::uint64_t last_id_ = 0;
   std::vector<std::uint64_t> new_;  // requests before their first attempt
   std::map<std::uint64_t, Request> requests_;
+  // Of single attempts that were given up, by host and id, until the answer or the end of the connection.
+  std::map<std::pair<std::string, std::uint64_t>, std::function<void(Repeated)>> overdue_;
   std::multimap<Instant, std::uint64_t> waiting_;  // requests to retry, by time
-  std::map<node::SessionId, Line> lines_;          // none is empty
-  bool is_release_posted_ = false;
   std::vector<EventSink*> sinks_;
   std::set<std::pair<std::string, std::uint64_t>> cancelled_;  // cancelled watches, not confirmed by the host yet
   node::TimerId sweep_timer_;

@@ -1,165 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Sends all requests of a session with AsyncClient::repeat, which finds the leader and retries. Its writes are in
-// session_writes.cc.
+// See async_session.h.
 #include "zraft/client/async_session.h"
 
-#include <algorithm>
 #include <utility>
 
-#include "zraft/base/versions.h"
-
 namespace zraft::client {
-namespace {
 
-constexpr Duration timeout_least = Duration::milliseconds(3);
-constexpr Duration timeout_most = Duration::milliseconds(UINT32_MAX);
-constexpr Duration attempt_least = Duration::milliseconds(50);
-constexpr Duration keep_alive_pause = Duration::milliseconds(100);  // after a keep-alive that failed at once
-constexpr Duration proof_timeout = Duration::milliseconds(200);      // the least that a group accepts
-constexpr Duration farewell_timeout = Duration::seconds(5);
-
-}  // namespace
-
-std::string_view name_of(SessionState state) {
-  switch (state) {
-    case SessionState::opening: return "opening";
-    case SessionState::connected: return "connected";
-    case SessionState::suspended: return "suspended";
-    case SessionState::expired: return "expired";
-    case SessionState::closed: return "closed";
-  }
-  return "unknown";
-}
-
-Session::Session(node::Loop& loop, AsyncClient& light, SessionOptions options, Random random, OnState on_state,
-                 Opens opens)
+Session::Session(node::Loop& loop, AsyncClient& light, const SessionOptions& options, Random random, OnState on_state)
     : loop_(loop),
       light_(light),
-      options_(options),
-      random_(random),
       on_state_(std::move(on_state)),
-      last_sequence_(options.resume ? options.resume->last_sequence : 0),
-      watches_(loop, light, random_.fork(), std::nullopt) {
-  if (options_.resume) {
-    for (const std::uint64_t sequence : options_.resume->unanswered) writes_.insert(sequence);
-  }
-  options_.timeout = std::clamp(options_.timeout, timeout_least, timeout_most);
-  // After close(), a watch may report the end of the session before the answer of the close arrives. Then the answer
-  // decides the result.
-  watches_.set_on_expired([this](const Error& why) {
-    if (!was_closed_) on_expired(why);
-  });
-  opens == Opens::by_write ? open_by_write() : open();
+      watches_(loop, light, random.fork(), std::nullopt),
+      writes_(loop, light, random.fork(), options, std::bind_front(&Session::on_state, this),
+              [this](const Error& why) { watches_.end_all(why); }) {
+  watches_.set_on_expired([this](const Error& why) { writes_.session().on_expired(why); });
 }
 
-Session::~Session() {
-  if (is_send_posted_) send_now();
-  loop_.cancel(timer_);
-  loop_.cancel(late_timer_);
-  if (closing_) loop_.cancel(closing_->timer);
+void Session::on_state(SessionState state, const Error& why) {
+  if (state == SessionState::connected && !std::exchange(has_opened_, true)) watches_.begin(id());
+  if (on_state_) on_state_(state, why);
 }
-
-// --- opening ---
-
-// The secret is the nonce, so opening with it again names the session. A wrong one opens another, which expires soon.
-void Session::open() {
-  net::RequestBody body;
-  if (options_.resume && !options_.secret) {
-    body = net::KeepAlive{.group = light_.group(), .session = options_.resume->id, .acknowledged = acknowledged()};
-  } else {
-    const Duration timeout = options_.resume ? proof_timeout : options_.timeout;
-    const auto nonce = options_.secret.value_or(std::array{random_.next(), random_.next()});
-    body = net::OpenSession{.group = light_.group(),
-                            .nonce = {nonce[0], nonce[1]},
-                            .session_timeout_ms = static_cast<std::uint32_t>(timeout.to_milliseconds())};
-  }
-  opening_ = light_.repeat({.body = std::move(body),
-                            .deadline = loop_.now() + options_.open_timeout,
-                            .refresh = nullptr,
-                            .done = [this, life = lifetime_.watch()](Repeated answer) {
-                              if (!life.is_over()) on_opened(std::move(answer));
-                            }});
-}
-
-// The member at home knows the version of the group and an index that is committed, without asking anybody.
-void Session::open_by_write() {
-  const auto go_on = [this, life = lifetime_.watch()](const net::Reply& reply) {
-    if (life.is_over() || is_over()) return;
-    const auto* status = std::get_if<net::Status>(&reply.body);
-    const net::PeerStatus* member = status == nullptr || status->peers.size() != 1 ? nullptr : &status->peers.front();
-    if (member == nullptr || member->version < versions::v12 || was_closed_) return open();
-    light_.learn(*status);
-    id_ = {random_.next() | node::alias_bit};
-    first_writes_ = {.after = member->commit,
-                     .timeout_ms = static_cast<std::uint32_t>(options_.timeout.to_milliseconds())};
-    state_ = SessionState::connected;
-    send_waiting();
-  };
-  light_.ask(light_.home(), net::GetStatus{light_.group()}, loop_.now() + light_.attempt_timeout(), go_on);
-}
-
-void Session::on_opened(Repeated answer) {
-  Error& error = answer.reply.error;
-  const auto* opened = std::get_if<net::SessionOpened>(&answer.reply.body);
-  if (error.code == Code::ok && opened == nullptr && !options_.resume) {
-    error = {Code::corrupt, answer.host + " sent an invalid answer to the opening of a session"};
-  }
-  if (error.code == Code::ok && options_.resume && std::exchange(options_.secret, std::nullopt)) {
-    if (opened != nullptr && opened->session == options_.resume->id) return open();
-    error = {Code::session_expired, "the session has ended, or has another secret; open a new session"};
-  }
-  if (error.code != Code::ok) {
-    if (is_over()) return;
-    if (error.code == Code::session_expired) return on_expired(error);
-    // No write of the session was sent, and a session that nobody knows just expires.
-    if (error.code == Code::timeout_unknown_outcome) error.code = Code::timeout;
-    return end(SessionState::closed, {error.code, "the session could not be opened: " + error.text});
-  }
-  id_ = options_.resume ? options_.resume->id : opened->session;
-  if (is_over()) {
-    // close() has ended before the session was open.
-    light_.repeat({.body = net::CloseSession{light_.group(), id_},
-                   .deadline = loop_.now() + farewell_timeout,
-                   .refresh = nullptr,
-                   .done = [](const Repeated&) {}});
-    return;
-  }
-  if (closing_) {
-    loop_.cancel(std::exchange(closing_->timer, {}));
-    return send_close();
-  }
-  state_ = SessionState::connected;
-  renewed_ = answer.sent;
-  next_keep_alive_ = renewed_ + interval();
-  if (options_.keeps_order) ask_version();
-  send_waiting();
-  watches_.begin(id_);
-  arm();
-  if (on_state_) on_state_(state_, {});
-}
-
-// Without an answer, the writes go one at a time until the client has learned the version.
-void Session::ask_version() {
-  awaits_version_ = true;
-  const auto done = [this, life = lifetime_.watch()](const Repeated& answer) {
-    if (life.is_over()) return;
-    awaits_version_ = false;
-    if (const auto* status = std::get_if<net::Status>(&answer.reply.body)) light_.learn(*status);
-    if (!life.is_over()) send_waiting();
-  };
-  light_.repeat({.body = net::GetStatus{light_.group()},
-                 .deadline = loop_.now() + options_.timeout,
-                 .refresh = nullptr,
-                 .done = done});
-}
-
-Error Session::why_over() const {
-  if (is_over() && why_over_.code == Code::session_expired) return why_over_;
-  return {Code::stopped, why_over_.text.empty() ? "the session is closed: open another one" : why_over_.text};
-}
-
-// --- reads ---
 
 RequestNumber Session::query(Bytes query, net::ReadChoice choice, Instant deadline, Done done) {
   return light_.query(std::move(query), choice, deadline,
@@ -169,156 +30,14 @@ RequestNumber Session::query(Bytes query, net::ReadChoice choice, Instant deadli
 }
 
 WatchNumber Session::watch(WatchOptions options, Instant deadline, OnEvent on_event) {
-  if (!is_over() && !was_closed_) return watches_.watch(std::move(options), deadline, std::move(on_event));
-  loop_.post([error = why_over(), on_event = std::move(on_event), life = lifetime_.watch()]() mutable {
+  if (!writes_.session().is_ending()) return watches_.watch(std::move(options), deadline, std::move(on_event));
+  Error why = writes_.session().why_over();
+  loop_.post([error = std::move(why), on_event = std::move(on_event), life = lifetime_.watch()]() mutable {
     if (life.is_over()) return;
     on_event({.what = Event::What::closed, .is_last = true, .index = {}, .data = {}, .changes = {},
               .error = std::move(error)});
   });
   return {};
-}
-
-// --- keep-alives ---
-
-void Session::keep_alive() {
-  is_keeping_alive_ = true;
-  writes_.shrink();
-  const auto life = lifetime_.watch();
-  light_.repeat({.body = net::KeepAlive{.group = light_.group(), .session = id_, .acknowledged = acknowledged()},
-                 .deadline = loop_.now() + interval(),
-                 // Short enough to try another host before the session expires.
-                 .attempt_timeout = std::clamp(interval() / 2, std::min(attempt_least, light_.attempt_timeout()),
-                                               light_.attempt_timeout()),
-                 .refresh = refresher(),
-                 .done =
-                     [this, life](const Repeated& answer) {
-                       if (!life.is_over()) on_kept_alive(answer);
-                     }});
-}
-
-void Session::on_kept_alive(const Repeated& answer) {
-  is_keeping_alive_ = false;
-  if (is_over() || was_closed_) return;
-  if (answer.reply.error.code == Code::session_expired) return on_expired(answer.reply.error);
-  if (answer.reply.error.code == Code::ok) {
-    loop_.cancel(std::exchange(timer_, {}));  // it does not wait for the next keep-alive
-    return on_renewed(answer.sent);
-  }
-  next_keep_alive_ = loop_.now() + std::min(interval() / 4, keep_alive_pause);
-  arm();
-}
-
-void Session::on_renewed(Instant sent) {
-  if (is_over()) return;
-  first_writes_.reset();
-  renewed_ = std::max(renewed_, sent);
-  next_keep_alive_ = std::max(next_keep_alive_, renewed_ + interval());
-  if (timer_ == node::TimerId{}) arm();  // otherwise it rings too early, and is armed again
-  // An answer to an old request does not show that the session is connected now.
-  const bool is_fresh = loop_.now() < renewed_ + interval() * 4 / 3;
-  if (state_ != SessionState::suspended || !is_fresh) return;
-  state_ = SessionState::connected;
-  arm();
-  if (on_state_) on_state_(state_, {});
-}
-
-Instant Session::safe_until() const {
-  const bool is_open = state_ == SessionState::connected || state_ == SessionState::suspended;
-  return is_open && !was_closed_ ? renewed_ + options_.timeout : Instant{};
-}
-
-void Session::arm() {
-  loop_.cancel(std::exchange(timer_, {}));
-  if (is_over() || state_ == SessionState::opening || is_unconfirmed()) return;
-  Instant next = Instant::never();
-  if (!is_keeping_alive_ && !was_closed_) next = next_keep_alive_;
-  if (state_ != SessionState::suspended) next = std::min(next, renewed_ + interval() * 4 / 3);
-  if (next == Instant::never()) return;
-  timer_ = loop_.wake_at(next, [this] {
-    timer_ = {};
-    on_timer();
-  });
-}
-
-void Session::on_timer() {
-  if (!is_keeping_alive_ && !was_closed_ && next_keep_alive_ <= loop_.now()) keep_alive();
-  const bool is_silent = renewed_ + interval() * 4 / 3 <= loop_.now();
-  const bool is_new = is_silent && state_ == SessionState::connected;
-  if (is_new) state_ = SessionState::suspended;
-  arm();
-  if (is_new && on_state_) {
-    on_state_(state_, {Code::timeout, "no node has confirmed the session in time: it may be lost"});
-  }
-}
-
-// --- end ---
-
-void Session::close(Instant deadline, MoveOnlyFunction<void(Result<>)> done) {
-  if (is_over() || was_closed_) {
-    Result<> result;
-    if (state_ == SessionState::expired) result = std::unexpected(why_over_);
-    if (!is_over()) result = fail(Code::bad_request, "the session is already being closed");
-    loop_.post([result = std::move(result), done = std::move(done), life = lifetime_.watch()]() mutable {
-      if (!life.is_over()) done(std::move(result));
-    });
-    return;
-  }
-  send_now();
-  was_closed_ = true;
-  closing_.emplace(deadline, std::move(done), node::TimerId{});
-  if (state_ != SessionState::opening) return send_close();
-  closing_->timer = loop_.wake_at(deadline, [this] {
-    closing_->timer = {};
-    end(SessionState::closed, {Code::timeout_unknown_outcome, "the session was closed while it was being opened"});
-  });
-}
-
-void Session::send_close() {
-  arm();
-  light_.repeat({.body = net::CloseSession{light_.group(), id_},
-                 .deadline = closing_->deadline,
-                 .refresh = nullptr,
-                 .done = [this, life = lifetime_.watch()](const Repeated& answer) {
-                   if (!life.is_over()) on_closed(answer);
-                 }});
-}
-
-// session_expired after an attempt in doubt counts as success, because that attempt may have closed the session.
-void Session::on_closed(const Repeated& answer) {
-  const Error& error = answer.reply.error;
-  const bool is_closed = error.code == Code::ok || (error.code == Code::session_expired && answer.is_in_doubt);
-  if (error.code == Code::session_expired && !is_closed) return on_expired(error);
-  end(SessionState::closed, is_closed ? Error{} : error);
-}
-
-void Session::on_expired(const Error& why) { end(SessionState::expired, why); }
-
-// Ends all writes that were not sent. The others still wait for the group, which knows whether they were applied.
-void Session::end(SessionState state, Error why) {
-  if (is_over()) return;
-  state_ = state;
-  why_over_ = std::move(why);
-  loop_.cancel(std::exchange(timer_, {}));
-  const auto life = lifetime_.watch();
-  Error told = why_over();
-  const bool was_never_open = id_ == node::SessionId{} && why_over_.code != Code::ok;
-  if (was_never_open) told.code = why_over_.code;
-  if (told.code == Code::timeout_unknown_outcome) told.code = Code::timeout;  // no write was sent
-  watches_.end_all(told);
-  for (const std::uint64_t sequence : unsent_until(Instant::never())) {
-    tell(sequence, {.error = told, .data = {}});
-    if (life.is_over()) return;
-  }
-  tell_closed(state == SessionState::closed && why_over_.code == Code::ok ? Result<>() : std::unexpected(why_over_));
-  if (!life.is_over() && on_state_) on_state_(state_, why_over_);
-}
-
-void Session::tell_closed(Result<> result) {
-  if (!closing_) return;
-  loop_.cancel(closing_->timer);
-  auto done = std::move(closing_->done);
-  closing_.reset();
-  done(std::move(result));
 }
 
 }  // namespace zraft::client

@@ -13,7 +13,7 @@
 #include "zraft/client/blocking.h"
 #include "zraft/client/blocking_guard.h"
 #include "zraft/client/completion.h"
-#include "zraft/client/exactly_once.h"
+#include "zraft/client/writes/proposer.h"
 #include "zraft/client/status_rows.h"
 #include "zraft/net/address.h"
 #include "zraft/net/event_loop.h"
@@ -31,7 +31,7 @@ struct ClientInside::World {
   std::unique_ptr<net::EventLoop> loop;
   std::unique_ptr<node::Network> network;
   std::unique_ptr<AsyncClient> session;
-  std::unique_ptr<ExactlyOnce> writes;
+  std::unique_ptr<Proposer> writes;
   std::unique_ptr<Watches> watches;
   Settings settings;
   Random random{0};
@@ -55,7 +55,7 @@ Client::~Client() {
   CHECK(std::this_thread::get_id() != world_->thread_id, "a client was destroyed by one of its own callbacks");
   Awaited<bool> closed;
   post([&](AsyncClient&, node::Loop& loop) {
-    world_->writes->close(loop.now() + session_end_timeout, [&closed] { closed.give(true); });
+    world_->writes->close(loop.now() + session_end_timeout, [&closed](const Result<>&) { closed.give(true); });
   });
   static_cast<void>(closed.wait());
   world_->thread.reset();
@@ -85,7 +85,7 @@ Result<std::unique_ptr<Client>> Client::connect(Settings settings) {
   world->random = Random(net::seed_of_the_system());
   world->session =
       std::make_unique<AsyncClient>(*world->loop, *world->network, std::move(settings), world->random.fork());
-  world->writes = std::make_unique<ExactlyOnce>(*world->loop, *world->session, world->random.fork());
+  world->writes = std::make_unique<Proposer>(*world->loop, *world->session, world->random.fork());
   world->watches = std::make_unique<Watches>(*world->loop, *world->session, world->random.fork());
   auto thread = net::LoopThread::start(*world->loop, "client");
   if (!thread) return fail(thread);
@@ -137,6 +137,7 @@ void Client::propose(Bytes command, Duration timeout, Done done, std::stop_token
       const Instant deadline = deadline_of(loop, timeout);
       if (writes != nullptr) {
         const auto number = writes->write(std::move(command), deadline, std::move(told));
+        if (number == 0) return nullptr;
         return [writes, number] { writes->cancel(number); };
       }
       const auto number = session.propose(std::move(command), deadline, std::move(told));

@@ -7,14 +7,22 @@
 #include <utility>
 
 #include "zraft/base/versions.h"
+#include "zraft/client/local_node.h"
 #include "zraft/net/frame.h"
 
 namespace zraft::client {
 
 constexpr std::int64_t ignored_counted_max = 3;
 
-const std::string& AsyncClient::cluster_of(const std::string& host) { return connection(host).cluster(); }
-const std::string& AsyncClient::node_at(const std::string& host) { return connection(host).node(); }
+const std::string& AsyncClient::cluster_of(const std::string& host) {
+  const LocalNode* const local = settings_.local_node.get();
+  return local != nullptr && local->has_address(host) ? local->hello().cluster : connection(host).cluster();
+}
+
+const std::string& AsyncClient::node_at(const std::string& host) {
+  const LocalNode* const local = settings_.local_node.get();
+  return local != nullptr && local->has_address(host) ? local->hello().name : connection(host).node();
+}
 
 net::Hello AsyncClient::Connection::hello() const {
   return net::hello_of_client(session_.settings_.name, session_.settings_.origin);
@@ -91,17 +99,19 @@ void AsyncClient::Connection::send(const net::Request& request, Expects expects)
   if (is_new && newest_ < versions::v11) {
     return refuse(request.id, {Code::not_found, host_ + " has no member of the group " + session_.group()});
   }
-  const bool may_be_object = link_->carries_objects() && version_ == net::wire_version;
-  const auto object_size = may_be_object ? net::size_as_object(request) : std::nullopt;
-  Bytes body = object_size ? Bytes() : net::encode(request, version_);
+  Bytes body = net::encode(request, version_);
   if (body.size() > net::frame_body_max) return refuse(request.id, net::too_large_for_frame(body.size()));
   if (expects != Expects::nothing && !asked_at_) asked_at_ = now;
   if (expects == Expects::service) {
     if (owed_.empty()) owes_since_ = now;
     owed_.insert(owed_.end(), request.id);
   }
-  if (object_size) return link_->send_object(request, *object_size);
   link_->send(node::FrameKind::request, {piece_of(std::move(body))});
+}
+
+void AsyncClient::Connection::note_answer() {
+  pause_ = {};
+  usable_from_ = {};
 }
 
 void AsyncClient::Connection::avoid() {
@@ -111,16 +121,16 @@ void AsyncClient::Connection::avoid() {
   usable_from_ = session_.loop_.now() + Duration::nanoseconds(session_.random_.between(pause_.ns / 2, pause_.ns));
 }
 
-void AsyncClient::Connection::doubt() {
+void AsyncClient::Connection::suspect() {
   const Instant now = session_.loop_.now();
-  if (!is_up_ || !may_be_wrong_ || doubted_at_ || now - opened_ < session_.settings_.attempt_timeout) return;
-  doubted_at_ = now;
+  if (!is_up_ || !may_be_wrong_ || suspected_at_ || now - opened_ < session_.settings_.attempt_timeout) return;
+  suspected_at_ = now;
   session_.arm_sweep();
 }
 
-void AsyncClient::Connection::leave_if_doubted(bool is_awaited) {
-  if (!doubted_at_) return;
-  if (is_awaited && session_.loop_.now() - *doubted_at_ < session_.settings_.attempt_timeout * 4) return;
+void AsyncClient::Connection::leave_if_suspect(bool is_awaited) {
+  if (!suspected_at_) return;
+  if (is_awaited && session_.loop_.now() - *suspected_at_ < session_.settings_.attempt_timeout * 4) return;
   close({Code::io, host_ + " leads to the node " + node_ + ", which seems to be the wrong one"});
 }
 
@@ -130,7 +140,7 @@ void AsyncClient::Connection::close(const Error& why) {
   progress_ = 0;
   link_.reset();
   is_up_ = false;
-  doubted_at_.reset();
+  suspected_at_.reset();
   asked_at_.reset();
   owed_.clear();
   avoid();
@@ -173,16 +183,10 @@ void AsyncClient::Connection::on_frame(node::FrameKind kind, const SharedBytes& 
   on_reply(std::move(*reply));
 }
 
-void AsyncClient::Connection::on_object(std::any& object) {
-  asked_at_.reset();
-  on_reply(std::any_cast<net::Reply&&>(std::move(object)));
-}
-
 void AsyncClient::Connection::on_reply(net::Reply&& reply) {
   if (reply.is_early() ? owed_.contains(reply.id) : owed_.erase(reply.id) > 0) owes_since_ = session_.loop_.now();
   reply.newest = newest_;
-  pause_ = {};  // the host answers requests, and not only accepts connections
-  usable_from_ = {};
+  note_answer();
   session_.on_reply(host_, std::move(reply));
 }
 

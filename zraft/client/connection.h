@@ -23,9 +23,8 @@ class AsyncClient::Connection final : private node::LinkHandler {
   [[nodiscard]] const std::string& host() const { return host_; }
   [[nodiscard]] bool is_up() const { return is_up_; }
   [[nodiscard]] const std::string& cluster() const { return cluster_; }  // see AsyncClient::cluster_of()
-  [[nodiscard]] bool is_usable(Instant now) const { return usable_from_ <= now && !is_silent(now) && !doubted_at_; }
+  [[nodiscard]] bool is_usable(Instant now) const { return usable_from_ <= now && !is_silent(now) && !suspected_at_; }
   [[nodiscard]] const std::string& node() const { return node_; }         // its name, from the newest hello
-  [[nodiscard]] Instant usable_from() const { return usable_from_; }
   [[nodiscard]] std::size_t queued_bytes() const { return link_ == nullptr ? 0 : link_->queued_bytes(); }
 
   // Connects, unless connected or connecting.
@@ -53,18 +52,18 @@ class AsyncClient::Connection final : private node::LinkHandler {
   void give_up(const Error& why) { close(why); }
   // Avoids a host that does not answer for a while. The connection stays open, because answers may still arrive.
   void avoid();
-  // Call if the address may have led to the wrong node. The connection is not chosen any more, until leave_if_doubted()
+  void note_answer();  // the host answers requests, and not only accepts connections
+  // Call if the address may have led to the wrong node. The connection is not chosen any more, until leave_if_suspect()
   // has closed it. One that is younger than the attempt timeout stays, because the next one would hardly be better.
-  void doubt();
+  void suspect();
   // `is_awaited`: requests wait for answers, which get some time to arrive.
-  void leave_if_doubted(bool is_awaited);
-  [[nodiscard]] bool is_doubted() const { return doubted_at_.has_value(); }
+  void leave_if_suspect(bool is_awaited);
+  [[nodiscard]] bool is_suspect() const { return suspected_at_.has_value(); }
   void set_waiting(std::uint64_t id) { waiting_.insert(id); }
   [[nodiscard]] std::set<std::uint64_t> take_waiting() { return std::exchange(waiting_, {}); }
 
  private:
   void on_frame(node::FrameKind kind, const SharedBytes& body) override;
-  void on_object(std::any& object) override;
   void on_reply(net::Reply&& reply);
   void on_closed(const Error& why) override { close(why); }
 
@@ -83,7 +82,7 @@ class AsyncClient::Connection final : private node::LinkHandler {
   std::string cluster_;
   std::string node_;
   bool may_be_wrong_ = false;  // the node listens on another address than `host_`
-  std::optional<Instant> doubted_at_;
+  std::optional<Instant> suspected_at_;
   Duration pause_{};
   Instant usable_from_;
   Instant opened_;

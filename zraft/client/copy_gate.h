@@ -14,7 +14,7 @@
 
 namespace zraft::client {
 
-// The roles of a node that has no member yet (host/forming.h).
+// The roles of a node that has no member yet (host/forming/forming.h).
 constexpr const char* forming_role = "forming";
 constexpr const char* founding_role = "founding";
 [[nodiscard]] bool is_candidate(const net::PeerStatus& row);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// ensure_group() of async_admin.h. The nodes form the group by themselves (host/forming.h). This reads their status in
-// rounds, and tells the wish to each node whose member knows no leader, until the group has one.
+// ensure_group() of async_admin.h. The nodes form the group by themselves (host/forming/forming.h). This reads their
+// status in rounds, and tells the wish to each node whose member knows no leader, until the group has one.
 #include <algorithm>
 #include <map>
 #include <memory>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The ids of the first members of a group follow from its random id and the names of their nodes. So they tell a node
-// without data two things that no disk of the others stores (host/forming.h).
+// without data two things that no disk of the others stores (host/forming/forming.h).
 #pragma once
 
 #include <string_view>

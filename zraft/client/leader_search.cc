@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "zraft/client/connection.h"
+#include "zraft/client/local_node.h"
 
 namespace zraft::client {
 namespace {
@@ -32,7 +33,7 @@ bool can_run(const net::PeerStatus& member, const net::Query& query) {
 
 // Asks a host that has just answered for the members: at the first answer, then once per learning_interval.
 void AsyncClient::learn_members(const std::string& host) {
-  if (loop_.now() < next_learning_) return;
+  if (loop_.turn_time() < next_learning_) return;
   next_learning_ = loop_.now() + learning_interval;
   ask_who_leads(host);
 }
@@ -71,7 +72,9 @@ void AsyncClient::judge_requests(const std::string& host, const net::Status& sta
       std::ranges::any_of(status.peers, [](const auto& peer) { return peer.is(net::MemberRole::leader); });
   for (auto& [id, request] : requests_) {
     if (!request.is_out || request.host != host) continue;
-    if (leads && request.session != node::SessionId{}) request.vouched = now;
+    const bool is_of_session = std::holds_alternative<net::SessionWrite>(request.body) ||
+                               std::holds_alternative<net::SessionWrites>(request.body);
+    if (leads && is_of_session) request.vouched = now;
     const auto* query = std::get_if<net::Query>(&request.body);
     if (query == nullptr) continue;
     request.is_stuck = std::ranges::none_of(status.peers, [query](const auto& peer) { return can_run(peer, *query); });
@@ -88,7 +91,8 @@ void AsyncClient::probe_slow_readers(Instant now) {
     if (request.is_local && request.is_out && now - request.sent >= pause) slow.insert(request.host);
   }
   for (const std::string& host : slow) {
-    if (connection(host).is_up()) ask_who_leads(host);
+    const bool is_local = settings_.local_node != nullptr && settings_.local_node->has_address(host);
+    if (is_local || connection(host).is_up()) ask_who_leads(host);
   }
 }
 
@@ -115,7 +119,7 @@ void AsyncClient::look_for_wrong_nodes(const net::Reply& reply) {
     }
   }
   for (const auto& [address, is_right] : is_named) {
-    if (!is_right) connection(address).doubt();
+    if (!is_right) connection(address).suspect();
   }
 }
 

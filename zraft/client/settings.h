@@ -19,6 +19,8 @@ enum class Origin : std::uint8_t;
 
 namespace zraft::client {
 
+class LocalNode;
+
 struct Settings {
   std::vector<std::string> hosts = {};  // "host:port"; one running host is enough, the client learns the others from it
   std::string group = "kv";             // name of the group
@@ -39,7 +41,8 @@ struct Settings {
   std::shared_ptr<net::TlsContext> loaded_tls = {};     // internal: certificates to use instead of `tls`
   // false: the client asks only `hosts`, and the leader that they name. It learns no other members.
   bool learns_hosts = true;
-  net::Origin origin = {};  // internal
+  net::Origin origin = {};                   // internal
+  std::shared_ptr<LocalNode> local_node = {};  // internal
 };
 
 }  // namespace zraft::client

@@ -4,6 +4,7 @@
 #include "zraft/core/agenda.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 namespace zraft::core {
@@ -27,24 +28,39 @@ void Agenda::refuse(Request first, std::size_t count, Code code, std::string why
 // entry of a later term, because none of an earlier term follows it.
 void Agenda::apply(std::vector<raft::Record> records) {
   if (records.empty()) return;
-  tasks_.reserve(tasks_.size() + records.size());
+  tasks_.reserve(tasks_.size() + raft::count_entries(records));
   for (const raft::Record& record : records) {
     for (; !proposals_.empty() && proposals_.front().position.term < record.term(); proposals_.pop_front()) {
       refuse(proposals_.front().first, proposals_.front().count, Code::not_leader,
              "a later leader has dropped the command, so it is never applied: propose it there");
     }
-    applied_ = record.index();
-    if (record.type() != raft::EntryType::command) continue;
-    last_command_ = applied_;
-    Task& task = tasks_.emplace_back();
-    task.index = record.index().value;
-    task.term = record.term().value;
-    task.data = record.payload();
-    if (proposals_.empty() || proposals_.front().position != record.position()) continue;
-    task.request = proposals_.front().first;
-    pass_proposals(1);
+    applied_ = record.last().index;
+    if (record.type() == raft::EntryType::command) add_commands(record);
   }
   memory().records.push_back(std::move(records));
+}
+
+void Agenda::add_commands(const raft::Record& record) {
+  last_command_ = applied_;
+  Task task{.index = record.index().value, .term = record.term().value, .data = record.payload()};
+  if (record.count() == 1) {
+    tasks_.push_back(task);
+  } else {
+    const raft::Batch batch = record.batch();
+    for (const BytesView command : batch.commands) {
+      task.data = command;
+      tasks_.push_back(task);
+      ++task.index;
+    }
+  }
+  const auto tasks = std::span(tasks_).last(record.count());
+  while (!proposals_.empty() && record.position() <= proposals_.front().position &&
+         proposals_.front().position <= record.last()) {
+    auto [request, position, count] = proposals_.front();
+    count = std::min<std::size_t>(count, record.last().index - position.index + 1);
+    for (Task& own : tasks.subspan(position.index - record.index(), count)) own.request = request++;
+    pass_proposals(count);
+  }
 }
 
 void Agenda::restore(raft::Position last, std::string state) {

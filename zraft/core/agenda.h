@@ -49,6 +49,7 @@ class Agenda {
   };
 
   [[nodiscard]] Memory& memory();
+  void add_commands(const raft::Record& record);
   void pass_proposals(std::size_t count);
 
   std::deque<Proposals> proposals_;

@@ -14,7 +14,6 @@
 namespace zraft::core {
 namespace {
 
-constexpr std::uint8_t format = 1;
 constexpr BytesView message_magic = "ZM";
 constexpr BytesView write_magic = "ZW";
 constexpr std::size_t write_header_size = 44;
@@ -48,6 +47,13 @@ std::unexpected<zraft::Error> too_new(const std::string& what, std::uint8_t foun
   return fail(zraft::Code::unsupported, what + " has the format " + std::to_string(found) + ": run a later release");
 }
 
+bool is_known(std::uint8_t format) { return first_format <= format && format <= newest_format; }
+
+std::uint8_t format_for(std::span<const raft::Record> entries) {
+  return std::ranges::all_of(entries, [](const raft::Record& one) { return one.count() == 1; }) ? first_format
+                                                                                                : batch_format;
+}
+
 // Records that were made or received together are copied in one piece.
 void append_entries(std::span<const raft::Record> entries, Bytes& out) {
   std::size_t size = out.size();
@@ -69,6 +75,7 @@ bool take_entries(BytesView bytes, raft::GroupId group, std::vector<raft::Record
     raft::Record& record = to.emplace_back();
     if (!record.read(copy.owner, rest) || record.group() != group) return false;
     if (static_cast<std::uint64_t>(record.time().ns) >= number_max) return false;
+    if (record.count() > 1 && !record.batch().head.empty()) return false;
   }
   return true;
 }
@@ -103,7 +110,7 @@ struct Survey {
 
 Result<> add_file(BytesView file, Survey& survey) {
   while (const std::optional<Header> header = header_at(file)) {
-    if (header->format != format) return too_new("a write", header->format);
+    if (!is_known(header->format)) return too_new("a write", header->format);
     survey.headers.push_back(*header);
     file.remove_prefix(write_header_size);
     const BytesView body = file.substr(0, header->length);
@@ -149,8 +156,8 @@ bool replay(const Header& header, BytesView body, Stored& to) {
   if (!take_entries(from.rest(), to.standing.group, entries)) return false;
   const raft::Position base = to.snapshot.meta.last;
   for (raft::Record& record : entries) {
-    if (record.index() <= base.index || record.index() - base.index > to.entries.size() + 1) return false;
-    to.entries.resize(record.index() - base.index - 1);
+    if (record.index() <= base.index || record.index() - base.index > count_entries(to.entries) + 1) return false;
+    raft::erase_entries_from(to.entries, record.index());
     if (record.term() < (to.entries.empty() ? base.term : to.entries.back().term())) return false;
     if (record.type() == raft::EntryType::membership && !raft::decode_membership(record.payload())) return false;
     to.entries.push_back(std::move(record));
@@ -167,7 +174,7 @@ Bytes encode(const Envelope& envelope) {
   const raft::Message& message = envelope.message;
   const auto* const append = std::get_if<raft::Append>(&message.body);
   const Bytes head = encode_listed<Fields>([&](auto fields) {
-    fields(/*newest readable*/ format, envelope.group, envelope.origin, envelope.address, message.from, message.to,
+    fields(envelope.newest_readable, envelope.group, envelope.origin, envelope.address, message.from, message.to,
            message.term);
     if (std::holds_alternative<raft::OfferSnapshot>(message.body)) {
       fields(true, envelope.snapshot);
@@ -177,7 +184,7 @@ Bytes encode(const Envelope& envelope) {
   });
   Bytes bytes(message_magic);
   Encoder to(bytes);
-  FieldWriter<Fields>{to}(format, head);
+  FieldWriter<Fields>{to}(append == nullptr ? first_format : format_for(append->entries), head);
   to.u32(crc32c(bytes));
   if (append != nullptr) append_entries(append->entries, bytes);
   return bytes;
@@ -191,13 +198,13 @@ Result<Envelope> decode_envelope(BytesView bytes) {
   const BytesView head = outer.bytes();
   const std::uint32_t checksum = crc32c(bytes.substr(0, bytes.size() - outer.left()));
   if (!has_magic || outer.u32() != checksum || outer.failed()) return damaged();
-  if (found != format) return too_new("the message", found);
+  if (!is_known(found)) return too_new("the message", found);
   Envelope envelope;
   raft::Message& message = envelope.message;
   Decoder from(head);
   FieldReader<Fields> fields(from);
-  from.u8();  // for later releases, which must know what they may send
-  fields(envelope.group, envelope.origin, envelope.address, message.from, message.to, message.term);
+  fields(envelope.newest_readable, envelope.group, envelope.origin, envelope.address, message.from, message.to,
+         message.term);
   std::uint32_t count = 0;
   if (from.boolean()) {
     fields(envelope.snapshot);
@@ -228,8 +235,8 @@ Bytes encode_write(const Standing& standing, const Snapshot* snapshot, std::span
   ByteCursor cursor{bytes.data()};
   FieldWriter<OwnFields, ByteCursor> header(cursor);
   header.rest(write_magic);
-  header(
-      Header{format, snapshot != nullptr, standing.life, standing.number, standing.stored, body.size(), crc32c(body)});
+  header(Header{format_for(entries), snapshot != nullptr, standing.life, standing.number, standing.stored, body.size(),
+                crc32c(body)});
   header(crc32c({bytes.data(), cursor.next}));
   return bytes;
 }

@@ -22,12 +22,18 @@ struct Snapshot {
 // A checksum of the first members, which tells apart two groups with one id. 0: this member has not heard it yet.
 using Origin = std::uint32_t;
 
+// 2 adds records with several entries. Only bytes that have such a record get this number.
+constexpr std::uint8_t first_format = 1;
+constexpr std::uint8_t batch_format = 2;
+constexpr std::uint8_t newest_format = batch_format;
+
 struct Envelope {
   raft::GroupId group;
   Origin origin = 0;
   Bytes address;  // of the sender
   raft::Message message;
-  Snapshot snapshot = {};  // of an OfferSnapshot
+  Snapshot snapshot = {};                        // of an OfferSnapshot
+  std::uint8_t newest_readable = newest_format;  // by the sender
 };
 [[nodiscard]] Bytes encode(const Envelope& envelope);
 // Errors: corrupt, unsupported.

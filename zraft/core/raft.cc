@@ -133,6 +133,7 @@ class CoreMember final : public Raft {
   struct Sender {
     std::string address;
     Instant heard;
+    bool reads_batches = false;
   };
 
   [[nodiscard]] bool has_started() const { return first_write_ <= standing_.stored; }
@@ -171,7 +172,10 @@ class CoreMember final : public Raft {
   std::vector<raft::Record> waiting_;
 
   Request last_request_ = 0;
-  raft::Propose gathered_;                   // the last requests, if they are proposals that the core has not got yet
+  // The last requests, if they are proposals that the core has not got yet, packed as raft::Commands.
+  std::vector<char> gathered_;
+  std::size_t gathered_bytes_ = 0;
+  std::size_t gathered_count_ = 0;
   std::map<Request, std::size_t> proposed_;  // the counts of those that it has not answered
   std::map<Request, raft::Term> transfers_;
   std::map<raft::NodeId, Sender> senders_;
@@ -193,9 +197,13 @@ void CoreMember::step(raft::Input input) {
 }
 
 void CoreMember::append_gathered() {
-  if (gathered_.sizes.empty()) return;
-  proposed_.emplace(gathered_.id.value, gathered_.sizes.size());
-  core_.step(now_, std::exchange(gathered_, {}));
+  if (gathered_count_ == 0) return;
+  const Request first = last_request_ - gathered_count_ + 1;
+  proposed_.emplace(first, gathered_count_);
+  const Piece packed{nullptr, {gathered_.data(), std::exchange(gathered_bytes_, 0)}};
+  raft::Batch batch{.commands = raft::Commands(packed, std::exchange(gathered_count_, 0))};
+  core_.step(now_, raft::Propose{.id = {first}, .data = {}, .batch = std::move(batch)});
+  if (gathered_.size() > 2 * gathered_bytes_max) gathered_ = std::vector<char>();
 }
 
 Result<Envelope> CoreMember::admit(std::string_view bytes) const {
@@ -232,7 +240,7 @@ Error CoreMember::receive(std::string_view bytes, Time now) {
   if (has_entries && is_full && core_.snapshot().last.index < agenda_.last_command()) return {};
   step(raft::Receive{std::move(envelope->message)});
   if (senders_.size() >= senders_max) senders_.erase(senders_.begin());
-  senders_[from] = {envelope->address, now_};
+  senders_[from] = {envelope->address, now_, envelope->newest_readable >= batch_format};
   if (!is_of_leader || core_.leader() != from) return {};
   if (standing_.origin == 0) standing_.origin = envelope->origin;
   if (!is_offer) return {};
@@ -267,10 +275,11 @@ Request CoreMember::propose(std::string_view command) {
     agenda_.refuse(begin_request(), 1, Code::too_large, "the command has more than Options::command_bytes_max");
     return last_request_;
   }
-  if (gathered_.data.size() + gathered_.sizes.size() >= gathered_bytes_max) append_gathered();
-  if (gathered_.sizes.empty()) gathered_.id = {last_request_ + 1};
-  gathered_.data.append(command);
-  gathered_.sizes.push_back(static_cast<std::uint32_t>(command.size()));
+  if (gathered_bytes_ >= gathered_bytes_max) append_gathered();
+  const std::size_t end = gathered_bytes_ + raft::Commands::length_size + command.size();
+  if (gathered_.size() < end) gathered_.resize(end + std::min(end, gathered_bytes_max / 2));
+  raft::Commands::pack(command, &gathered_[std::exchange(gathered_bytes_, end)]);
+  ++gathered_count_;
   return ++last_request_;
 }
 
@@ -388,9 +397,7 @@ void CoreMember::give_write(std::optional<raft::Write> wanted, Output& output) {
   }
   const Snapshot snapshot{core_.snapshot(), state_};
   const raft::Index last = snapshot.meta.last.index;
-  for (raft::Index index = last; index < core_.log().last().index; index = next(index)) {
-    due.entries.push_back(core_.log().at(next(index)));
-  }
+  due.entries = core_.log().entries_after(last);
   output.writes.push_back({standing_.number, encode_write(standing_, &snapshot, due.entries), true, last.value});
   awaited_ = standing_.number;
 }
@@ -403,6 +410,25 @@ std::optional<std::string> CoreMember::listed_address(raft::NodeId id) const {
   return std::nullopt;
 }
 
+// For a member that reads only the first format. Such entries are larger, so they may need several messages.
+static std::vector<raft::Append> in_single_entries(const raft::Append& append, std::size_t bytes_max) {
+  std::vector<raft::Append> parts;
+  raft::Position previous = append.previous;
+  std::size_t bytes = 0;
+  for (const raft::Record& record : append.entries) {
+    for (raft::Record& entry : record.split()) {
+      if (parts.empty() || bytes + entry.size() > bytes_max) {
+        parts.push_back({.previous = previous, .commit = append.commit, .entries = {}});
+        bytes = 0;
+      }
+      bytes += entry.size();
+      previous = entry.position();
+      parts.back().entries.push_back(std::move(entry));
+    }
+  }
+  return parts;
+}
+
 // An offer always names the newest snapshot, because the user may have deleted the others. If the receiver has lately
 // sent from another address than this log has, either may be outdated, so the message goes to both.
 void CoreMember::send(raft::Message message, Output& output) const {
@@ -410,9 +436,17 @@ void CoreMember::send(raft::Message message, Output& output) const {
   Envelope envelope{standing_.group, standing_.origin, address_, std::move(message)};
   if (std::holds_alternative<raft::OfferSnapshot>(envelope.message.body))
     envelope.snapshot = {core_.snapshot(), state_};
+  const auto found = senders_.find(to);
+  const auto* const append = std::get_if<raft::Append>(&envelope.message.body);
+  const bool has_batch = append != nullptr && raft::count_entries(append->entries) > append->entries.size();
+  if (has_batch && (found == senders_.end() || !found->second.reads_batches)) {
+    for (raft::Append& part : in_single_entries(*append, core_.config().replication.append_bytes_max)) {
+      send({envelope.message.from, to, envelope.message.term, std::move(part)}, output);
+    }
+    return;
+  }
   const std::optional<std::string> listed = listed_address(to);
   if (listed) output.messages.push_back({to.value, *listed, encode(envelope)});
-  const auto found = senders_.find(to);
   if (found == senders_.end() || found->second.address == listed) return;
   if (listed && (found->second.address.empty() || found->second.heard + patience() < now_)) return;
   output.messages.push_back({to.value, found->second.address, encode(envelope)});

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The members that an operator has destroyed on this node, by the name of their group. With them, a node tells a member
-// that is gone on purpose from one that it has lost (host/forming.h). They are spread over the files of the folder
-// `zraft.destroyed`, so that a change writes only a few. Layout: docs/log_format.md, "Destroyed members".
+// that is gone on purpose from one that it has lost (host/forming/forming.h). They are spread over the files of the
+// folder `zraft.destroyed`, so that a change writes only a few. Layout: docs/log_format.md, "Destroyed members".
 #pragma once
 
 #include <array>

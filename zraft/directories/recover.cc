@@ -256,8 +256,10 @@ class Recovering {
     entries.reserve(chosen_.log.entries.size() + 2);
     ClusterTime time = chosen_.log.base.time;
     for (const raft::Record& record : chosen_.log.entries) {
-      entries.push_back(
-          raft::Record::make(made_.id, record.position(), record.type(), record.time(), record.payload()));
+      const auto make = [&](const auto& payload) {
+        return raft::Record::make(made_.id, record.position(), record.type(), record.time(), payload);
+      };
+      entries.push_back(record.count() == 1 ? make(record.payload()) : make(record.batch()));
       time = record.time();
     }
     // The priority is 1, whatever it was before. A member of priority 0 would wait ten election timeouts before it
@@ -362,7 +364,7 @@ class Recovering {
 std::optional<raft::Term> GroupCopy::term_at(raft::Index index) const {
   if (index < log.base.last.index || index > last().index) return std::nullopt;
   if (index == log.base.last.index) return log.base.last.term;
-  return log.entries[index - log.base.last.index - 1].term();
+  return raft::find_entry(log.entries, index)->term();
 }
 
 Result<Survey> survey(const std::vector<StoppedHost>& hosts, const std::string& group) {

@@ -54,7 +54,7 @@ struct GroupCopy {
 
   [[nodiscard]] bool is_empty() const { return last() == raft::Position{}; }
   [[nodiscard]] raft::Position last() const {
-    return log.entries.empty() ? log.base.last : log.entries.back().position();
+    return log.entries.empty() ? log.base.last : log.entries.back().last();
   }
   // The term of the entry at `index`, if known: from the base to the last entry.
   [[nodiscard]] std::optional<raft::Term> term_at(raft::Index index) const;

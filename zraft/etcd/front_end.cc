@@ -29,12 +29,14 @@
 #include "zraft/etcd/calls/watch_calls.h"
 #include "zraft/etcd/port_memory.h"
 #include "zraft/etcd/transport/service.h"
+#include "zraft/host/embed.h"
 #include "zraft/host/embedded_access.h"
-#include "zraft/host/embedded_network.h"
+#include "zraft/host/local/local_route.h"
 #include "zraft/http/port.h"
 #include "zraft/net/address.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/system_seed.h"
+#include "zraft/net/tcp_network.h"
 #include "zraft/net/wire.h"
 #include "zraft/net/worker_pool.h"
 
@@ -77,7 +79,7 @@ struct FrontEnd::World {
   [[nodiscard]] Health health() const;
 
   std::unique_ptr<net::EventLoop> loop;
-  std::unique_ptr<host::EmbeddedNetwork> network;
+  std::unique_ptr<net::TcpNetwork> network;
   std::unique_ptr<host::EmbeddedAccess> access;
   std::unique_ptr<ServedGroup> group;
   std::unique_ptr<net::WorkerPool> hashers;
@@ -128,7 +130,8 @@ Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost&
 Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHost& host) {
   auto jwt = Credentials::load_jwt(options.auth);
   if (!jwt) return fail(jwt);
-  network = std::make_unique<host::EmbeddedNetwork>(host, *loop);
+  network = std::make_unique<net::TcpNetwork>(*loop, host.network_settings());
+  const auto route = std::make_shared<host::LocalRoute>(host.port(), *loop, net::Origin::node);
   access = std::make_unique<host::EmbeddedAccess>(host, *loop);
   const auto authorise = [this](const node::Principal& client, std::string from, net::RequestBody request,
                                 MoveOnlyFunction<void(Result<Audited>)> then) {
@@ -144,6 +147,7 @@ Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHo
   ServedGroupOptions wanted{.group = {.own_address = host.address(),
                                       .name = options.group,
                                       .tls = host.tls(),
+                                      .local_node = route,
                                       .election_timeout = options.election_timeout,
                                       .raises_alarm = options.cluster.quota_bytes != 0,
                                       .needs_own_member = !options.cluster.initial_cluster.empty(),
@@ -157,7 +161,7 @@ Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHo
   if (!options.directory.empty()) keep_client_urls_in(options.directory + "/etcd_addresses", wanted);
   group = std::make_unique<ServedGroup>(*loop, *network, std::move(wanted), Random(net::seed_of_the_system()));
   access->listen([this](const roles::HasLost& has_lost) { group->client.callers().on_roles_changed(has_lost); });
-  network->set_own([&status = group->client.status()](const std::string& address) {
+  route->set_own([&status = group->client.status()](const std::string& address) {
     return status.has_member() && status.member().peer.ends_with("@" + address);
   });
   return {};

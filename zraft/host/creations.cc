@@ -313,7 +313,7 @@ void Shard::Creations::start(const directories::CatalogueEntry& entry, PreparedP
 void Shard::Creations::enter_in_catalogue(const directories::CatalogueEntry& entry, PreparedPeer prepared,
                                           Answer answer) {
   shard_.catalogue_.push_back(entry);
-  shard_.save_catalogue(
+  shard_.catalogue_saver_->save(
       entry.file, [this, entry, prepared = std::move(prepared), answer = std::move(answer)](Result<> saved) mutable {
         if (saved) {
           shard_.say(LogLevel::info, "group " + entry.group + ": " + entry.peer + " was created");
@@ -383,7 +383,7 @@ void Shard::Creations::destroy(directories::PeerKey key, Answer answer) {
   if (!has_successor) shard_.tell_view(entry, {.state = GroupView::State::destroyed});
   // Remove the group from the catalogue first and from the log second. With the other order, a crash in between would
   // leave a catalogue that names a group without a log, and the next start would fail.
-  shard_.save_catalogue(
+  shard_.catalogue_saver_->save(
       entry.file, [this, entry, ended = std::move(ended), answer = std::move(answer)](Result<> saved) mutable {
         if (saved) {
           shard_.say(LogLevel::info, "group " + entry.group + ": " + entry.peer + " and its data were destroyed");
@@ -404,7 +404,7 @@ void Shard::Creations::settle_later(const directories::CatalogueEntry& entry, En
   };
   node::Loop& loop = shard_.seams_.loop;
   loop.wake_at(loop.now() + doubt_pause, [this, life = lifetime_.watch(), entry, saved] {
-    if (!life.is_over() && std::ranges::count(doubtful_, entry) != 0) shard_.save_catalogue(entry.file, saved);
+    if (!life.is_over() && std::ranges::count(doubtful_, entry) != 0) shard_.catalogue_saver_->save(entry.file, saved);
   });
 }
 

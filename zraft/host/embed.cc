@@ -10,14 +10,15 @@
 //   7. the loops, with their remaining tasks
 #include "zraft/host/embed.h"
 
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <condition_variable>
 #include <functional>
 #include <future>
-#include <map>
 #include <mutex>
 #include <optional>
 #include <thread>
@@ -26,8 +27,8 @@
 #include "zraft/client/callback_guard.h"
 #include "zraft/host/host.h"
 #include "zraft/host/host_memory.h"
-#include "zraft/host/link_rules.h"
-#include "zraft/host/local_member_hub.h"
+#include "zraft/host/links/link_rules.h"
+#include "zraft/host/local/handle.h"
 #include "zraft/monitoring/host_metrics.h"
 #include "zraft/net/system_seed.h"
 #include "zraft/net/tcp_network.h"
@@ -43,24 +44,11 @@ using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds busy_pause{20};
 constexpr Duration drain_time_max = Duration::seconds(std::int64_t{365} * 24 * 3600);
-constexpr std::size_t known_shards_max = 100'000;  // then all are learned again, and destroyed groups are forgotten
 constexpr std::size_t memory_for_thread = std::size_t{64} << 20;  // its task takes a few MiB
 // Snapshots always take a while, and more of them at a time only compete for the disk.
 constexpr Duration snapshot_pool_patience = Duration::milliseconds(500);
 
 thread_local const void* world_of_thread = nullptr;  // for which this thread works, unless it is one of its loops
-
-// A request from inside the process, on its way to the shard of its group.
-struct InnerCall {
-  net::Request request;
-  Host::Answer answer;
-  bool is_barrier = false;  // Shard::read_barrier() for the group and the timeout of the request
-
-  void serve_at(Shard& shard) {
-    if (!is_barrier) return shard.serve(std::move(request), std::move(answer));
-    shard.read_barrier(roles::group_of(request.body), Duration::milliseconds(request.timeout_ms), std::move(answer));
-  }
-};
 
 // Supplies one reply to a waiting thread: the error `stopped`, if it is destroyed without a reply.
 class Waiter {
@@ -197,13 +185,10 @@ struct HostInside::World {
   [[nodiscard]] Options with_callbacks(const Options& given);
   void on_failure(const MemberEvent& event, const std::function<void(const Error&)>& on_failed);
   void call_back(const char* name, const std::function<void()>& callback) const;
-  [[nodiscard]] MemberHub::Door door(const EmbedOptions& options);
   [[nodiscard]] Result<> listen_also(const std::vector<std::string>& addresses);
   [[nodiscard]] Result<> run_loops();
   void post(node::Task task);
-  void submit(InnerCall call);
-  void serve_at_host(InnerCall call);
-  void serve_at_shard(std::size_t number, InnerCall call);
+  [[nodiscard]] int connect_stream();
   void end(Result<> how);
   void stop();
 
@@ -213,15 +198,15 @@ struct HostInside::World {
   bool uses_unix_sockets = false;
   LogSink log_sink;  // may be null
   const std::shared_ptr<MemberHub> hub = MemberHub::make();
+  std::shared_ptr<LocalPort> port;
 
   std::mutex stopping;  // held by the call that stops the host; others wait for it
-  std::mutex mutex;     // guards the next six members
+  std::mutex mutex;     // guards the next five members
   std::vector<std::thread::id> threads;  // of the loops
   std::condition_variable has_news;      // about `loading` or `ending`
   bool has_loop = false;
   std::optional<Result<>> loading;  // how it went
   std::optional<Result<>> ending;
-  std::map<std::string, std::size_t> known_shards;  // of groups that were called, unless they are on the first
 
   std::mutex speaking;  // for the log sink, which gets one line at a time
   std::vector<ShardWorld> shards;
@@ -248,7 +233,7 @@ Result<> HostInside::World::start(const EmbedOptions& options, const Backends& b
     if (Result<> opened = shards[number].open(options, number, tls, [this] { adopt_thread(); }); !opened) {
       return opened;
     }
-    shards[number].loop->post([this] { hub->adopt_thread(); });
+    shards[number].loop->post([this] { hub->adopt_thread(/*runs_shard=*/true); });
   }
   {
     const std::lock_guard lock(mutex);
@@ -277,16 +262,20 @@ Result<> HostInside::World::start(const EmbedOptions& options, const Backends& b
   if (!running) return std::unexpected(naming(options.data_dir, running.error()));
   host = std::move(*running);
   address = host->address();
+  port = host->port();
   uses_unix_sockets = options.uses_unix_sockets;
   if (Result<> opened = listen_also(options.listen_also); !opened) return opened;
-  hub->open(door(options));
+  hub->open({.port = port,
+             .network = std::make_shared<net::NetworkSettings>(
+                 net::NetworkSettings{.tls = tls, .is_unix = options.uses_unix_sockets}),
+             .adopt_thread = [this] { adopt_thread(); },
+             .log_sink = log_sink,
+             .random = Random(net::seed_of_the_system())});
   if (log_sink) {
     log_sink(LogLevel::info,
              "the log in " + log_dir + " is written by " + std::string(shards.front().writing().method()));
   }
-  if (tls != nullptr) {
-    post([&loop = *shards.front().loop, own = tls] { net::watch_files(loop, own); });
-  }
+  if (tls != nullptr) post([&loop = *shards.front().loop, own = tls] { net::watch_files(loop, own); });
   if (Result<> run = run_loops(); !run) return run;
   std::unique_lock lock(mutex);
   const auto is_told_to_stop = [this] { return ending && ending->has_value(); };
@@ -319,54 +308,17 @@ void HostInside::World::on_failure(const MemberEvent& event, const std::function
   const Error why{event.why.code, "the member of the group " + event.group + " has failed: " + event.why.text};
   if (on_failed) return call_back("on_failed", [&] { on_failed(why); });
   if (!event.was_running || event.is_retried || hub->hears_failures()) return;
-  submit({.request = {.body = net::GetStatus{}}, .answer = [this, why](const net::Reply& reply) {
-            const auto is_down = [](const net::PeerStatus& member) {
-              return member.is(net::MemberRole::stopped, net::MemberRole::damaged, net::MemberRole::removed);
-            };
-            if (std::ranges::all_of(std::get<net::Status>(reply.body).peers, is_down)) end(std::unexpected(why));
-          }});
+  port->submit({.body = net::GetStatus{}}, [this, why](const net::Reply& reply) {
+    const auto is_down = [](const net::PeerStatus& member) {
+      return member.is(net::MemberRole::stopped, net::MemberRole::damaged, net::MemberRole::removed);
+    };
+    if (std::ranges::all_of(std::get<net::Status>(reply.body).peers, is_down)) end(std::unexpected(why));
+  });
 }
 
 void HostInside::World::call_back(const char* name, const std::function<void()>& callback) const {
   const Result<> called = client::call_guarded(name, callback);
   if (!called && log_sink) log_sink(LogLevel::error, called.error().text);
-}
-
-MemberHub::Door HostInside::World::door(const EmbedOptions& options) {
-  const auto serve = [this](net::Request request, Host::Answer answer) {
-    submit({.request = std::move(request), .answer = std::move(answer)});
-  };
-  const auto read_barrier = [this](const std::string& group, Duration timeout, Host::Answer answer) {
-    submit({.request = {.timeout_ms = milliseconds_of(timeout), .body = net::Query{.group = group}},
-            .answer = std::move(answer),
-            .is_barrier = true});
-  };
-  // All tasks pass the loop of the host, so none overtakes another.
-  const auto at_shard = [this](const std::string& group, MoveOnlyFunction<void(Shard&)> task) {
-    post([this, group, task = std::move(task)]() mutable {
-      if (host == nullptr) return;
-      Shard& shard = host->shard(host->shard_of(group));
-      if (&shard == &host->shard(0)) return task(shard);
-      shard.loop().post([&shard, task = std::move(task)]() mutable { task(shard); });
-    });
-  };
-  const auto read_load = [this](MoveOnlyFunction<void(const monitoring::Load&)> then) {
-    post([this, then = std::move(then)]() mutable {
-      if (host != nullptr) then(host->load());
-    });
-  };
-  return {.hello = {.role = net::Hello::Role::host,
-                    .cluster = options.host.cluster,
-                    .name = options.host.name,
-                    .address = address},
-          .network = {.tls = tls, .is_unix = options.uses_unix_sockets},
-          .election_timeout = options.host.election_timeout,
-          .submit = serve,
-          .read_barrier = read_barrier,
-          .at_shard = at_shard,
-          .read_load = read_load,
-          .adopt_thread = [this] { adopt_thread(); },
-          .log_sink = log_sink};
 }
 
 Result<> HostInside::World::listen_also(const std::vector<std::string>& addresses) {
@@ -414,43 +366,21 @@ void HostInside::World::post(node::Task task) {
   if (has_loop) shards.front().loop->post(std::move(task));
 }
 
-// Only the first call to a group passes through the loop of the host, which knows its shard.
-void HostInside::World::submit(InnerCall call) {
-  const std::lock_guard lock(mutex);
-  if (!has_loop) return;
-  const auto known = known_shards.find(roles::group_of(call.request.body));
-  const std::size_t number = known != known_shards.end() && is_for_member(call.request.body) ? known->second : 0;
-  shards[number].loop->post([this, number, call = std::move(call)]() mutable {
-    if (number == 0) return serve_at_host(std::move(call));
-    serve_at_shard(number, std::move(call));
+// The other end has the identity of this node. If the host has stopped, it is closed with the call.
+int HostInside::World::connect_stream() {
+  std::array<int, 2> ends{-1, -1};
+  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends.data()) != 0) return -1;
+  std::unique_ptr<int, void (*)(int*)> far(new int(ends[1]), [](int* socket) {
+    if (*socket >= 0) ::close(*socket);
+    delete socket;
   });
-}
-
-void HostInside::World::serve_at_host(InnerCall call) {
-  if (host == nullptr) return;
-  const std::string& group = roles::group_of(call.request.body);
-  const std::size_t number = host->shard_of(group);
-  if (number != 0) {
-    const std::lock_guard lock(mutex);
-    if (known_shards.size() >= known_shards_max) known_shards.clear();
-    known_shards.insert_or_assign(group, number);
-  }
-  if (!call.is_barrier) return host->serve(std::move(call.request), std::move(call.answer));
-  Shard& shard = host->shard(number);
-  if (number == 0) return call.serve_at(shard);
-  shard.loop().post([&shard, call = std::move(call)]() mutable { call.serve_at(shard); });
-}
-
-// The group may have been destroyed, and created again on another shard.
-void HostInside::World::serve_at_shard(std::size_t number, InnerCall call) {
-  Shard& shard = host->shard(number);
-  const std::string& group = roles::group_of(call.request.body);
-  if (shard.keys_of(group)) return call.serve_at(shard);
-  {
-    const std::lock_guard lock(mutex);
-    known_shards.erase(group);
-  }
-  post([this, call = std::move(call)]() mutable { serve_at_host(std::move(call)); });
+  port->post(0, [this, far = std::move(far)](Host& running) {
+    std::optional<node::Principal> own;
+    if (port->facts().names_nodes) own = {.names = {running.options().name}, .may_be_host = true};
+    shards.front().network->accept_inner(std::exchange(*far, -1), std::move(own),
+                                         [&running](auto link) { running.accept(std::move(link)); });
+  });
+  return ends[0];
 }
 
 void HostInside::World::end(Result<> how) {
@@ -549,7 +479,14 @@ Result<std::unique_ptr<EmbeddedHost>> EmbeddedHost::start(EmbedOptions options, 
 
 const std::string& EmbeddedHost::address() const { return world_->address; }
 const std::shared_ptr<net::TlsContext>& HostInside::tls() const { return world_->tls; }
-bool HostInside::uses_unix_sockets() const { return world_->uses_unix_sockets; }
+const std::shared_ptr<LocalPort>& HostInside::port() const { return world_->port; }
+
+net::NetworkSettings HostInside::network_settings() const {
+  return {.tls = world_->tls,
+          .is_unix = world_->uses_unix_sockets,
+          .own_address = world_->address,
+          .connect_inner = [world = world_.get()] { return world->connect_stream(); }};
+}
 
 void HostInside::post(MoveOnlyFunction<void(Host&)> task) {
   if (world_->is_in_child()) return;
@@ -563,8 +500,7 @@ void HostInside::set_page(net::PlainPage page) {
 }
 
 void HostInside::submit(net::RequestBody body, Duration timeout, MoveOnlyFunction<void(net::Reply)> done) {
-  world_->submit({.request = {.id = 0, .timeout_ms = milliseconds_of(timeout), .body = std::move(body)},
-                  .answer = std::move(done)});
+  world_->port->submit({.id = 0, .timeout_ms = milliseconds_of(timeout), .body = std::move(body)}, std::move(done));
 }
 
 net::Reply HostInside::call(net::RequestBody body, Duration timeout) {
@@ -584,7 +520,9 @@ Audited HostInside::from_any_thread(Audited audited) {
 
 Result<std::unique_ptr<LocalMember>> EmbeddedHost::member(const std::string& group, MemberCallbacks callbacks) {
   if (const Result<> good = world_->check_wait(/*is_possible=*/true); !good) return fail(good);
-  return make_local_member(world_->hub, group, std::move(callbacks));
+  auto state = LocalMember::State::make(*world_->hub, group, std::move(callbacks));
+  if (!state) return fail(state);
+  return std::make_unique<LocalMember>(world_->hub, std::move(*state));
 }
 
 Result<Bytes> EmbeddedHost::propose(const std::string& group, Bytes command, Duration timeout) {

@@ -11,6 +11,7 @@
 
 namespace zraft::net {
 class TlsContext;
+struct NetworkSettings;
 struct PlainPage;
 struct Reply;
 struct RequestBody;
@@ -19,6 +20,7 @@ struct RequestBody;
 namespace zraft::host {
 
 class Host;
+class LocalPort;
 
 class HostInside {
  public:
@@ -29,7 +31,9 @@ class HostInside {
 
   // The certificates of this host, for other servers and clients in the process. Null: no TLS.
   [[nodiscard]] const std::shared_ptr<net::TlsContext>& tls() const;
-  [[nodiscard]] bool uses_unix_sockets() const;
+  // For the clients in this process: they call the host through the port, and reach other hosts with these settings.
+  [[nodiscard]] const std::shared_ptr<LocalPort>& port() const;
+  [[nodiscard]] net::NetworkSettings network_settings() const;
   // Runs `task` on the loop of the first shard. Discards it if the host stops first.
   void post(MoveOnlyFunction<void(Host&)> task);
   void set_page(net::PlainPage page);  // on the port of this host; see net/tcp_network.h

@@ -9,8 +9,8 @@
 
 #include "zraft/base/versions.h"
 #include "zraft/client/advice.h"
-#include "zraft/host/account_door.h"
 #include "zraft/host/logged_rights.h"
+#include "zraft/host/store/store_keeper.h"
 #include "zraft/net/address.h"
 #include "zraft/net/frame.h"
 #include "zraft/net/peer_name.h"
@@ -120,12 +120,10 @@ Group::Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, n
       watch_told_(std::move(callbacks.watch_told)),
       tell_(std::move(callbacks.tell)),
       view_may_differ_(std::move(callbacks.view_may_differ)),
-      roots_read_(std::move(callbacks.roots_read)),
       measurements_(callbacks.measurements),
       slow_requests_(callbacks.slow_requests),
       loop_(loop),
       parts_(std::move(parts)),
-      store_(parts_.machine->large_state() == nullptr ? nullptr : parts_.machine->large_state()->store()),
       watches_(*this, watch_history_bytes, std::max(recovered.applied, recovered.snapshot.last.index)),
       node_({.loop = loop,
              .worker = worker,
@@ -137,15 +135,26 @@ Group::Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, n
             options, std::move(recovered)),
       keeper_(loop, node_),
       comparison_(loop, node_),
-      store_keeper_(loop, node_, usage_, *parts_.transport, parts_.room, parts_.own_room,
-                    [this](LogLevel level, const auto& text) {
-                      if (log_sink_) log_sink_(level, "group " + entry_.group + ": " + entry_.peer + ": " + text);
-                    }) {
+      rules_(MachineRules::of(
+          {.loop = loop,
+           .node = node_,
+           .writes = writes_,
+           .transport = *parts_.transport,
+           .state = parts_.machine->large_state(),
+           .host_name = parts_.host_name,
+           .room = parts_.room,
+           .own_room = parts_.own_room,
+           .say =
+               [this](LogLevel level, const std::string& text) {
+                 if (log_sink_) log_sink_(level, "group " + entry_.group + ": " + entry_.peer + ": " + text);
+               },
+           .tell_admins =
+               [tell = std::move(callbacks.roots_read), group = entry_.group_id](std::vector<Bytes> admins) {
+                 if (tell) tell(group, std::move(admins));
+               },
+           .status_may_differ = [this] { status_changes_.on_changed(); }})) {
   parts_.snapshots->set_lost([this] { node_.replace_snapshot(); });
   entry_.peer = current_peer();
-  on_state_changed();
-  if (usage_.has_revisions) users_change_at_ = last_change_of_users(node_.core(), usage_.account_changes != 0);
-  tell_roots();
   if (callbacks.roles_read) {
     role_reader_ = std::make_unique<roles::RoleReader>(loop_, node_, log_sink_, std::move(callbacks.roles_read),
                                                        unapplied_roles(node_.core()));
@@ -180,14 +189,14 @@ bool Group::free_log(raft::Index index) {
 void Group::begin_leadership(raft::Term applied) {
   if (told_term_ || !node_.core().is_leader() || node_.core().term() != applied) return;
   told_term_ = applied;
-  lease_keeper_.begin_leadership();
+  rules_->begin_leadership();
   view_may_differ_();
   tell_({.what = MemberEvent::What::leadership_start, .group = entry_.group, .term = applied});
 }
 
 void Group::end_leadership() {
   const std::optional<raft::Term> term = std::exchange(told_term_, std::nullopt);
-  lease_keeper_.end_leadership();
+  rules_->end_leadership();
   if (term) tell_({.what = MemberEvent::What::leadership_end, .group = entry_.group, .term = *term});
 }
 
@@ -226,21 +235,6 @@ Result<std::string> Group::limit_of(std::string client) const {
   return std::string();
 }
 
-bool Group::trusts(const node::Principal& client, const std::string& own_name) const {
-  return is_trusted(usage_, node_.core().membership(), client, own_name);
-}
-
-// A leader may have replaced the entry.
-bool Group::knows_users() const {
-  return std::min(users_change_at_, node_.core().log().last().index) <= node_.core().applied();
-}
-
-bool Group::is_joining() const {
-  const raft::Core& core = node_.core();
-  if (!usage_.has_revisions || core.log().last().index == raft::Index{}) return false;
-  return core.hard_state().is_incomplete || core.membership().find(entry_.self) == nullptr;
-}
-
 GroupView Group::view() const {
   const raft::Core& core = node_.core();
   const bool runs = !node_.stopped();
@@ -265,40 +259,37 @@ net::PeerStatus Group::status(Instant now) const {
   const auto& snapshots = parts_.snapshots->complete();
   const storage::SnapshotManifest* newest = snapshots.empty() ? nullptr : &snapshots.back();
   const raft::Index written = newest == nullptr ? raft::Index{} : newest->meta.last.index;
-  return {.group = entry_.group,
-          .group_id = entry_.group_id,
-          .backend = entry_.backend,
-          .peer = current_peer(),
-          .self = entry_.self,
-          .role = name_of(role_of(node_)),
-          .leader = node_.stopped() ? std::string{} : peer_of(core.leader()),
-          .term = core.term(),
-          .first = core.log().first(),
-          .last = core.log().last().index,
-          .durable = core.durable(),
-          .commit = core.commit(),
-          .applied = core.applied(),
-          .log_bytes = core.log().bytes(),
-          .snapshot = node_.saver().can_sync() ? written : core.snapshot().last.index,
-          .snapshot_bytes = newest == nullptr ? 0 : newest->bytes(),
-          .is_saving = node_.saver().is_saving(),
-          .fetching = fetching_of(parts_.snapshots->fetching()),
-          .membership = core.membership(),
-          .membership_index = core.log().membership_index(),
-          .followers = followers_of(core, now),
-          .problem = problem(),
-          .sessions = keeper_.open(),
-          .watches = watches_.size(),
-          .version = parts_.machine->version(),
-          .data_bytes = usage_.counted_bytes,
-          .history_bytes = usage_.history_bytes,
-          .quota_bytes = store_keeper_.quota(),
-          .program_version = parts_.machine->program_version(),
-          .has_revisions = usage_.has_revisions,
-          .last_term = core.log().last().term,
-          .has_alarm = usage_.has_alarm,
-          .memory_needed = store_keeper_.memory_needed(),
-          .too_small = core.is_leader() ? store_keeper_.too_small() : std::vector<raft::NodeId>()};
+  net::PeerStatus status{
+      .group = entry_.group,
+      .group_id = entry_.group_id,
+      .backend = entry_.backend,
+      .peer = current_peer(),
+      .self = entry_.self,
+      .role = name_of(role_of(node_)),
+      .leader = node_.stopped() ? std::string{} : peer_of(core.leader()),
+      .term = core.term(),
+      .first = core.log().first(),
+      .last = core.log().last().index,
+      .durable = core.durable(),
+      .commit = core.commit(),
+      .applied = core.applied(),
+      .log_bytes = core.log().bytes(),
+      .snapshot = node_.saver().can_sync() ? written : core.snapshot().last.index,
+      .snapshot_bytes = newest == nullptr ? 0 : newest->bytes(),
+      .is_saving = node_.saver().is_saving(),
+      .fetching = fetching_of(parts_.snapshots->fetching()),
+      .membership = core.membership(),
+      .membership_index = core.log().membership_index(),
+      .followers = followers_of(core, now),
+      .problem = problem(),
+      .sessions = keeper_.open(),
+      .watches = watches_.size(),
+      .version = parts_.machine->version(),
+      .program_version = parts_.machine->program_version(),
+      .last_term = core.log().last().term,
+      .memory_needed = parts_.room == nullptr ? 0 : parts_.room->memory_needed()};
+  rules_->add_to(status);
+  return status;
 }
 
 // Afterwards, the core has noticed by itself that the member no longer answers.
@@ -409,32 +400,15 @@ void Group::on_old_log(raft::NodeId member, const Error& why) {
   log_sink_(LogLevel::info, "group " + entry_.group + ": " + entry_.peer + what);
 }
 
-// A store with a history has clients of etcd. They read and watch at any member without asking the leader, and expect
-// it to know of a write as soon as the writer does.
-void Group::on_state_changed() {
-  if (store_ != nullptr) usage_ = store_->usage();
-  if (usage_.has_revisions && std::exchange(roots_read_at_, usage_.account_changes) != usage_.account_changes) {
-    untold_roots_ = store_->root_users();
-  }
-  node_.set_announces_commits(usage_.has_history);
-}
-
-// After a restart, the store is at first older than what the host has noted.
-void Group::tell_roots() {
-  if (untold_roots_ && roots_read_ && knows_users()) roots_read_(entry_.group_id, *std::exchange(untold_roots_, {}));
-}
-
 void Group::on_log_resized() {
   if (memory_ != nullptr) memory_->count();
 }
 
 void Group::follow_state() {
   on_log_resized();
-  store_keeper_.on_applied();
-  lease_keeper_.on_applied();
-  tell_roots();
-  const std::tuple now(parts_.machine->version(), usage_.has_alarm, usage_.account_changes != 0);
-  if (std::exchange(store_status_, now) != now) status_changes_.on_changed();
+  rules_->on_applied();
+  if (std::exchange(told_version_, parts_.machine->version()) != parts_.machine->version())
+    status_changes_.on_changed();
 }
 
 // Reading the membership for each message would miss the cache three times if there are many groups.
@@ -458,7 +432,7 @@ void Group::count_received(raft::NodeId from, std::size_t bytes) {
 
 monitoring::MemberLoad Group::load(const std::vector<net::LinkStatus>& links) const {
   monitoring::MemberLoad load{.leaders_seen = history_.leaders_seen(),
-                              .store = usage_,
+                              .store = rules_->usage(),
                               .log_syncs = measurements_.of(monitoring::Measurements::Span::log_sync).read()};
   for (const raft::Member& member : node_.core().membership().members) {
     const auto peer = net::parse_peer(member.peer);
@@ -484,7 +458,7 @@ void Group::on_event(const raft::Event& event) {
   if (leads_ && event.kind == raft::Event::Kind::quiesces) on_tick();
   if (event.kind == raft::Event::Kind::saves_snapshot) {
     on_log_resized();
-    store_keeper_.on_applied();  // it may want another one
+    rules_->on_saved();
   }
   if (watcher_ != nullptr) watcher_->on_event(entry_, event);
   if (is_of_traces(event.kind)) return;
@@ -502,10 +476,32 @@ void Group::on_event(const raft::Event& event) {
   log_sink_(level_of(event.kind), "group " + entry_.group + ": " + entry_.peer + " " + what);
 }
 
-void Group::on_applied(const raft::Record& record, node::Outcome& effects) {
-  if (watcher_ != nullptr) watcher_->on_applied(entry_, record, effects);
+void Group::on_applied(const node::AppliedEntries& entries) {
+  const raft::Record& record = entries.record;
+  if (watcher_ != nullptr) entries.show_each(std::bind_front(&Watcher::on_applied, watcher_, std::cref(entry_)));
   if (role_reader_ != nullptr) role_reader_->on_changed();
   end_watches_of_former_rights();
+  keeper_.on_applied(record);
+  const bool is_of_sessions = record.type() == raft::EntryType::session;
+  const bool has_writes = is_of_sessions && (record.count() > 1 || session::is_write(record.payload()));
+  if (has_writes || record.type() == raft::EntryType::command) commands_ += entries.results.size();
+  for (node::Effects& effects : entries.effects) {
+    if (has_writes && (effects.refusal.code != Code::ok || effects.repeats != raft::Index{})) --commands_;
+    on_effects(effects);
+  }
+  watches_.on_applied(entries.last(), {});
+  if (record.type() == raft::EntryType::version) {
+    tell_program_version();
+    view_may_differ_();
+  }
+  begin_leadership(record.term());
+  const auto leaders = is_of_sessions && !has_writes ? session::compare_of(record.payload()) : std::nullopt;
+  if (leaders && comparison_.on_compare(*leaders) && log_sink_) {
+    log_sink_(LogLevel::error, "group " + entry_.group + ": " + entry_.peer + ": " + difference());
+  }
+}
+
+void Group::on_effects(node::Effects& effects) {
   if (effects.long_changes) {
     const std::size_t room = memory_ == nullptr ? SIZE_MAX : memory_->room_for_events();
     auto chosen = watches_.choose(effects.long_changes, net::frame_body_max, room);
@@ -513,44 +509,28 @@ void Group::on_applied(const raft::Record& record, node::Outcome& effects) {
       effects.changes = std::move(*chosen);
     } else {
       watches_.end_all({Code::stopped, chosen.error().text});
-      watches_.on_installed(record.index());
+      watches_.on_installed(effects.index);
     }
   }
   const bool has_changed = !effects.changes.empty();
-  watches_.on_applied(record.index(), std::move(effects.changes));
+  watches_.on_applied(effects.index, std::move(effects.changes));
   if (has_changed) {
-    changed_ = record.index();
+    changed_ = effects.index;
     if (!waiting_.empty()) answer_waiting();
   }
-  keeper_.on_applied(record);
   if (effects.opened.session != node::SessionId{}) keeper_.on_opened(effects.opened);
   if (effects.ended != node::SessionId{}) {
     watches_.on_session_ended(effects.ended);
     keeper_.on_ended(effects.ended);
   }
-  if (effects.digest) comparison_.on_digest({record.index(), *effects.digest});
-  if (record.type() == raft::EntryType::version) {
-    tell_program_version();
-    view_may_differ_();
-  }
-  begin_leadership(record.term());
-  if (record.type() == raft::EntryType::command) ++commands_;
-  if (record.type() != raft::EntryType::session) return;
-  if (session::is_write(record.payload())) {
-    if (effects.refusal.code == Code::ok && effects.repeats == raft::Index{}) ++commands_;
-    return;
-  }
-  const auto leaders = session::compare_of(record.payload());
-  if (leaders && comparison_.on_compare(*leaders) && log_sink_) {
-    log_sink_(LogLevel::error, "group " + entry_.group + ": " + entry_.peer + ": " + difference());
-  }
+  if (effects.digest) comparison_.on_digest({effects.index, *effects.digest});
 }
 
-// The usage is that after the whole batch, so no event of a later entry slips through. The clients set their watches
+// The version is that after the whole batch, so no event of a later entry slips through. The clients set their watches
 // again, and are checked again. Queries that wait for a change tell the front ends of etcd.
 void Group::end_watches_of_former_rights() {
-  const std::uint64_t now = usage_.account_changes;
-  if (std::exchange(account_changes_, now) == now || now == 0) return;
+  const std::uint64_t now = rules_->rights_version();
+  if (std::exchange(rights_version_, now) == now || now == 0) return;
   watches_.end_all(rights_have_changed());
   if (!waiting_.empty()) answer_waiting();
 }
@@ -617,13 +597,13 @@ void Group::on_stopped(const Error& why) {
 // Where revisions are counted, the client may have named the index of its write or the version of its keys. A member
 // that has reached both has the write.
 bool Group::needs_leader_for(raft::Index number) const {
-  const std::optional<std::uint64_t> revision = usage_.revision;
+  const std::optional<std::uint64_t> revision = rules_->usage().revision;
   return revision && std::min(*revision, node_.runner().applied().value) < number.value;
 }
 
 bool Group::should_await(raft::Index index) const {
   const raft::Index applied = node_.core().applied();
-  return usage_.has_history && applied < index && overdue_ <= applied;
+  return rules_->usage().has_history && applied < index && overdue_ <= applied;
 }
 
 void Group::await(raft::Index index, Instant deadline, MoveOnlyFunction<void()> then) {
@@ -697,8 +677,8 @@ void Group::add_watch(session::WatchId watch, session::Wanted wanted, const std:
   keeper_.keep_alive(
       {session, 0}, std::move(*limit), deadline,
       [this, life = lifetime_.watch(), watch, wanted = std::move(wanted), reply = std::move(reply),
-       answer = std::move(answer), before = account_changes_](node::Reply alive) mutable {
-        if (!life.is_over() && before != account_changes_) alive.error = rights_have_changed();
+       answer = std::move(answer), before = rights_version_](node::Reply alive) mutable {
+        if (!life.is_over() && before != rights_version_) alive.error = rights_have_changed();
         if (life.is_over() || alive.error.code != Code::ok) return answer(std::move(alive));
         add_watch(watch, std::move(wanted), std::move(reply), std::move(answer));
       },

@@ -10,7 +10,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <utility>
 
 #include "zraft/base/log_sink.h"
@@ -19,10 +18,9 @@
 #include "zraft/host/bystander.h"
 #include "zraft/host/group_view.h"
 #include "zraft/host/host_memory.h"
-#include "zraft/host/lease_keeper.h"
+#include "zraft/host/machine_rules.h"
 #include "zraft/host/options.h"
 #include "zraft/host/status_changes.h"
-#include "zraft/host/store_keeper.h"
 #include "zraft/monitoring/leader_history.h"
 #include "zraft/monitoring/measurements.h"
 #include "zraft/monitoring/member_load.h"
@@ -77,9 +75,10 @@ class Group final : private node::Observer, private session::Watches::Sink {
     std::unique_ptr<node::GroupLog> log;
     node::RoomHistory& own_room;  // of the shard; outlives the group
     KeyFinder keys = {};  // of the state machine
-    StoreRoom room = {};  // of the host, like the next two
+    std::shared_ptr<SharedRoom> room = {};  // of the host, like the next three
     std::shared_ptr<HostMemory> memory = {};
     bool serves_only_peers = false;
+    std::string host_name = {};
   };
 
   struct Callbacks {
@@ -91,7 +90,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
     std::function<void(const MemberEvent&)> tell;  // all but failures
     std::function<void()> view_may_differ;
     roles::RoleReader::Report roles_read;          // null: this is not the group `_roles`
-    std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read;  // see kv::Store::root_users()
+    std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read;  // see MachineRules::Member::tell_admins
     monitoring::Measurements& measurements;  // of the shard; outlives the group, like the next one
     monitoring::SlowRequests& slow_requests;
   };
@@ -120,17 +119,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   [[nodiscard]] KeyFinder keys() const { return parts_.keys; }
   [[nodiscard]] const node::StateMachine& machine() const { return parts_.machine->machine(); }
   [[nodiscard]] const session::SessionTable& sessions() const { return parts_.machine->table(); }
-  [[nodiscard]] const kv::StoreUsage& store() const { return usage_; }  // after the last batch of entries
-  // See is_trusted() in account_door.h.
-  [[nodiscard]] bool trusts(const node::Principal& client, const std::string& own_name) const;
-  // False until the store has applied the changes of etcd's users that were in the log at the start.
-  [[nodiscard]] bool knows_users() const;
-  // The leader has answered a write of this node that may take rights away. Until this member has applied that entry,
-  // it must not judge a read by its own state.
-  void note_restriction(raft::Index entry) { restricted_at_ = std::max(restricted_at_, entry); }
-  [[nodiscard]] bool lacks_restriction() const { return node_.runner().applied() < restricted_at_; }
-  // True if a store has only the first part of its group's log, which may be from the time before the users.
-  [[nodiscard]] bool is_joining() const;
+  [[nodiscard]] MachineRules& rules() const { return *rules_; }
   [[nodiscard]] session::SessionKeeper& keeper() { return keeper_; }
   [[nodiscard]] MemberMemory* memory() { return memory_.get(); }  // null: the host has no limit
   [[nodiscard]] StatusChanges& status_changes() { return status_changes_; }
@@ -179,11 +168,11 @@ class Group final : private node::Observer, private session::Watches::Sink {
 
  private:
   void on_event(const raft::Event& event) override;
-  void on_applied(const raft::Record& record, node::Outcome& effects) override;
+  void on_applied(const node::AppliedEntries& entries) override;
+  void on_effects(node::Effects& effects);
   void on_batch_applied(Duration took) override;
-  void on_state_changed() override;
-  void tell_roots();
-  void on_answering(raft::Index first) override { lease_keeper_.on_answering(first); }
+  void on_state_changed() override { rules_->on_state_changed(); }
+  void on_answering(raft::Index first) override { rules_->on_answering(first); }
   void on_log_resized() override;
   void on_tick() override;
   void on_old_log(raft::NodeId member, const Error& why) override;
@@ -222,9 +211,6 @@ class Group final : private node::Observer, private session::Watches::Sink {
   const std::function<void(WatchTold)> watch_told_;
   const std::function<void(const MemberEvent&)> tell_;
   const std::function<void()> view_may_differ_;
-  const std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read_;
-  std::optional<std::uint64_t> roots_read_at_;     // kv::StoreUsage::account_changes
-  std::optional<std::vector<Bytes>> untold_roots_;  // until knows_users()
   monitoring::Measurements& measurements_;
   monitoring::SlowRequests& slow_requests_;
   node::Loop& loop_;
@@ -232,22 +218,19 @@ class Group final : private node::Observer, private session::Watches::Sink {
   std::array<Sender, 4> senders_{};  // newest first
   std::vector<std::pair<raft::NodeId, std::uint64_t>> received_;  // bytes, by member
   StatusChanges status_changes_{loop_};
-  std::tuple<raft::Version, bool, bool> store_status_;  // the version, the alarm, and authentication
+  raft::Version told_version_ = 0;  // to those who wait for a change of the status
   Parts parts_;
-  kv::Store* const store_;  // null: another state machine
-  kv::StoreUsage usage_ = store_ == nullptr ? kv::StoreUsage() : store_->usage();
   session::Watches watches_;
   node::Node node_;
   node::WriteQueue writes_{loop_, node_};
   std::size_t commands_ = 0;  // that the present batch has passed to the state machine
   session::SessionKeeper keeper_;
   session::StateComparison comparison_;
+  const std::unique_ptr<MachineRules> rules_;
   const std::unique_ptr<MemberMemory> memory_ =
       parts_.memory == nullptr
           ? nullptr
-          : std::make_unique<MemberMemory>(parts_.memory, loop_, node_, *parts_.machine, usage_, watches_);
-  StoreKeeper store_keeper_;
-  LeaseKeeper lease_keeper_{loop_, node_, writes_, store_, usage_};
+          : std::make_unique<MemberMemory>(parts_.memory, loop_, node_, *parts_.machine, rules_->usage(), watches_);
   std::unique_ptr<roles::RoleReader> role_reader_;  // null: this is not the group `_roles`
   std::unique_ptr<Bystander> bystander_;            // null: the node has not stopped
   raft::Index asked_to_free_;
@@ -264,9 +247,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
     node::Done done;
   };
   std::vector<Waiting> waiting_;  // for the next change
-  std::uint64_t account_changes_ = usage_.account_changes;
-  raft::Index users_change_at_;  // see knows_users()
-  raft::Index restricted_at_;
+  std::uint64_t rights_version_ = rules_->rights_version();
   raft::Index changed_;           // index of the last change
   raft::Index overdue_;           // await() has waited for this entry in vain
   node::Lifetime lifetime_;

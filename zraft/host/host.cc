@@ -9,13 +9,13 @@
 
 #include "zraft/base/versions.h"
 #include "zraft/client/async_client.h"
-#include "zraft/host/formations.h"
+#include "zraft/host/forming/formations.h"
 #include "zraft/host/inbound.h"
-#include "zraft/host/link_rules.h"
-#include "zraft/host/link_watches.h"
-#include "zraft/host/moved_link.h"
+#include "zraft/host/links/link_rules.h"
+#include "zraft/host/links/link_watches.h"
+#include "zraft/host/links/moved_link.h"
 #include "zraft/host/role_keeper.h"
-#include "zraft/host/spares.h"
+#include "zraft/host/forming/spares.h"
 #include "zraft/net/address.h"
 #include "zraft/roles/access.h"
 
@@ -89,6 +89,7 @@ Host::Host(std::vector<Seams> seams, Options options, Backends backends, LogSink
       last_told_(seams_.size()) {}
 
 Host::~Host() {
+  port_->close();
   spares_.reset();
   checker_.reset();
   listener_.reset();
@@ -131,6 +132,18 @@ Result<> Host::start() {
   }
   say(LogLevel::info, options_.name + " listens on " + address() +
                           (bulk_listener_ == nullptr ? "" : ", and on " + bulk_address() + " for snapshots"));
+  LocalPort::Facts facts{.hello = hello(),
+                         .address = address(),
+                         .election_timeout = options_.election_timeout,
+                         .query_queue_bytes_max = options_.query_queue_bytes_max,
+                         .serves_only_peers = options_.serves_only_peers,
+                         .names_nodes = seams_.front().names_nodes,
+                         .shards = {}};
+  if (options_.memory != nullptr && options_.memory->account != nullptr) {
+    facts.posted_bytes_max = std::min(facts.posted_bytes_max, 2 * options_.memory->command_bytes_max());
+  }
+  for (const Seams& seams : seams_) facts.shards.push_back({&seams.loop, &seams.network});
+  port_->open(*this, std::move(facts));
   loading_ = shards_.size();
   for (std::size_t number = 0; number < shards_.size(); ++number) {
     at(number, [this, number, life = lifetime_.watch(), ours = hello()](Shard& shard) {
@@ -195,6 +208,7 @@ Result<> Host::open_shards() {
     for (const directories::CatalogueEntry& entry : shards_[number]->catalogue()) {
       places_.try_emplace(entry.group, Place{.shard = number, .ids = {}}).first->second.ids.insert(entry.group_id);
       shards_by_id_.try_emplace(entry.group_id, number);
+      port_->set_shard(entry.group, places_.at(entry.group).shard);
     }
   }
   return {};
@@ -392,6 +406,7 @@ std::size_t Host::claim(const std::string& group, raft::GroupId id) {
   Place& place = places_.try_emplace(group, Place{.shard = shard_of(id), .ids = {}}).first->second;
   place.ids.insert(id);
   shards_by_id_.try_emplace(id, place.shard);
+  port_->set_shard(group, place.shard);
   return place.shard;
 }
 
@@ -403,6 +418,7 @@ void Host::settle(const std::string& group, std::set<raft::GroupId> there) {
     if (!there.contains(id)) shards_by_id_.erase(id);
   }
   if (there.empty()) {
+    port_->set_shard(group, 0);
     places_.erase(place);
   } else {
     place->second.ids = std::move(there);

@@ -25,6 +25,7 @@
 #include "zraft/base/move_only_function.h"
 #include "zraft/client/settings.h"
 #include "zraft/host/audit.h"
+#include "zraft/host/local/local_port.h"
 #include "zraft/host/shard.h"
 #include "zraft/roles/rights_table.h"
 #include "zraft/roles/role_followers.h"
@@ -57,7 +58,12 @@ class Host {
   // Watches need a connection.
   void serve(net::Request&& request, Answer answer);
 
-  // Serves a connection. Connections from this process need no socket: see embedded_network.h.
+  // The same for a front end of this process, after the checks that one on a connection would get.
+  void serve_front_end(net::Request&& request, Answer answer, bool may_wait = true);
+  // How other threads reach this host.
+  [[nodiscard]] const std::shared_ptr<LocalPort>& port() const { return port_; }
+
+  // Serves a connection.
   void accept(std::unique_ptr<node::Link> link);
 
   // Checks whether a client may send this request, and signs it (access.h), for requests that a front end sends for its
@@ -131,6 +137,7 @@ class Host {
   class Inbound;
   class LinkWatches;
   class MovedLink;
+  class ServedLink;
   class RoleKeeper;
   class Spares;
   // The shard of a group, by the name of the group.
@@ -166,6 +173,11 @@ class Host {
   // Whether a client may send the request, over whichever protocol. `client` null: there is no TLS.
   [[nodiscard]] Result<> check(const roles::Rights& rights, const node::Principal* client, const std::string& from,
                                const net::RequestBody& request);
+  [[nodiscard]] Result<> check_peers_only(const node::Principal* outsider) const;
+  [[nodiscard]] bool needs_look(const roles::Rights& rights, const net::RequestBody& request) const;
+  // The checks of a request that has its `outsider`. Afterwards it names its client.
+  [[nodiscard]] Result<> admit(const roles::Rights& rights, const node::Principal* client, const std::string& from,
+                               net::Request& request);
   [[nodiscard]] Audited audited(const node::Principal& client, const std::string& from,
                                 const net::RequestBody& request);
   [[nodiscard]] Result<std::unique_ptr<node::Listener>> listen(const std::string& address);
@@ -209,6 +221,7 @@ class Host {
   const std::uint64_t run_;  // a random number that identifies this run of the process
   std::size_t loading_ = 0;  // shards that are still loading
   bool has_failed_ = false;
+  const std::shared_ptr<LocalPort> port_ = std::make_shared<LocalPort>();
   std::vector<std::unique_ptr<Shard>> shards_;
   std::map<std::string, Place> places_;
   std::map<raft::GroupId, std::size_t> shards_by_id_;  // the same, by group id

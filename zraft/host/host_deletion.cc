@@ -8,7 +8,7 @@
 
 #include "zraft/client/async_admin.h"
 #include "zraft/client/copy_gate.h"
-#include "zraft/host/formations.h"
+#include "zraft/host/forming/formations.h"
 #include "zraft/host/host.h"
 #include "zraft/host/role_keeper.h"
 #include "zraft/net/peer_name.h"

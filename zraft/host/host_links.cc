@@ -5,7 +5,7 @@
 #include <ranges>
 #include <utility>
 
-#include "zraft/host/formations.h"
+#include "zraft/host/forming/formations.h"
 #include "zraft/host/host.h"
 #include "zraft/host/inbound.h"
 #include "zraft/host/role_keeper.h"
@@ -109,6 +109,43 @@ Result<> Host::check(const roles::Rights& rights, const node::Principal* client,
     return allowed;
   }
   return roles::check_effect_on_roles(roles_, client, request);
+}
+
+Result<> Host::check_peers_only(const node::Principal* outsider) const {
+  if (!options_.serves_only_peers || outsider == nullptr || outsider->may_be_host) return {};
+  return fail(Code::denied, "this port of node " + options_.name +
+                                " serves only other nodes (peers_only); use etcdctl with a client URL");
+}
+
+// True if the rights of the client depend on what the other nodes answer. A client repeats only reads and writes.
+bool Host::needs_look(const roles::Rights& rights, const net::RequestBody& request) const {
+  if (!role_keeper_->can_look() || !roles::is_checked_by_port(roles::right_of(request).need)) return false;
+  return rights.kind == roles::Rights::Kind::unknown || role_keeper_->must_ask_before(request);
+}
+
+Result<> Host::admit(const roles::Rights& rights, const node::Principal* client, const std::string& from,
+                     net::Request& request) {
+  Result<> allowed = is_open_to_all(request.body) ? Result<>() : check_peers_only(request.outsider.get());
+  if (allowed) allowed = check(rights, client, from, request.body);
+  if (!allowed) return allowed;
+  roles::sign(rights, client, request.body);
+  // The client may have been an admin only in the past. The roles then end when all their members are destroyed.
+  auto* const destruction = std::get_if<net::DestroyPeer>(&request.body);
+  if (destruction != nullptr && rights.kind == roles::Rights::Kind::repairs) destruction->ends_group = false;
+  return {};
+}
+
+void Host::serve_front_end(net::Request&& request, Answer answer, bool may_wait) {
+  const node::Principal own{.names = {options_.name}, .may_be_host = true};
+  const node::Principal* const client = seams_.front().names_nodes ? &own : nullptr;
+  const roles::Rights rights = roles::rights_of(roles_, client, /*speaks_as_host=*/client != nullptr);
+  if (may_wait && needs_look(rights, request.body)) {
+    return role_keeper_->after_look([this, later = std::move(request), answer = std::move(answer)]() mutable {
+      serve_front_end(std::move(later), std::move(answer), /*may_wait=*/false);
+    });
+  }
+  const Result<> allowed = admit(rights, client, "this process", request);
+  allowed ? serve(std::move(request), std::move(answer)) : answer(reply_of(allowed));
 }
 
 Result<Audited> Host::authorise(const node::Principal& client, const std::string& from, net::RequestBody& request) {

@@ -9,12 +9,16 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::size_t log_entry_overhead = sizeof(raft::Record) + 32;  // with its offset, and its buffer's head
-constexpr std::int64_t logs_least_part = 32;                           // of the limit
+constexpr std::size_t record_overhead = sizeof(raft::Record) + 40;  // with its end, and its buffer's head
+constexpr std::int64_t logs_least_part = 32;                        // of the limit
 constexpr std::size_t client_links_least_bytes = std::size_t{2} << 20;
 constexpr std::size_t member_bytes = std::size_t{12} << 10;  // while it is idle and empty
 constexpr std::size_t members_least = 64;                    // also in a node that is full
 constexpr int vacancies_max = 16;
+
+std::size_t memory_after(const raft::LogWindow& log, raft::Index index) {
+  return log.bytes_after(index) + (log.records_after(index) * record_overhead);
+}
 
 }  // namespace
 
@@ -66,9 +70,7 @@ void MemberMemory::count() {
   store_.set_roughly(member_bytes + usage_.held_bytes);
   reserve_.set_roughly(usage_.deletion_bytes);
   sessions_.set_roughly(machine_.table_memory());
-  const std::size_t entries = log.last().index - log.base().last.index;
-  log_.set_roughly(log.bytes() + entries * log_entry_overhead + node_.saver().copied_bytes() +
-                   watches_.history_bytes());
+  log_.set_roughly(memory_after(log, log.base().last.index) + node_.saver().copied_bytes() + watches_.history_bytes());
   if (is_relief_posted_ || !all_->are_logs_long() || excess() == 0) return;
   is_relief_posted_ = true;
   loop_.post([this, life = lifetime_.watch()] {
@@ -91,8 +93,7 @@ std::size_t MemberMemory::unsaved_bytes(raft::Index up_to) const {
   const raft::LogWindow& log = node_.core().log();
   const raft::Index first = last_saved();
   const raft::Index last = std::clamp(up_to, first, log.last().index);
-  return log.bytes_after(first) - log.bytes_after(last) + (last - first) * log_entry_overhead +
-         node_.saver().copied_bytes();
+  return memory_after(log, first) - memory_after(log, last) + node_.saver().copied_bytes();
 }
 
 // Members that lag need the entries before the snapshot, and watches need the recent changes. So a small part stays.
@@ -101,7 +102,7 @@ bool MemberMemory::relieve(bool may_save) {
   const std::size_t quarter = log_.bytes() / 4;
   const raft::LogWindow& log = node_.core().log();
   const raft::Index saved = last_saved();
-  if (log.bytes() - log.bytes_after(saved) + (saved - log.base().last.index) * log_entry_overhead > quarter) {
+  if (memory_after(log, log.base().last.index) - memory_after(log, saved) > quarter) {
     node_.free_log(saved);
   }
   if (watches_.history_bytes() > quarter) {

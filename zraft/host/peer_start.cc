@@ -145,7 +145,7 @@ class MachineStart {
     // The log has lost entries that the machine has applied, and a snapshot of another member has arrived.
     const std::vector<raft::Record>& entries = storage::last_entries(log);
     const bool is_ahead = log.hard_state.is_incomplete && newest.last.index < held_ &&
-                          (entries.empty() || entries.back().index() < held_);
+                          (entries.empty() || entries.back().last().index < held_);
     if (is_ahead && !peer_.snapshots.empty() && held_ < peer_.snapshots.back().meta.last.index) return false;
     log.snapshot = std::move(newest);
     log.applied = held_;
@@ -156,11 +156,11 @@ class MachineStart {
   bool is_trusted(const storage::SnapshotManifest* manifest) {
     if (doubt_ || held_ == raft::Index{} || peer_.machine->can_sync()) return !doubt_;
     const raft::Recovered& log = peer_.recovered;
-    const std::span<const raft::Record> all = storage::last_entries(log);
     const raft::Index after = manifest == nullptr ? raft::Index{} : manifest->meta.last.index;
-    const std::span entries(std::ranges::upper_bound(all, after, {}, &raft::Record::index),
-                            std::ranges::upper_bound(all, held_, {}, &raft::Record::index));
-    if (entries.size() != held_ - after) return true;  // raft::check() tells what is missing
+    std::vector<raft::Record> entries = storage::last_entries(log);
+    raft::erase_entries_up_to(entries, after);
+    raft::erase_entries_from(entries, next(held_));
+    if (raft::count_entries(entries) != held_ - after) return true;  // raft::check() tells what is missing
     Result<std::unique_ptr<node::SnapshotReader>> reader = nullptr;
     if (manifest != nullptr) reader = storage::open_snapshot(files_.snapshots, directory_, manifest->meta.last);
     auto check = reader ? session::check_records(peer_.machine->table(), peer_.machine->machine().is_on_disk(),

@@ -7,7 +7,7 @@
 #include <set>
 #include <utility>
 
-#include "zraft/host/account_door.h"
+#include "zraft/host/links/link_rules.h"
 #include "zraft/storage/recovery.h"
 
 namespace zraft::host {

@@ -11,7 +11,7 @@
 
 #include "zraft/client/async_admin.h"
 #include "zraft/directories/member_files.h"
-#include "zraft/host/formations.h"
+#include "zraft/host/forming/formations.h"
 #include "zraft/kv/accounts.h"
 #include "zraft/net/address.h"
 #include "zraft/net/peer_name.h"

@@ -81,8 +81,8 @@ Result<std::unique_ptr<Shard>> Shard::open(Seams seams, Surroundings around, Ran
   auto claimed = directories::claim({.data = seams.files, .log = seams.log_files, .snapshots = seams.snapshot_files},
                                     around.options.name, shard->random_.next());
   if (!claimed) return fail(claimed);
-  shard->catalogue_changes_ = directories::CatalogueChanges(claimed->catalogue);
   shard->catalogue_ = std::move(claimed->catalogue);
+  shard->catalogue_saver_ = std::make_unique<CatalogueSaver>(shard->catalogue_, seams.files, seams.worker);
   shard->directory_id_ = claimed->id;
   if (Result<> noted = shard->note_leases(); !noted) return fail(noted);
   return shard;

@@ -28,12 +28,14 @@
 #include "zraft/base/log_sink.h"
 #include "zraft/base/move_only_function.h"
 #include "zraft/base/random.h"
+#include "zraft/host/catalogue_saver.h"
 #include "zraft/host/group.h"
 #include "zraft/host/handover.h"
 #include "zraft/host/log_relief.h"
 #include "zraft/host/options.h"
 #include "zraft/host/peer_start.h"
 #include "zraft/host/quarantine.h"
+#include "zraft/host/store/store_keeper.h"
 #include "zraft/host/succession.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/network.h"
@@ -226,6 +228,8 @@ class Shard {
   void forward(Group& group, net::Request&& request, Instant deadline, Answer answer);
 
   // --- shard_requests.cc ---
+  void serve_after(MachineRules::Check check, net::Request request, Instant deadline, Answer answer,
+                   std::uint64_t link);
   void on(net::Propose&& body, Instant deadline, Answer answer);
   void on(net::Query&& body, Instant deadline, Answer answer);
   void on(net::AwaitStatus&& body, Instant deadline, Answer answer);
@@ -249,8 +253,8 @@ class Shard {
                Piece command = {}, bool is_admitted = false);
   [[nodiscard]] Group* find(const std::string& group);
   [[nodiscard]] Group* member_for(const net::RequestBody& request);
-  // Calls `then` once the store of the group, which may be null, has said whether the client may do everything.
-  void await_root(Group* group, const node::Principal* outsider, MoveOnlyFunction<void(Result<>)> then);
+  // Calls `then` once the group, which may be null, has said whether the client may do everything.
+  void await_admin(Group* group, const node::Principal* outsider, MoveOnlyFunction<void(Result<>)> then);
   [[nodiscard]] node::Done reply_later(const Group& group, Answer answer);
   [[nodiscard]] Error not_here(const std::string& group) const;
   [[nodiscard]] net::Reply refusal(const std::string& group);
@@ -278,9 +282,6 @@ class Shard {
   void set_aside(directories::PeerKey key, const Error& why, raft::Recovered state);
   void retire(directories::PeerKey key);
   void remember_left(const directories::CatalogueEntry& entry, const raft::Membership& membership);
-  using Saved = MoveOnlyFunction<void(Result<>)>;
-  void save_catalogue(std::uint32_t file, Saved done);
-  void save_once();
 
   const Seams seams_;
   const Surroundings around_;
@@ -293,7 +294,7 @@ class Shard {
   monitoring::Measurements measurements_;
   monitoring::SlowRequests slow_requests_;
   directories::Catalogue catalogue_;
-  directories::CatalogueChanges catalogue_changes_;
+  std::unique_ptr<CatalogueSaver> catalogue_saver_;
   std::uint64_t directory_id_ = 0;  // the same for data, log and snapshots
   Instant promised_until_;  // see raft::Config
   net::Hello hello_;
@@ -306,8 +307,6 @@ class Shard {
   std::set<directories::PeerKey> to_wake_;
   node::TimerId wake_timer_;
   const std::unique_ptr<Creations> creations_;
-  std::vector<Saved> savers_;  // waiting for the next save of the catalogue
-  bool is_saving_ = false;
   bool has_failed_ = false;
   LogRelief relief_;
   std::unique_ptr<storage::Wal> wal_;    // null: the log is not read yet; the same for mesh_

@@ -7,9 +7,7 @@
 #include <memory>
 #include <utility>
 
-#include "zraft/host/logged_rights.h"
 #include "zraft/host/shard.h"
-#include "zraft/kv/revisions.h"
 #include "zraft/net/frame.h"
 #include "zraft/net/peer_mesh.h"
 #include "zraft/node/refusals.h"
@@ -18,8 +16,6 @@ namespace zraft::host {
 namespace {
 
 constexpr std::size_t link_reserve_bytes = std::size_t{64} << 10;
-constexpr std::size_t signature_room = std::size_t{16} << 10;
-constexpr std::size_t renewals_bytes_max = (kv::RenewLeases::at_once * sizeof(kv::LeaseUse)) + signature_room;
 
 // The last entry of the writes that a reply reports.
 raft::Index last_written(const net::Reply& reply) {
@@ -27,28 +23,6 @@ raft::Index last_written(const net::Reply& reply) {
   const net::Results* const results = reply.results();
   if (results == nullptr || results->each.empty()) return {};
   return std::ranges::max_element(results->each, {}, &node::Settled::index)->index;
-}
-
-bool restricts_users(const net::RequestBody& request) {
-  if (const auto* one = std::get_if<net::SessionWrite>(&request)) return may_restrict_users(one->data.bytes);
-  const auto* many = std::get_if<net::SessionWrites>(&request);
-  return many != nullptr && std::ranges::any_of(many->commands.list, may_restrict_users);
-}
-
-// The last entry of a reply whose outcome is that of a change of users which has succeeded. 0: there is none.
-raft::Index last_admitted(const net::Reply& reply) {
-  const auto is_admitted = [](BytesView result) {
-    const auto outcome = kv::decode_revision_outcome(result);
-    return outcome && std::holds_alternative<kv::Admitted>(*outcome);
-  };
-  if (const auto* data = std::get_if<net::Data>(&reply.body))
-    return is_admitted(data->data) ? data->index : raft::Index{};
-  raft::Index last;
-  if (reply.results() == nullptr) return last;
-  for (const node::Settled& one : reply.results()->each) {
-    if (is_admitted(one.result)) last = std::max(last, one.index);
-  }
-  return last;
 }
 
 // The client takes some codes to be about the member that it has asked. Returns true if the other one does not lead.
@@ -62,22 +36,9 @@ bool translate_refusal(net::Reply& reply) {
   return true;
 }
 
-// Otherwise a lease or a session would expire while a step of its renewal waits behind large writes.
-net::Forwarder::Lane lane_for(const net::RequestBody& request, const kv::StoreUsage& state) {
-  const auto is_for_lease = [&state](const auto* body) {
-    return body != nullptr && state.has_revisions && body->data.size() <= renewals_bytes_max &&
-           kv::is_urgent(kv::split_signed(body->data).message);
-  };
-  const bool is_urgent = std::holds_alternative<net::KeepAlive>(request) ||
-                         is_for_lease(std::get_if<net::Query>(&request)) ||
-                         is_for_lease(std::get_if<net::Propose>(&request));
-  return is_urgent ? net::Forwarder::Lane::control : net::Forwarder::Lane::entries;
-}
-
-// The clients of a store see the limits of their own node, whoever leads. Other errors are left to the leader, because
-// this member may lag.
+// Errors other than the size are left to the leader, because this member may lag.
 Result<> admit_here(const Group& group, net::SessionWrite& write) {
-  if (!group.store().has_revisions) return {};
+  if (!group.rules().admits_at_home()) return {};
   const raft::Config& config = group.node().core().config();
   if (write.data.bytes.size() > config.command_bytes_max) return std::unexpected(node::command_is_too_large(config));
   const Result<> admitted = group.node().runner().admit(raft::EntryType::command, write.data.bytes, {});
@@ -120,7 +81,7 @@ void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answ
   }
   const bool is_write = std::holds_alternative<net::SessionWrite>(request.body) ||
                         std::holds_alternative<net::SessionWrites>(request.body);
-  const bool restricts = group.store().has_revisions && restricts_users(request.body);
+  const bool restricts = group.rules().may_restrict(request.body);
   // Null after the last reply, which may overtake an early one that waits for this member.
   auto pass_on = [answer = std::make_shared<Answer>(std::move(answer))](net::Reply&& reply) {
     if (*answer == nullptr) return;
@@ -132,12 +93,14 @@ void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answ
     // An idle group does not notice by itself that its leader is gone while the leader's host lives.
     if (translate_refusal(reply) && member != nullptr) member->node().wake();
     const raft::Index index = is_write ? last_written(reply) : raft::Index{};
-    if (member != nullptr && restricts) member->note_restriction(last_admitted(reply));
+    if (member != nullptr && restricts) member->rules().on_restricted(reply);
     if (member == nullptr || !member->should_await(index)) return pass_on(std::move(reply));
     member->await(index, deadline, [pass_on, reply = std::move(reply)]() mutable { pass_on(std::move(reply)); });
   };
   request.is_of_outsider = request.outsider != nullptr && !request.outsider->may_be_host;
-  const net::Forwarder::Lane lane = lane_for(request.body, group.store());
+  // Otherwise a session would expire while its keep-alive waits behind large writes.
+  const bool is_urgent = std::holds_alternative<net::KeepAlive>(request.body) || group.rules().is_urgent(request.body);
+  const net::Forwarder::Lane lane = is_urgent ? net::Forwarder::Lane::control : net::Forwarder::Lane::entries;
   mesh_->forward(key, *leader, lane, std::move(request), std::move(on_reply));
 }
 

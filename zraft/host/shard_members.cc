@@ -8,7 +8,6 @@
 
 #include "zraft/base/check.h"
 #include "zraft/base/move_only_function.h"
-#include "zraft/host/account_door.h"
 #include "zraft/host/shard.h"
 #include "zraft/net/frame.h"
 #include "zraft/net/peer_mesh.h"
@@ -31,12 +30,7 @@ void fit_snapshots_to_log(node::Node::Options& options) {
   core.log_bytes_retained = std::min(core.log_bytes_retained, core.log_bytes_max / 8);
 }
 
-std::vector<raft::Record> entries_in(const raft::LogWindow& log) {
-  std::vector<raft::Record> entries;
-  for (raft::Index index = log.first(); index <= log.last().index; index = next(index))
-    entries.push_back(log.at(index));
-  return entries;
-}
+std::vector<raft::Record> entries_in(const raft::LogWindow& log) { return log.entries_after(log.base().last.index); }
 
 std::size_t size_of_entries(const std::vector<raft::Record>& entries) {
   std::size_t bytes = 0;
@@ -96,25 +90,23 @@ std::unique_ptr<snapshots::PeerSnapshots> Shard::snapshots_of(const directories:
       std::move(found), random_.fork(), tell);
 }
 
-void Shard::await_root(Group* group, const node::Principal* outsider, MoveOnlyFunction<void(Result<>)> then) {
-  if (group == nullptr || outsider == nullptr || group->trusts(*outsider, options_.name)) return then({});
-  const bool can_judge = group->knows_users() && !group->lacks_restriction();
-  if (!can_judge && outsider->common_name != kv::root_name) return then(std::unexpected(unknown_users()));
-  if (group->store().account_changes == 0) return then({});
-  ask_store(group->node(), *outsider, {.rank = kv::Needs::Rank::root}, seams_.loop.now() + options_.request_timeout,
-            [life = lifetime_.watch(), then = std::move(then)](Result<> may) mutable {
-              if (!life.is_over()) then(std::move(may));
-            });
+void Shard::await_admin(Group* group, const node::Principal* outsider, MoveOnlyFunction<void(Result<>)> then) {
+  auto check = group == nullptr || outsider == nullptr ? nullptr : group->rules().admit_admin(*outsider);
+  if (!check || *check == nullptr) return then(check ? Result<>() : fail(check));
+  (*check)(seams_.loop.now() + options_.request_timeout,
+           [life = lifetime_.watch(), then = std::move(then)](Result<> may) mutable {
+             if (!life.is_over()) then(std::move(may));
+           });
 }
 
 void Shard::open_snapshot(const net::FetchSnapshot& asked, const node::Principal* outsider,
                           snapshots::SnapshotSender::Found found) {
   const auto peer = peers_.find({asked.group, asked.from});
   if (peer != peers_.end() && outsider != nullptr) {
-    return await_root(peer->second.get(), outsider,
-                      [this, asked, found = std::move(found)](const Result<>& may) mutable {
-                        may ? open_snapshot(asked, nullptr, std::move(found)) : found(fail(may));
-                      });
+    return await_admin(peer->second.get(), outsider,
+                       [this, asked, found = std::move(found)](const Result<>& may) mutable {
+                         may ? open_snapshot(asked, nullptr, std::move(found)) : found(fail(may));
+                       });
   }
   if (peer != peers_.end()) {
     if (asked.partial && asked.partial->term == raft::Term{}) peer->second->node().need_snapshot(asked.partial->index);
@@ -159,7 +151,8 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
                      .keys = keys,
                      .room = around_.room,
                      .memory = options_.memory,
-                     .serves_only_peers = options_.serves_only_peers};
+                     .serves_only_peers = options_.serves_only_peers,
+                     .host_name = options_.name};
   Group::Callbacks callbacks{.log_sink = around_.log_sink,
                              .watcher = around_.watcher,
                              .removed = [this, key] { retire(key); },
@@ -393,7 +386,7 @@ void Shard::retire(directories::PeerKey key) {
     }
     retired_[key] = std::move(retired);
     tell_view(removed, std::move(view));
-    save_catalogue(file, [this](const Result<>& saved) {
+    catalogue_saver_->save(file, [this](const Result<>& saved) {
       // A failed save is harmless: if the member runs again after a restart, the group repeats that it was removed.
       if (!saved) say(LogLevel::warning, "cannot write the catalogue: " + saved.error().text);
     });
@@ -409,29 +402,4 @@ void Shard::remember_left(const directories::CatalogueEntry& entry, const raft::
 }
 
 // Saves the changed catalogue file `file`. One save runs at a time; requests that arrive meanwhile share the next save.
-void Shard::save_catalogue(std::uint32_t file, Saved done) {
-  catalogue_changes_.note(file);
-  savers_.push_back(std::move(done));
-  if (!is_saving_) save_once();
-}
-
-void Shard::save_once() {
-  is_saving_ = true;
-  auto saved = std::make_shared<Result<>>();
-  auto changed = std::make_shared<const directories::CatalogueChanges::Encoded>(catalogue_changes_.take(catalogue_));
-  const auto work = [&files = seams_.files, changed, saved] {
-    *saved = directories::CatalogueChanges::write(files, *changed);
-  };
-  auto served = std::exchange(savers_, {});
-  seams_.worker.run(work, [this, life = lifetime_.watch(), changed, saved, served = std::move(served)]() mutable {
-    if (life.is_over()) return;
-    is_saving_ = false;
-    if (!*saved) {
-      for (const auto& [number, bytes] : *changed) catalogue_changes_.note(number);
-    }
-    for (Saved& done : served) done(*saved);
-    if (!savers_.empty() && !is_saving_) save_once();
-  });
-}
-
 }  // namespace zraft::host

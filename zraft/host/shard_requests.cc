@@ -9,9 +9,8 @@
 
 #include "zraft/base/check.h"
 #include "zraft/base/versions.h"
-#include "zraft/host/account_door.h"
 #include "zraft/host/creations.h"
-#include "zraft/host/link_rules.h"
+#include "zraft/host/links/link_rules.h"
 #include "zraft/host/shard.h"
 #include "zraft/net/peer_mesh.h"
 #include "zraft/roles/access.h"
@@ -133,40 +132,10 @@ void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
       asked && outsider != nullptr && !outsider->may_be_host) {
     asked->doomed = {};
   }
-  const bool is_local = is_local_read(request.body);
-  Group* const group = outsider == nullptr && !is_local ? nullptr : member_for(request.body);
-  const bool is_trusted = group == nullptr || outsider == nullptr || group->trusts(*outsider, options_.name);
-  // The store checks the reads that a node sends for its clients too. While authentication is on, root always exists.
-  if (group != nullptr && (outsider == nullptr || outsider->common_name != kv::root_name)) {
-    const bool needs_users = is_local || (!is_trusted && !is_open_to_all(request.body));
-    const bool has_certificate = !is_trusted && !(outsider->names.empty() && outsider->common_name.empty());
-    // A write is sent on to the leader, and reads are checked where they are served.
-    if (needs_users && !is_for_member(request.body) && group->lacks_restriction()) {
-      return answer(reply_of(unknown_users()));
-    }
-    if ((needs_users && !group->knows_users()) || (is_local && has_certificate && group->is_joining())) {
-      return answer(reply_of(unknown_users()));
-    }
-  }
-  if (!is_trusted) {
-    const auto needs = sign_for_store(group->store(), *outsider, request.body);
-    if (!needs) return answer(reply_of(needs.error()));
-    if (*needs) {
-      const bool ends_member =
-          std::holds_alternative<net::DestroyPeer>(request.body) || std::holds_alternative<net::UndoPeer>(request.body);
-      auto go_on = [this, life = lifetime_.watch(), request = std::move(request), answer = std::move(answer),
-                    link](const Result<>& may) mutable {
-        if (life.is_over()) return;
-        may ? serve(std::move(request), std::move(answer), link) : answer(reply_of(may.error()));
-      };
-      if (!ends_member) return ask_store(group->node(), *outsider, **needs, deadline, std::move(go_on));
-      // The member answers within its turn, which it must outlive. Other requests go on at once, so that no change of
-      // the rights comes between the check and a watch.
-      return ask_store(group->node(), *outsider, **needs, deadline,
-                       [&loop = seams_.loop, go_on = std::move(go_on)](Result<> may) mutable {
-                         loop.post([go_on = std::move(go_on), may = std::move(may)]() mutable { go_on(may); });
-                       });
-    }
+  if (Group* group = outsider == nullptr && !is_local_read(request.body) ? nullptr : member_for(request.body)) {
+    auto check = group->rules().admit(outsider.get(), request.body);
+    if (!check) return answer(reply_of(check.error()));
+    if (*check != nullptr) return serve_after(std::move(*check), std::move(request), deadline, std::move(answer), link);
   }
   std::visit(
       [&](auto& body) {
@@ -179,6 +148,23 @@ void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
         }
       },
       request.body);
+}
+
+// The member answers within its turn, which it must outlive. Other requests go on at once, so that no change of the
+// rights comes between the check and a watch.
+void Shard::serve_after(MachineRules::Check check, net::Request request, Instant deadline, Answer answer,
+                        std::uint64_t link) {
+  const bool ends_member =
+      std::holds_alternative<net::DestroyPeer>(request.body) || std::holds_alternative<net::UndoPeer>(request.body);
+  auto go_on = [this, life = lifetime_.watch(), request = std::move(request), answer = std::move(answer),
+                link](const Result<>& may) mutable {
+    if (life.is_over()) return;
+    may ? serve(std::move(request), std::move(answer), link) : answer(reply_of(may.error()));
+  };
+  if (!ends_member) return check(deadline, std::move(go_on));
+  check(deadline, [&loop = seams_.loop, go_on = std::move(go_on)](Result<> may) mutable {
+    loop.post([go_on = std::move(go_on), may = std::move(may)]() mutable { go_on(may); });
+  });
 }
 
 // If several members of a group are here, prefers the leader, and then the one with the latest term. Another one may
@@ -287,8 +273,8 @@ void Shard::on(net::Query&& body, Instant deadline, Answer answer) {
     body.consistency = net::Consistency::follower;
   }
   const node::ReadMode mode = mode_of(body.consistency);
-  if (group->lacks_restriction() && (mode == node::ReadMode::stale || mode == node::ReadMode::bounded)) {
-    return answer(reply_of(unknown_users()));
+  if (mode == node::ReadMode::stale || mode == node::ReadMode::bounded) {
+    if (const Result<> may = group->rules().check_local_read(); !may) return answer(reply_of(may.error()));
   }
   group->node().query(std::move(body.data), mode, deadline, reply_later(*group, std::move(answer)),
                       Duration::milliseconds(body.staleness_max_ms), body.after, std::move(body.is_abandoned));
@@ -303,7 +289,7 @@ void Shard::read_barrier(const std::string& name, Duration timeout, Answer answe
 void Shard::on(net::QueryChanges&& body, Instant deadline, Answer answer) {
   Group* group = find(body.group);
   if (group == nullptr) return answer(refusal(body.group));
-  if (group->lacks_restriction()) return answer(reply_of(unknown_users()));
+  if (const Result<> may = group->rules().check_local_read(); !may) return answer(reply_of(may.error()));
   group->query_changes(body.after, std::move(body.data), deadline, reply_later(*group, std::move(answer)));
 }
 
@@ -573,7 +559,7 @@ void Shard::on(net::OpenSession&& body, Instant deadline, Answer answer) {
 void Shard::on(net::SessionWrite&& body, Instant deadline, Answer answer) {
   Group* group = find(body.group);
   if (group == nullptr) return answer(refusal(body.group));
-  const bool is_admitted = body.is_admitted && group->store().has_revisions;
+  const bool is_admitted = body.is_admitted && group->rules().admits_at_home();
   if (const Result<> fits = is_admitted ? check_carriage(body.data.bytes.size()) : Result<>(); !fits) {
     return answer(reply_of(fits.error()));
   }
@@ -585,12 +571,13 @@ void Shard::on(net::SessionWrites&& body, Instant deadline, Answer answer) {
   if (group == nullptr) return answer(refusal(body.group));
   const auto limit = group->limit_of(std::move(body.client));
   if (!limit) return answer(reply_of(limit.error()));
-  auto [entries, sizes] = session::encode_all(write_of(body), body.commands.list, *limit);
+  raft::Batch batch = session::batch_of(write_of(body), std::move(body.commands), *limit);
+  batch.shares_records = group->shared_machine()->version() >= versions::v13;
   // A machine that syncs stores the newest unacknowledged answers with each batch.
   if (group->shared_machine()->version() >= versions::v11 && !group->node().saver().can_sync()) {
     answer = with_window(std::move(answer));
   }
-  group->writes().propose_all(raft::EntryType::session, std::move(entries), std::move(sizes), deadline,
+  group->writes().propose_all(raft::EntryType::session, std::move(batch), deadline,
                               reply_later(*group, std::move(answer)));
 }
 
@@ -648,10 +635,10 @@ void Shard::unwatch(const std::string& group, session::WatchId watch) {
 // --- creations ---
 
 void Shard::restore(const net::RestorePeer& body, const node::Principal* outsider, Fetch fetch, Answer answer) {
-  await_root(member_for(body), outsider,
-             [this, body, fetch = std::move(fetch), answer = std::move(answer)](const Result<>& may) mutable {
-               may ? creations_->restore(body, std::move(fetch), std::move(answer)) : answer(reply_of(may.error()));
-             });
+  await_admin(member_for(body), outsider,
+              [this, body, fetch = std::move(fetch), answer = std::move(answer)](const Result<>& may) mutable {
+                may ? creations_->restore(body, std::move(fetch), std::move(answer)) : answer(reply_of(may.error()));
+              });
 }
 
 std::set<raft::GroupId> Shard::ids_of(const std::string& group) const {

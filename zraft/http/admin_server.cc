@@ -18,7 +18,9 @@
 #include "zraft/client/json.h"
 #include "zraft/client/leader_lines.h"
 #include "zraft/host/embedded_access.h"
-#include "zraft/host/embedded_network.h"
+#include "zraft/host/embed.h"
+#include "zraft/host/local/local_route.h"
+#include "zraft/net/tcp_network.h"
 #include "zraft/http/api.h"
 #include "zraft/http/host_load.h"
 #include "zraft/http/http_server.h"
@@ -54,12 +56,13 @@ std::vector<DiskSpace> space_of(const std::vector<std::string>& directories) {
 }
 
 // Of clients that reach the node without a socket.
-client::Settings settings_of(host::EmbeddedHost& host, Duration election_timeout) {
+client::Settings settings_of(host::EmbeddedHost& host, node::Loop& loop, Duration election_timeout) {
   return {.hosts = {host.address()},
           .group = "",
           .attempt_timeout = client::patience_for(election_timeout),
           .loaded_tls = host.tls(),
-          .origin = net::Origin::front_end};
+          .origin = net::Origin::front_end,
+          .local_node = std::make_shared<host::LocalRoute>(host.port(), loop, net::Origin::front_end)};
 }
 
 }  // namespace
@@ -92,11 +95,12 @@ struct AdminServer::State {
   const RecentLog& log;
   const std::unique_ptr<HttpServer> server;
   net::EventLoop& loop = server->loop();
-  host::EmbeddedNetwork network{host, loop};
+  net::TcpNetwork network{loop, host.network_settings()};
+  const client::Settings settings = settings_of(host, loop, options.election_timeout);
   host::EmbeddedAccess access{host, loop};
   Random random{net::seed_of_the_system()};
-  GroupRequests all{loop, network, settings_of(host, options.election_timeout), random.fork()};  // all groups
-  Groups groups{loop, network, settings_of(host, options.election_timeout), random.fork(),
+  GroupRequests all{loop, network, settings, random.fork()};  // all groups
+  Groups groups{loop, network, settings, random.fork(),
                 [this](const CallPtr& call, net::RequestBody wanted, auto then) {
                   authorise(call, std::move(wanted), std::move(then));
                 }};

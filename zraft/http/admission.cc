@@ -10,7 +10,7 @@ namespace zraft::http {
 namespace {
 
 constexpr std::size_t tiny_request_bytes = 512;                  // the memory of its call includes it
-constexpr Duration admission_pause = Duration::milliseconds(1);  // polling interval while requests wait
+constexpr Duration admission_pause = Duration::milliseconds(1);  // see node::RoomWaiter
 constexpr Duration patience = Duration::seconds(4);              // with a silent request
 constexpr std::size_t socket_bytes = std::size_t{128} << 10;     // Linux's default buffer for receiving
 
@@ -21,6 +21,12 @@ std::size_t running_max_of(const node::MemoryAccount* account) {
 }
 
 }  // namespace
+
+Admission::Admission(node::Loop& loop, const node::Allowance& bytes, const node::Allowance& waiting)
+    : loop_(loop),
+      bytes_(bytes),
+      waiting_bytes_(waiting),
+      waiter_(loop, admission_pause, [this] { retry_waiting(); }) {}
 
 bool Admission::Ticket::may_go_on(Duration interval) {
   running_.set(0);
@@ -48,23 +54,28 @@ node::Allowance::Share Admission::take_for_socket(std::size_t request_bytes) con
 
 void Admission::await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry) {
   last_turn = std::max(last_turn, turn_) + 1;
-  waiting_.emplace(last_turn, std::move(retry));
-  if (timer_ == node::TimerId{}) retry_later();
+  const auto added = waiting_.emplace(last_turn, std::move(retry));
+  if (added == waiting_.begin()) bytes_.room()->notify();  // it may fit, unlike the one that it has passed
+  wait_for_room();
 }
 
-void Admission::retry_later() {
-  timer_ = loop_.wake_at(loop_.now() + admission_pause, [this] {
-    is_retrying_ = true;
-    while (has_waiting()) {
-      const auto first = waiting_.begin();
-      if (!first->second()) break;
-      turn_ = first->first;
-      waiting_.erase(first);
-    }
-    is_retrying_ = false;
-    timer_ = {};
-    if (has_waiting()) retry_later();
-  });
+// The first request may also end without getting memory, and must not hold up the others then.
+void Admission::wait_for_room() {
+  waiter_.wait_until(loop_.now() + patience / 8);
+  waiter_.wait(bytes_.room());
+  waiter_.wait(running_.room());
+}
+
+void Admission::retry_waiting() {
+  is_retrying_ = true;
+  while (has_waiting()) {
+    const auto first = waiting_.begin();
+    if (!first->second()) break;
+    turn_ = first->first;
+    waiting_.erase(first);
+  }
+  is_retrying_ = false;
+  if (has_waiting()) wait_for_room();
 }
 
 }  // namespace zraft::http

@@ -43,9 +43,8 @@ class Admission {
   };
 
   // `waiting`: for the sockets of requests that wait.
-  Admission(node::Loop& loop, const node::Allowance& bytes, const node::Allowance& waiting = {})
-      : loop_(loop), bytes_(bytes), waiting_bytes_(waiting) {}
-  ~Admission() { loop_.cancel(timer_); }
+  Admission(node::Loop& loop, const node::Allowance& bytes, const node::Allowance& waiting = {});
+  ~Admission() = default;
   Admission(const Admission&) = delete;
   Admission& operator=(const Admission&) = delete;
 
@@ -55,13 +54,15 @@ class Admission {
   [[nodiscard]] std::shared_ptr<Ticket> take(std::size_t request_bytes) const;
   // The memory that the kernel needs while a socket is not read. Null: there is none, so refuse the request.
   [[nodiscard]] node::Allowance::Share take_for_socket(std::size_t request_bytes) const;
-  // Calls `retry` in its turn, and again until it returns true. `retry` may call admit(). `last_turn`: of the
+  // Calls `retry` in its turn, and again whenever memory is freed, until it returns true.
+  // `retry` may call admit(). `last_turn`: of the
   // connection, 0 at first.
   void await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry);
   [[nodiscard]] bool has_waiting() const { return !waiting_.empty(); }
 
  private:
-  void retry_later();
+  void wait_for_room();
+  void retry_waiting();
 
   node::Loop& loop_;
   const node::Allowance bytes_;
@@ -70,7 +71,7 @@ class Admission {
   std::uint64_t turn_ = 0;                                          // of the last request that has stopped waiting
   std::multimap<std::uint64_t, MoveOnlyFunction<bool()>> waiting_;  // by turn
   bool is_retrying_ = false;
-  node::TimerId timer_;
+  node::RoomWaiter waiter_;
 };
 
 }  // namespace zraft::http

@@ -45,6 +45,10 @@ struct Limits {
   bool needs_host = true;                         // refuses HTTP/1.1 without the header Host
 
   [[nodiscard]] std::size_t unread_bytes_max() const { return (unread_bytes ? *unread_bytes : memory_bytes).size(); }
+  // Is notified when a client has taken a part of its answers, and when Outlet::has_room() may have become true.
+  [[nodiscard]] const std::shared_ptr<node::RoomSignal>& room_for_answers() const {
+    return (unread_bytes ? *unread_bytes : memory_bytes).room();
+  }
 };
 
 struct HttpRequest {

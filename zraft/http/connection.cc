@@ -106,6 +106,7 @@ bool Connection::fill() {
   if (out.empty()) return false;
   if (out.size() > control_bytes_max) stalled_ = {};
   written_bytes_ += out.size();
+  all_.application().limits().room_for_answers()->notify();
   queue().push(std::move(out));
   return true;
 }

@@ -33,7 +33,10 @@ class Connections : public std::enable_shared_from_this<Connections> {
   void remove(const Connection& connection);
   [[nodiscard]] std::size_t write_size() const;  // bytes that a connection may put into its queue at once
   [[nodiscard]] std::size_t unread_bytes() const { return unread_bytes_; }
-  void count_unread(std::size_t before, std::size_t now) { unread_charge_.set_roughly(unread_bytes_ += now - before); }
+  void count_unread(std::size_t before, std::size_t now) {
+    unread_charge_.set_roughly(unread_bytes_ += now - before);
+    if (now < before) room_->notify();
+  }
   void log(const std::string& text);  // logs at most once in each check interval
 
  private:
@@ -52,6 +55,7 @@ class Connections : public std::enable_shared_from_this<Connections> {
   std::vector<std::shared_ptr<Connection>> connections_;
   std::vector<Connection*> spares_;  // those of `connections_` that are above the limit, oldest first
   std::size_t unread_bytes_ = 0;
+  const std::shared_ptr<node::RoomSignal> room_ = application_->limits().room_for_answers();
   node::Allowance::Charge unread_charge_{application_->limits().unread_bytes.value_or(node::Allowance())};
   Instant quiet_until_;
   node::TimerId timer_;

@@ -14,9 +14,9 @@
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/client/async_admin.h"
-#include "zraft/client/exactly_once.h"
 #include "zraft/client/kv_client.h"
 #include "zraft/client/watches.h"
+#include "zraft/client/writes/proposer.h"
 #include "zraft/http/call.h"
 #include "zraft/roles/role_followers.h"
 
@@ -57,7 +57,7 @@ class GroupRequests {
   node::Loop& loop_;
   Random random_;
   client::AsyncClient client_;
-  client::ExactlyOnce writes_;
+  client::Proposer writes_;
   client::Watches watches_;
   client::StatusReader members_;
   bool is_store_ = false;

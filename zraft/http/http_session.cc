@@ -23,7 +23,7 @@ Result<Bytes> data_of(client::Repeated answer) {
     error = {Code::timeout_unknown_outcome, answer.host + " sent an invalid answer to a write"};
   }
   // The error concerns only the last attempt. An earlier attempt may have applied the write.
-  if (answer.is_in_doubt && error.code != Code::timeout_unknown_outcome) {
+  if (answer.is_outcome_unknown && error.code != Code::timeout_unknown_outcome) {
     return fail(Code::timeout_unknown_outcome, "the write may have been applied; the last answer was: " + error.text);
   }
   return std::unexpected(std::move(error));

@@ -33,11 +33,21 @@ namespace {
 constexpr int events_per_turn = 256;
 // A task often posts another one. Running both in the same turn saves a system call. The limit lets sockets and timers
 // have their turn when tasks post each other without end.
-constexpr int rounds_per_turn = 4;
+constexpr int rounds_per_turn = 8;
 constexpr std::size_t spare_tasks_max = 4'096;
 // After this time the loop looks at the sockets again, however many timers and tasks are left. With thousands of
 // groups, it would otherwise take other hosts for lost whose heartbeats have arrived.
 constexpr Duration turn_max = Duration::milliseconds(5);
+constexpr std::size_t spare_timers_max = 64;
+
+thread_local const void* running_loop = nullptr;  // the one that this thread runs
+
+// It moves in steps of a few milliseconds, and reading it takes a fifth of the time.
+Instant read_coarse_clock() {
+  timespec time{};
+  static_cast<void>(::clock_gettime(CLOCK_MONOTONIC_COARSE, &time));
+  return {std::int64_t{time.tv_sec} * 1'000'000'000 + time.tv_nsec};
+}
 
 std::unexpected<Error> failed(const std::string& what) {
   return fail(Code::io, what + ": " + std::system_category().message(errno));
@@ -74,6 +84,7 @@ void write_signal(int signal) {
 
 struct EventLoop::Impl {
   using TimerKey = std::pair<Instant, std::uint64_t>;
+  using Timers = std::map<TimerKey, node::Task>;
 
   // The address of a running function must not change, so it is kept behind a pointer.
   struct Watch {
@@ -91,8 +102,11 @@ struct EventLoop::Impl {
   void run_ready();
   void destroy_forgotten();
   [[nodiscard]] int milliseconds_to_wait();
-  void run_timers(Instant end);
-  bool run_posted(Instant end);
+  void run_timers();
+  void run_posted();
+  void take_inbox();
+  [[nodiscard]] bool is_over(Instant end) const { return is_stopped || end < read_coarse_clock(); }
+  void keep(Timers::node_type timer);
   [[nodiscard]] bool control(int operation, int descriptor, std::uint32_t events);
   void read_signals();
   void destroy_tasks();
@@ -103,13 +117,18 @@ struct EventLoop::Impl {
   std::array<int, 2> signals{-1, -1};  // a pipe
   std::atomic<bool> is_stopped = false;
 
-  std::mutex mutex;  // guards the next two members
-  std::vector<node::Task> inbox;
-  bool is_asleep = false;
+  std::mutex mutex;               // guards `inbox`
+  std::vector<node::Task> inbox;  // from other threads
+  // Each side sets its flag before it reads the other one, so no task is left in the inbox of a loop that sleeps.
+  std::atomic<bool> has_inbox = false;
+  std::atomic<bool> is_asleep = false;
 
-  std::vector<node::Task> taken;  // from the inbox; when all have run, its memory serves the next inbox
+  std::vector<node::Task> posted;
+  std::vector<node::Task> taken;  // from `posted`; when all have run, the two change places
   std::size_t next_taken = 0;
-  std::map<TimerKey, node::Task> timers;
+  Instant time;  // at the start of the turn
+  Timers timers;
+  std::vector<Timers::node_type> spare_timers;  // without tasks
   std::uint64_t last_timer = 0;
 
   // By descriptor. A descriptor can be closed, and its number used again, while an event for it is waiting. So events
@@ -143,9 +162,9 @@ Result<> EventLoop::Impl::open() {
 }
 
 int EventLoop::Impl::milliseconds_to_wait() {
-  const std::lock_guard lock(mutex);
-  is_asleep = taken.empty() && inbox.empty() && !is_stopped;
-  if (!is_asleep) return 0;
+  if (!taken.empty() || !posted.empty() || has_inbox) return 0;
+  is_asleep = true;
+  if (has_inbox || is_stopped) return 0;
   if (timers.empty()) return -1;
   constexpr std::int64_t longest = std::numeric_limits<int>::max();
   const Duration left = timers.begin()->first.first - read_clock() + Duration::nanoseconds(999'999);  // rounded up
@@ -157,10 +176,8 @@ void EventLoop::Impl::run_ready() {
   const int count = ::epoll_wait(epoll, events.data(), events_per_turn, milliseconds_to_wait());
   // The kernel interrupts the wait to complete an operation of io_uring. Another wait would only return at once.
   const bool is_interrupted = count < 0 && errno == EINTR;
-  {
-    const std::lock_guard lock(mutex);
-    is_asleep = false;
-  }
+  is_asleep.store(false, std::memory_order_relaxed);
+  time = read_clock();
   destroy_forgotten();
   if (is_interrupted && ring >= 0 && !is_stopped) (*watches[static_cast<std::size_t>(ring)].ready)();
   for (int at = 0; at < count && !is_stopped; ++at) {
@@ -179,36 +196,59 @@ void EventLoop::Impl::destroy_forgotten() {
   while (!forgotten.empty()) const auto destroyed = std::exchange(forgotten, {});
 }
 
-void EventLoop::Impl::run_timers(Instant end) {
-  if (timers.empty()) return;
-  const Instant now = read_clock();
-  // Only timers that exist and have expired by now. A task can set a timer in the past; it runs in the next turn, so
-  // the loop stays responsive.
+// Only timers that exist and have expired by now. A task can set a timer in the past; it runs in the next turn, so the
+// loop stays responsive.
+void EventLoop::Impl::run_timers() {
+  const Instant now = time;
+  if (timers.empty() || now < timers.begin()->first.first) return;
+  const Instant end = read_coarse_clock() + turn_max;
   const std::uint64_t last_old = last_timer;
-  for (auto next = timers.begin(); next != timers.end() && next->first.first <= now;) {
-    if (is_stopped || end < EventLoop::read_clock()) return;
+  for (auto next = timers.begin(); next != timers.end() && next->first.first <= now && !is_over(end);) {
     const TimerKey key = next->first;
-    if (key.second <= last_old) timers.extract(next).mapped()();
+    if (key.second <= last_old) {
+      Timers::node_type timer = timers.extract(next);
+      timer.mapped()();
+      keep(std::move(timer));
+    }
     next = timers.upper_bound(key);  // the task may have cancelled others
   }
 }
 
-// Returns false if there was nothing to run, or the time is up. The remaining tasks stay until the next turn; those of
-// a stopped loop until it is destroyed, because other objects may still refer to what they own.
-bool EventLoop::Impl::run_posted(Instant end) {
-  if (taken.empty()) {
-    const std::lock_guard lock(mutex);
-    if (inbox.empty()) return false;
-    taken.swap(inbox);
+// The destructor of the task may call the loop.
+void EventLoop::Impl::keep(Timers::node_type timer) {
+  timer.mapped() = nullptr;
+  if (spare_timers.size() < spare_timers_max) spare_timers.push_back(std::move(timer));
+}
+
+// The tasks of other threads were posted before any that this thread posts from now on.
+void EventLoop::Impl::take_inbox() {
+  if (!has_inbox.load(std::memory_order_acquire)) return;
+  const std::lock_guard lock(mutex);
+  has_inbox.store(false, std::memory_order_relaxed);
+  if (posted.empty()) return posted.swap(inbox);
+  std::ranges::move(inbox, std::back_inserter(posted));
+  inbox.clear();
+  if (inbox.capacity() > spare_tasks_max) inbox.shrink_to_fit();
+}
+
+// When the time is up, the remaining tasks stay until the next turn. Those of a stopped loop stay until it is
+// destroyed, because other objects may still refer to what they own.
+void EventLoop::Impl::run_posted() {
+  const Instant end = read_coarse_clock() + turn_max;
+  for (int round = 0; round < rounds_per_turn; ++round) {
+    if (taken.empty()) {
+      take_inbox();
+      if (posted.empty()) return;
+      taken.swap(posted);
+    }
+    while (next_taken < taken.size()) {
+      if (is_over(end)) return;
+      std::exchange(taken[next_taken++], nullptr)();
+    }
+    next_taken = 0;
+    taken.clear();
+    if (taken.capacity() > spare_tasks_max) taken.shrink_to_fit();
   }
-  while (next_taken < taken.size()) {
-    if (is_stopped || end < EventLoop::read_clock()) return false;
-    std::exchange(taken[next_taken++], nullptr)();
-  }
-  next_taken = 0;
-  taken.clear();
-  if (taken.capacity() > spare_tasks_max) taken.shrink_to_fit();
-  return true;
 }
 
 bool EventLoop::Impl::control(int operation, int descriptor, std::uint32_t events) {
@@ -226,11 +266,8 @@ void EventLoop::Impl::read_signals() {
 void EventLoop::Impl::destroy_tasks() {
   taken.clear();
   for (;;) {
-    std::vector<node::Task> tasks;
-    {
-      const std::lock_guard lock(mutex);
-      tasks.swap(inbox);
-    }
+    take_inbox();
+    const auto tasks = std::exchange(posted, {});
     const auto old_timers = std::exchange(timers, {});
     if (!tasks.empty() || !old_timers.empty()) continue;
     if (forgotten.empty() && watches.empty() && on_signal == nullptr) return;
@@ -251,13 +288,13 @@ Result<std::unique_ptr<EventLoop>> EventLoop::open() {
 EventLoop::~EventLoop() { impl_->destroy_tasks(); }
 
 void EventLoop::run() {
+  const void* const outer = std::exchange(running_loop, this);
   while (!impl_->is_stopped) {
     impl_->run_ready();
-    impl_->run_timers(EventLoop::read_clock() + turn_max);
-    const Instant end = EventLoop::read_clock() + turn_max;
-    for (int round = 0; round < rounds_per_turn && impl_->run_posted(end); ++round) {
-    }
+    impl_->run_timers();
+    impl_->run_posted();
   }
+  running_loop = outer;
 }
 
 void EventLoop::stop() {
@@ -275,21 +312,39 @@ Instant EventLoop::read_clock() {
   return {std::int64_t{time.tv_sec} * 1'000'000'000 + time.tv_nsec};
 }
 
+Instant EventLoop::turn_time() const { return running_loop == this ? impl_->time : read_clock(); }
+
+// The mutex is held until the loop is woken, because the task may end the life of the loop.
 void EventLoop::post(node::Task task) {
+  if (running_loop == this) {
+    impl_->take_inbox();
+    impl_->posted.push_back(std::move(task));
+    return;
+  }
   const std::lock_guard lock(impl_->mutex);
   impl_->inbox.push_back(std::move(task));
-  if (std::exchange(impl_->is_asleep, false)) impl_->wake();
+  if (impl_->inbox.size() > 1) return;
+  impl_->has_inbox = true;
+  if (impl_->is_asleep) impl_->wake();
 }
 
 node::TimerId EventLoop::wake_at(Instant when, node::Task task) {
-  const std::uint64_t id = ++impl_->last_timer;
-  impl_->timers.emplace(Impl::TimerKey{when, id}, std::move(task));
-  return {.value = id, .when = when};
+  const Impl::TimerKey key{when, ++impl_->last_timer};
+  if (impl_->spare_timers.empty()) {
+    impl_->timers.emplace(key, std::move(task));
+  } else {
+    Impl::Timers::node_type timer = std::move(impl_->spare_timers.back());
+    impl_->spare_timers.pop_back();
+    timer.key() = key;
+    timer.mapped() = std::move(task);
+    impl_->timers.insert(std::move(timer));
+  }
+  return {.value = key.second, .when = when};
 }
 
 void EventLoop::cancel(node::TimerId timer) {
-  // Removed from the map first, because the destructor of the task may call this object.
-  const auto cancelled = impl_->timers.extract({timer.when, timer.value});
+  if (timer.value == 0) return;
+  if (auto cancelled = impl_->timers.extract({timer.when, timer.value})) impl_->keep(std::move(cancelled));
 }
 
 bool EventLoop::on_readable(int descriptor, std::function<void()> ready) {

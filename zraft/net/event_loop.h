@@ -2,9 +2,9 @@
 //
 // The event loop of real programs, on one thread that calls run(). It waits with epoll(7). Each turn has three steps:
 // callbacks of descriptors that are ready, expired timers, posted tasks. Posting a task on the loop's thread and
-// moving a timer need no system call.
+// moving a timer need neither a lock nor a system call.
 //
-// Tasks of one thread run in the order in which they were posted. Expired timers run in the order of their times.
+// Tasks run in the order in which they were posted. Expired timers run in the order of their times.
 // Tasks run only inside run(); the remaining ones are destroyed with the loop.
 //
 // post() and stop() are thread-safe. All other functions may be called only on the loop's thread, or while the loop
@@ -33,6 +33,7 @@ class EventLoop final : public node::Loop {
   void stop();  // may be called on any thread. Tasks that are already posted may not run
 
   [[nodiscard]] Instant now() const override { return read_clock(); }
+  [[nodiscard]] Instant turn_time() const override;
   [[nodiscard]] static Instant read_clock();  // for code without a loop. Thread-safe
   void post(node::Task task) override;
   node::TimerId wake_at(Instant when, node::Task task) override;  // runs up to a millisecond later

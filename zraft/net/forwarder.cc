@@ -71,11 +71,16 @@ void Forwarder::pass_on(std::uint64_t id, Held request) {
 }
 
 void Forwarder::release() {
+  loop_.cancel(std::exchange(timer_, {}));
   while (!held_.empty()) {
     auto next = held_.lower_bound(id_of(turn_bytes_ < backlog_max ? turn_ : turn_ + 1, 0));
     if (next == held_.end()) next = held_.begin();
     const bool is_late = next->second.deadline <= loop_.now();
-    if (!is_late && is_behind(*next->second.link)) break;
+    if (!is_late && is_behind(*next->second.link)) {
+      if (next->second.deadline != Instant::never())
+        timer_ = loop_.wake_at(next->second.deadline, [this] { release(); });
+      return;
+    }
     auto request = held_.extract(next);
     held_bytes_ -= request.mapped().body.size();
     if (is_late) {
@@ -87,11 +92,6 @@ void Forwarder::release() {
     turn_bytes_ += request.mapped().body.size();
     pass_on(request.key(), std::move(request.mapped()));
   }
-  if (held_.empty() || timer_ != node::TimerId{}) return;
-  timer_ = loop_.wake_at(loop_.now() + pause_while_behind, [this] {
-    timer_ = {};
-    release();
-  });
 }
 
 // An answer may send or end other requests, so it is outside of the list while it runs.
@@ -110,6 +110,7 @@ Result<> Forwarder::take(const SharedBytes& body) {
 
 void Forwarder::give_up(Sender sender, const std::string& why) {
   end(id_of(sender, 0), id_of(sender, UINT32_MAX), why);
+  release();
 }
 
 void Forwarder::AsClient::on_frame(node::FrameKind kind, const SharedBytes& body) {

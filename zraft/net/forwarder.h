@@ -31,7 +31,6 @@ class Forwarder {
   enum class Lane : std::uint8_t { entries, control };  // control: only for small requests that must not wait
 
   static constexpr std::size_t backlog_max = std::size_t{512} << 10;  // a link with a longer queue is behind
-  static constexpr Duration pause_while_behind = Duration::milliseconds(2);
 
   // Requires: the loop and the network outlive this object.
   Forwarder(node::Loop& loop, node::Network& network, std::string address, std::size_t queue_bytes_max)
@@ -48,6 +47,7 @@ class Forwarder {
   void send(Sender sender, Lane lane, Request&& request, Answer answer);
   // Call with the replies that arrive on the link. Errors: corrupt.
   [[nodiscard]] Result<> take(const SharedBytes& body);
+  void release();  // call it when a link has sent something
   // Ends the requests of this member with timeout_unknown_outcome, in a later task.
   void give_up(Sender sender, const std::string& why);
 
@@ -67,6 +67,7 @@ class Forwarder {
   struct AsClient final : node::LinkHandler {
     explicit AsClient(Forwarder& its_owner) : owner(its_owner) {}
     void on_frame(node::FrameKind kind, const SharedBytes& body) override;
+    void on_sent() override { owner.release(); }
     void on_closed(const Error& why) override;
 
     Forwarder& owner;
@@ -76,7 +77,6 @@ class Forwarder {
   [[nodiscard]] node::Link& link_for(const Request& request, Lane lane);
   [[nodiscard]] bool is_behind(const node::Link& link) const;
   void pass_on(std::uint64_t id, Held request);
-  void release();
   void end(std::uint64_t first, std::uint64_t last, const std::string& why);
   void refuse(Answer answer, Error why);
 
@@ -95,7 +95,7 @@ class Forwarder {
   std::size_t held_bytes_ = 0;
   Sender turn_ = 0;
   std::size_t turn_bytes_ = 0;  // that this sender has passed in its turn
-  node::TimerId timer_;
+  node::TimerId timer_;         // for the deadline of the request whose turn it is
   std::uint32_t last_number_ = 0;
 };
 

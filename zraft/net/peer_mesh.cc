@@ -122,6 +122,7 @@ class PeerMesh::HostLink {
   struct Lane final : node::LinkHandler {
     explicit Lane(HostLink& its_owner) : owner(its_owner) {}
     void on_frame(node::FrameKind kind, const SharedBytes& body) override { owner.on_frame(*this, kind, body); }
+    void on_sent() override { owner.forwarder_.release(); }
     void on_closed(const Error& why) override { owner.pause(why); }
     void send_shared();
 

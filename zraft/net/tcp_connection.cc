@@ -151,23 +151,23 @@ void TcpConnection::read_soon() {
   if (shared_->to_read.size() == 1) shared_->loop.post([shared = shared_] { read_together(*shared); });
 }
 
-// Takes the next open connections from `waiting`, as many as can share one system call.
-std::vector<std::shared_ptr<TcpConnection>> TcpConnection::take_some(
-    std::span<const std::weak_ptr<TcpConnection>>& waiting) {
-  std::vector<std::shared_ptr<TcpConnection>> taken;
-  while (!waiting.empty() && taken.size() < TcpCalls::calls_max) {
-    auto connection = waiting.front().lock();
-    if (connection && connection->is_open()) taken.push_back(std::move(connection));
-    waiting = waiting.subspan(1);
+// Takes the next open connections that are being served, as many as can share one system call. Returns false at the
+// end.
+bool TcpConnection::take_some(TcpConnections& shared, std::size_t& next) {
+  shared.taken.clear();
+  for (; next < shared.serving.size() && shared.taken.size() < TcpCalls::calls_max; ++next) {
+    auto connection = shared.serving[next].lock();
+    if (connection && connection->is_open()) shared.taken.push_back(std::move(connection));
   }
-  return taken;
+  if (shared.taken.empty()) shared.serving.clear();
+  return !shared.taken.empty();
 }
 
 void TcpConnection::flush_together(TcpConnections& shared) {
-  const auto all = std::exchange(shared.to_flush, {});
-  for (std::span<const std::weak_ptr<TcpConnection>> waiting = all; !waiting.empty();) {
-    const auto connections = take_some(waiting);
-    std::vector<TcpConnection*> senders;
+  shared.serving.swap(shared.to_flush);
+  const auto& connections = shared.taken;
+  std::vector<TcpConnection*>& senders = shared.senders;
+  for (std::size_t next = 0; take_some(shared, next); senders.clear()) {
     for (const auto& one : connections) {
       if (one->prepare_send()) senders.push_back(one.get());
     }
@@ -183,9 +183,9 @@ void TcpConnection::flush_together(TcpConnections& shared) {
 }
 
 void TcpConnection::read_together(TcpConnections& shared) {
-  const auto all = std::exchange(shared.to_read, {});
-  for (std::span<const std::weak_ptr<TcpConnection>> waiting = all; !waiting.empty();) {
-    const auto connections = take_some(waiting);
+  shared.serving.swap(shared.to_read);
+  const auto& connections = shared.taken;
+  for (std::size_t next = 0; take_some(shared, next);) {
     for (const auto& one : connections) one->is_read_wanted_ = false;
     if (connections.size() == 1) {
       static_cast<void>(connections.front()->read());
@@ -241,17 +241,19 @@ void TcpConnection::flush() {
   }
   count_memory();
   watch_delivery();
-  if (written && !*written) {
-    is_waiting_to_write_ = true;
-    return shared_->loop.report_ready(socket_, wants_input(), true);
-  }
-  if (written) {
-    if (queue_.is_empty()) return on_all_sent();
-    if (tls_ == nullptr || tls_->is_ready()) flush_soon();
+  if (!written) {  // before closing, reads the data that the other side has already sent
+    if (read()) close({Code::io, "the connection to " + remote_ + " failed: " + written.error().text});
     return;
   }
-  // The write has failed. Before closing, reads the data that the other side has already sent.
-  if (read()) close({Code::io, "the connection to " + remote_ + " failed: " + written.error().text});
+  if (!*written) {
+    is_waiting_to_write_ = true;
+    shared_->loop.report_ready(socket_, wants_input(), true);
+  } else if (queue_.is_empty()) {
+    on_all_sent();
+  } else if (tls_ == nullptr || tls_->is_ready()) {
+    flush_soon();
+  }
+  on_flushed();
 }
 
 // Closes an inbound connection if the other machine stops acknowledging data. The kernel's timeout is off for inbound

@@ -52,6 +52,10 @@ struct TcpConnections {
   const std::unique_ptr<char[]> parts = std::make_unique_for_overwrite<char[]>(TcpCalls::calls_max * part_size);
   std::vector<std::weak_ptr<TcpConnection>> to_flush;  // weak, to avoid a cycle of ownership
   std::vector<std::weak_ptr<TcpConnection>> to_read;
+  // Only while one of these lists is served. They keep their memory for the next time.
+  std::vector<std::weak_ptr<TcpConnection>> serving;
+  std::vector<std::shared_ptr<TcpConnection>> taken;
+  std::vector<TcpConnection*> senders;
   std::size_t inbound = 0;  // number of open inbound connections
   std::size_t inbound_bytes = 0;
   std::size_t evicted_bytes = 0;          // of connections that will be closed for their memory; not in `inbound_bytes`
@@ -113,6 +117,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   [[nodiscard]] virtual bool fill() { return false; }
   virtual void on_all_sent() {}                          // called when all is sent and fill() has nothing more
   [[nodiscard]] virtual std::size_t memory() const = 0;  // bytes of incomplete input, and of output not yet queued
+  virtual void on_flushed() {}                           // called after each attempt to send; may call close()
   // Returns the text that follows the peer's name in the error when the peer closes the connection.
   [[nodiscard]] virtual std::string end_text() const;
   // The last callback. The owner may destroy its pointer to this object here.
@@ -144,7 +149,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   // Serve all waiting connections in batches, with few system calls.
   static void flush_together(TcpConnections& shared);
   static void read_together(TcpConnections& shared);
-  static std::vector<std::shared_ptr<TcpConnection>> take_some(std::span<const std::weak_ptr<TcpConnection>>& waiting);
+  static bool take_some(TcpConnections& shared, std::size_t& next);
 
   [[nodiscard]] bool begin_tls();
   void watch_socket();

@@ -33,6 +33,9 @@ class FrameConnection final : public TcpConnection {
   void send(node::FrameKind kind, Pieces body);
   void send_file(node::FrameKind kind, Bytes head, node::FilePart part);
   [[nodiscard]] std::uint64_t progress();
+  void on_open() override {
+    if (handler_ != nullptr) handler_->on_open();
+  }
   void release() {  // the Link was destroyed
     handler_ = nullptr;
     leave();
@@ -56,9 +59,6 @@ class FrameConnection final : public TcpConnection {
     bool has_answer = false;
   };
 
-  void on_open() override {
-    if (handler_ != nullptr) handler_->on_open();
-  }
   [[nodiscard]] Result<> take(BytesView input) override;
   [[nodiscard]] Result<> take_frames(BytesView input);
   [[nodiscard]] Result<> take_request(BytesView input);
@@ -66,6 +66,9 @@ class FrameConnection final : public TcpConnection {
   [[nodiscard]] bool end_input() override { return visit_ != nullptr && visit_->has_asked; }
   void on_all_sent() override {
     if (visit_ != nullptr && visit_->has_answer) close({Code::io, remote() + " has got " + visit_->page.path});
+  }
+  void on_flushed() override {
+    if (handler_ != nullptr) handler_->on_sent();
   }
   [[nodiscard]] std::size_t memory() const override { return reader_.memory(); }
   [[nodiscard]] std::string end_text() const override {
@@ -197,7 +200,8 @@ class TcpListener final : public node::Listener {
 
 class TcpNetwork::TcpLink final : public node::Link {
  public:
-  explicit TcpLink(std::shared_ptr<FrameConnection> connection) : connection_(std::move(connection)) {}
+  explicit TcpLink(std::shared_ptr<FrameConnection> connection, std::optional<node::Principal> known = std::nullopt)
+      : connection_(std::move(connection)), known_(std::move(known)) {}
   ~TcpLink() override {
     if (connection_ != nullptr) connection_->release();
   }
@@ -211,7 +215,9 @@ class TcpNetwork::TcpLink final : public node::Link {
   [[nodiscard]] std::size_t queued_bytes() const override { return connection_->queued_bytes(); }
   [[nodiscard]] std::uint64_t progress() override { return connection_->progress(); }
   [[nodiscard]] std::string remote() const override { return connection_->remote(); }
-  [[nodiscard]] const node::Principal* principal() const override { return connection_->principal(); }
+  [[nodiscard]] const node::Principal* principal() const override {
+    return known_ ? &*known_ : connection_->principal();
+  }
 
   [[nodiscard]] bool suspend() override {
     if (!connection_->is_open()) return false;
@@ -229,6 +235,7 @@ class TcpNetwork::TcpLink final : public node::Link {
  private:
   std::shared_ptr<FrameConnection> connection_;  // null: suspended
   std::unique_ptr<FrameConnection::Suspended> suspended_;
+  const std::optional<node::Principal> known_;
 };
 
 TcpNetwork::TcpNetwork(EventLoop& loop, NetworkSettings settings)
@@ -270,8 +277,24 @@ std::unique_ptr<node::Link> TcpNetwork::connect(const std::string& address, node
   const auto connection =
       std::make_shared<FrameConnection>(connections_, address, false, settings_.frame_bytes_max);
   connection->set_handler(handler);
-  connection->dial(settings_.connect_timeout);
+  const int inner = settings_.connect_inner && address == settings_.own_address ? settings_.connect_inner() : -1;
+  if (inner < 0) {
+    connection->dial(settings_.connect_timeout);
+  } else {
+    connection->open(inner, TcpConnection::Encryption::never);
+    connections_->loop.post([weak = std::weak_ptr(connection)] {
+      if (const auto opened = weak.lock()) opened->on_open();
+    });
+  }
   return std::make_unique<TcpLink>(connection);
+}
+
+void TcpNetwork::accept_inner(int socket, std::optional<node::Principal> principal,
+                              const std::function<void(std::unique_ptr<node::Link>)>& accept) {
+  const auto connection =
+      std::make_shared<FrameConnection>(connections_, "this process", true, settings_.frame_bytes_max);
+  accept(std::make_unique<TcpLink>(connection, std::move(principal)));
+  connection->has_handler() ? connection->open(socket, TcpConnection::Encryption::never) : void(::close(socket));
 }
 
 std::size_t TcpNetwork::inbound() const { return connections_->inbound; }

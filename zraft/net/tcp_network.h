@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "zraft/base/move_only_function.h"
@@ -38,6 +39,10 @@ struct NetworkSettings {
   std::shared_ptr<TlsContext> tls;                      // null: no TLS
   Duration accept_pause = Duration::milliseconds(100);  // before accepting again without free descriptors
   bool is_unix = false;  // each address is the name of a Unix socket in the working directory
+  // The node of this process. Watches and snapshots need a connection to it, which is then a pair of sockets without
+  // TLS. The function returns one end, or -1.
+  std::string own_address = {};
+  std::function<int()> connect_inner = nullptr;
 };
 
 // A page that HTTP clients can get from a port for frames.
@@ -59,6 +64,9 @@ class TcpNetwork final : public node::Network {
   Result<std::unique_ptr<node::Listener>> listen(const std::string& address,
                                                  std::function<void(std::unique_ptr<node::Link>)> accept) override;
   std::unique_ptr<node::Link> connect(const std::string& address, node::LinkHandler* handler) override;
+  // Takes the other end of such a pair, like a listener. Its side has this identity without a proof.
+  void accept_inner(int socket, std::optional<node::Principal> principal,
+                    const std::function<void(std::unique_ptr<node::Link>)>& accept);
 
   void set_page(PlainPage page) { *page_ = std::move(page); }  // for connections that are accepted from now on
 

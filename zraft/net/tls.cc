@@ -22,8 +22,8 @@
 
 #include "zraft/base/check.h"
 #include "zraft/net/tls_errors.h"
-#include "zraft/net/tls_go_certificate.h"
-#include "zraft/net/tls_loading.h"
+#include "zraft/net/tls/go_certificate.h"
+#include "zraft/net/tls/loading.h"
 #include "zraft/net/tls_rules.h"
 #include "zraft/node/loop.h"
 

@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "zraft/net/tcp_socket.h"
-#include "zraft/net/tls_pem.h"
+#include "zraft/net/tls/pem.h"
 
 namespace zraft::net {
 namespace {

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "zraft/base/result.h"
+#include "zraft/net/tls/go_chain.h"
 #include "zraft/net/tls_files.h"
-#include "zraft/net/tls_go_chain.h"
 
 namespace zraft::net {
 

@@ -146,9 +146,9 @@ struct UndoPeer {
   raft::GroupId group_id;
   raft::NodeId self;
 };
-// The host forms or joins this group by itself (host/forming.h). It answers after its next step: without an error if
-// its member knows a leader or it needs none, with `timeout` and the reason if it goes on, or with the error that ends
-// its attempts. Since version 13.
+// The host forms or joins this group by itself (host/forming/forming.h). It answers after its next step: without an
+// error if its member knows a leader or it needs none, with `timeout` and the reason if it goes on, or with the error
+// that ends its attempts. Since version 13.
 struct EnsureGroup {
   std::string group;
   std::string backend;
@@ -247,23 +247,13 @@ struct SessionWrite {
 // for groups of version 11 and later.
 struct SessionWrites {
   static constexpr std::size_t count_max = 1'024;
-  struct Commands {
-    std::shared_ptr<const void> owner;
-    std::vector<BytesView> list;  // 1 to count_max
-
-    [[nodiscard]] std::size_t bytes() const {
-      std::size_t sum = 0;
-      for (const BytesView command : list) sum += command.size();
-      return sum;
-    }
-  };
   std::string group;
   node::SessionId session;
   std::uint64_t sequence = 0;
   std::uint64_t acknowledged = 0;
   bool is_ephemeral = false;
   bool is_ordered = false;
-  Commands commands;
+  raft::Commands commands;  // 1 to count_max
   std::string client = {};
   std::uint16_t skipped = 0;  // before the first write
   std::optional<node::Opening> opening = {};
@@ -430,11 +420,6 @@ void append_message(Bytes& body, const PeerFrame& frame, std::size_t size);  // 
 [[nodiscard]] Error too_large_for_frame(std::size_t size);
 // With an `owner` of the bytes, the commands of a session are not copied.
 [[nodiscard]] Result<Request> decode_request(BytesView bytes, const std::shared_ptr<const void>& owner = nullptr);
-
-// Reads and writes in a session, and their answers, pass a link inside a process as objects (node::Link::send_object).
-// Both functions return what the object counts in the queue of the link. Nothing: the message must be encoded.
-[[nodiscard]] std::optional<std::size_t> size_as_object(const Request& request);
-[[nodiscard]] std::optional<std::size_t> size_as_object(const Reply& reply);
 
 [[nodiscard]] Bytes encode(const WatchEvent& event);
 // Encodes an event for many watches at once: `changes`, from encode_changes(), replaces event.changes, and all

@@ -57,6 +57,13 @@ struct ServiceFields {
     fields.check(membership.has_value());
     if (membership) self = *std::move(membership);
   }
+  static void list(const raft::Commands& self, auto& fields) {
+    fields(static_cast<std::uint32_t>(self.size()));
+    fields.rest(self.packed().bytes);
+  }
+  static void list(raft::Commands& self, auto& fields) {
+    self = raft::Commands::read(fields.input(), fields.input().count(raft::Commands::length_size));
+  }
   static void list(Is<node::Watchable> auto& self, auto& fields) { fields(self.key, self.is_prefix); }
 
   // --- requests ---
@@ -128,8 +135,8 @@ struct ServiceFields {
   }
   static void list(Is<SessionWrites> auto& self, auto& fields) {
     list_write(self, fields);
-    fields.limited(self.commands.list, SessionWrites::count_max);
-    fields.check(!self.commands.list.empty());
+    fields(self.commands);
+    fields.check(!self.commands.empty() && self.commands.size() <= SessionWrites::count_max);
     list_client(self, fields);
     fields.check(self.client.size() <= shared_client_max);
   }
@@ -236,12 +243,6 @@ node::Cause cause_in_text(const Error& error) {
   return is_of_answer ? node::Cause::answer_is_too_large : node::Cause::none;
 }
 
-// A message near the limit of a frame is encoded, so that it is refused as on any other link.
-std::optional<std::size_t> object_size(std::size_t data_bytes) {
-  constexpr std::size_t other_fields = 64;
-  return data_bytes < frame_body_max / 2 ? std::optional(data_bytes + other_fields) : std::nullopt;
-}
-
 // The request without the fields that an earlier host refuses. Nothing: it has none. The client checks instead.
 std::optional<RequestBody> before_version_13(const RequestBody& request) {
   if (const auto* body = std::get_if<DestroyPeer>(&request); body && (body->is_checked || body->ends_group)) {
@@ -318,26 +319,9 @@ Result<Request> decode_request(BytesView bytes, const std::shared_ptr<const void
       const Piece copy = piece_of(Bytes(bytes));
       return decode_request(copy.bytes, copy.owner);
     }
-    writes->commands.owner = owner;
+    writes->commands = raft::Commands(Piece{owner, writes->commands.packed().bytes}, writes->commands.size());
   }
   return request;
-}
-
-std::optional<std::size_t> size_as_object(const Request& request) {
-  if (const auto* write = std::get_if<SessionWrite>(&request.body)) return object_size(write->data.bytes.size());
-  if (const auto* writes = std::get_if<SessionWrites>(&request.body)) return object_size(writes->commands.bytes());
-  if (const auto* query = std::get_if<Query>(&request.body)) return object_size(query->data.size());
-  const auto* changes = std::get_if<QueryChanges>(&request.body);
-  return changes == nullptr ? std::nullopt : object_size(changes->data.size());
-}
-
-std::optional<std::size_t> size_as_object(const Reply& reply) {
-  if (const auto* data = std::get_if<Data>(&reply.body)) return object_size(data->data.size());
-  const auto* results = std::get_if<Results>(&reply.body);
-  if (results == nullptr) return std::nullopt;
-  std::size_t size = 0;
-  for (const node::Settled& one : results->each) size += sizeof one + one.result.size();
-  return object_size(size);
 }
 
 Bytes encode(const Reply& reply, std::uint16_t version) {

@@ -71,7 +71,8 @@ void WorkerPool::Impl::work_until_stopped(bool is_further) {
     ++working;
     lock.unlock();
     job.work();
-    loop.post([job = std::move(job)]() mutable { job.then(); });
+    if (job.then != nullptr) loop.post([job = std::move(job)]() mutable { job.then(); });
+    job = {};
     lock.lock();
     --working;
   }

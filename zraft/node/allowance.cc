@@ -18,8 +18,9 @@ Allowance::Allowance(std::shared_ptr<MemoryAccount> account, Terms terms)
     : state_(std::make_shared<State>(std::move(account), terms)) {}
 
 void Allowance::State::add(std::size_t bytes) {
-  used.fetch_add(bytes, std::memory_order_relaxed);
-  if (account != nullptr) account->add(terms.kind, static_cast<std::int64_t>(bytes));
+  used.fetch_add(bytes);
+  if (account != nullptr) return account->add(terms.kind, static_cast<std::int64_t>(bytes));
+  if (static_cast<std::int64_t>(bytes) < 0) room->notify();
 }
 
 // What lasts leaves room for the reserve. But it is not refused while something that passes uses that room.

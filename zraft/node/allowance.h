@@ -45,6 +45,8 @@ class Allowance {
   // Connections and watches may use memory that histories and the reserve have yet to fill. Returns the bytes that they
   // must give back because the stores have grown.
   [[nodiscard]] std::size_t surplus() const;
+  // Is notified when there may be more room.
+  [[nodiscard]] const std::shared_ptr<RoomSignal>& room() const { return state_->room; }
 
  private:
   struct State {
@@ -53,6 +55,7 @@ class Allowance {
     const std::shared_ptr<MemoryAccount> account;
     const Terms terms;
     std::atomic<std::size_t> used = 0;
+    const std::shared_ptr<RoomSignal> room = account == nullptr ? std::make_shared<RoomSignal>() : account->room();
   };
 
  public:

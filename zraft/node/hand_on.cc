@@ -29,9 +29,7 @@ void Node::hand_on(MoveOnlyFunction<void(Result<raft::Recovered>)> done) {
                      raft::Recovered state;
                      state.hard_state = core_.hard_state();
                      state.base = log.base();
-                     for (raft::Index at = log.first(); at <= log.last().index; at = next(at)) {
-                       state.entries.push_back(log.at(at));
-                     }
+                     state.entries = log.entries_after(log.base().last.index);
                      state.is_restarted = true;
                      done(std::move(state));
                    });

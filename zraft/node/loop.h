@@ -30,6 +30,10 @@ class Loop {
   // during a task. Other threads may call it.
   [[nodiscard]] virtual Instant now() const = 0;
 
+  // A value that now() has had in this turn of the loop. It costs nothing, and is good enough for timers, deadlines and
+  // statistics. A lease needs now(), because the process may have been paused since. Only for the thread of the loop.
+  [[nodiscard]] virtual Instant turn_time() const { return now(); }
+
   // Runs `task` after the current one, in the order of the calls. Other threads may call it.
   virtual void post(Task task) = 0;
 

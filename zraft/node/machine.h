@@ -8,36 +8,16 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "zraft/node/guarded.h"
 #include "zraft/node/large_state.h"
-#include "zraft/node/settled.h"
+#include "zraft/node/outcomes.h"
 #include "zraft/node/state_machine.h"
 #include "zraft/raft/record.h"
 
 namespace zraft::node {
-
-struct OpenSession {
-  SessionId session;
-  Duration timeout;
-};
-
-// The result of applying one entry.
-struct Outcome {
-  Bytes result;  // for the client that proposed the entry
-  // If the code is not ok, the entry had no effect at any member, and the client gets this error.
-  Error refusal = {};
-  std::vector<Change> changes = {};  // for watches
-  SessionId ended = {};              // the session that this entry has ended; 0: none
-  // Set at some entries: a digest of the state of this member. Members compare it at the same entry to detect
-  // differences.
-  std::optional<std::uint64_t> digest = {};
-  OpenSession opened = {};  // the session that this entry has begun; its id is 0 if there is none
-  raft::Index repeats = {};  // the earlier entry that has applied the same write, if it is known
-  LongChanges long_changes = nullptr;  // if it is set, `changes` is empty
-  Cause cause = Cause::none;           // of the refusal
-};
 
 // A session that seems to have expired. `seen` is the time of its last activity. The entry that ends the session
 // contains this time, and has no effect if the session was active after it (P76).
@@ -55,19 +35,30 @@ struct Sessions {
   bool has_silent = false;         // some were not heard since a change of the leader
 };
 
+// An entry of a batch, as the `data` and the `command` of Machine::admit().
+[[nodiscard]] inline std::pair<BytesView, BytesView> parts_of(const raft::Batch& batch, BytesView command) {
+  return batch.head.empty() ? std::pair(command, BytesView()) : std::pair(BytesView(batch.head), command);
+}
+
 class Machine {
  public:
   virtual ~Machine() = default;
-  // Applies a committed entry of any type, and fills the empty `outcome`. `context`: see Command. Errors: this member
-  // cannot continue.
+  // Applies a record with one committed entry of any type, and fills the empty `outcome`. `context`: see Command.
+  // Errors: this member cannot continue.
   virtual Result<> apply_into(const raft::Record& record, void* context, Outcome& outcome) = 0;
   Result<Outcome> apply(const raft::Record& record) {
     Outcome outcome;
     if (const Result<> applied = apply_into(record, nullptr, outcome); !applied) return fail(applied);
     return outcome;
   }
+  // The same within a job, unless the job must end before this entry.
+  Result<> apply_entry(const raft::Record& entry, void* context, Outcomes& outcomes);
+  // Applies the entries of a batch from Outcomes::next() on, until the batch or the job ends.
+  virtual Result<> apply_batch(const raft::Record& record, Outcomes& outcomes);
   // The entry is `data`, followed by `command` (Node::propose).
   [[nodiscard]] virtual Result<> admit(raft::EntryType type, BytesView data, BytesView command) const = 0;
+  // Counts the entries up to the first one that admit() refuses. The count is also right after an exception.
+  virtual void admit_batch(raft::EntryType type, const raft::Batch& batch, std::size_t& admitted) const;
   [[nodiscard]] virtual Result<Queried> query(BytesView query) const = 0;
   virtual Result<SnapshotTask> snapshot() = 0;
   virtual Result<> restore(SnapshotReader& reader) = 0;
@@ -95,9 +86,9 @@ class Machine {
   [[nodiscard]] virtual Sessions sessions(ClusterTime now) const = 0;
 };
 
-// Calls a function after whose error or exception the machine cannot continue.
+// Calls a function after whose error or exception the machine cannot continue. The call may advance `index`.
 template <class Call>
-auto vital(raft::Index index, Call call) -> decltype(call()) {
+auto vital(const raft::Index& index, Call call) -> decltype(call()) {
   bool has_returned = false;
   auto result = guarded([&] {
     auto returned = call();

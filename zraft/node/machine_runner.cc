@@ -5,90 +5,53 @@
 
 #include <algorithm>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 
 namespace zraft::node {
 namespace {
 
-constexpr std::size_t batch_max = 1024;  // entries in one job, so that queries do not wait long
-// The outcomes of a job wait for its end, and a small entry may have a large one.
-constexpr std::size_t batch_outcome_bytes_max = std::size_t{4} << 20;
+// A job ends with the record that reaches so many entries, so that queries do not wait long.
+constexpr std::size_t batch_max = 1024;
 constexpr Duration restore_pause = Duration::milliseconds(100);  // before a snapshot is opened again
 
-Result<> apply_one(Machine& machine, const raft::Record& record, void* context, Outcome& outcome) {
+Result<> apply_record(Machine& machine, const raft::Record& record, void* context, Outcomes& outcomes) {
   // I41: the checksum was made when the entry was created. An entry that is corrupt by now is not applied.
   if (!record.is_intact()) {
-    return fail(Code::corrupt, "entry " + std::to_string(record.index().value) +
+    return fail(Code::corrupt, "entry " + std::to_string(outcomes.next().value) +
                                    " is corrupt in memory: check the memory of this machine, then restart the node");
   }
-  return vital(record.index(), [&] { return machine.apply_into(record, context, outcome); });
+  return vital(outcomes.next(), [&] {
+    return record.count() == 1 ? machine.apply_entry(record, context, outcomes) : machine.apply_batch(record, outcomes);
+  });
 }
-
-std::size_t bytes_of(const Outcome& outcome) {
-  std::size_t bytes = outcome.long_changes ? batch_outcome_bytes_max : outcome.result.size();
-  for (const Change& change : outcome.changes) bytes += sizeof change + change.key.size() + change.event.size();
-  return bytes;
-}
-
-// Tells when the time of a batch is up. Reading the clock takes as long as a small entry, so while entries are quick,
-// only some are timed.
-class BatchClock {
- public:
-  BatchClock(const Loop& loop, Instant begun, Duration length) : loop_(loop), read_(begun), end_(begun + length) {}
-
-  [[nodiscard]] bool is_up_after(const raft::Record& record) {
-    if (--untimed_ >= 0 && record.size() < raft::record_large) return false;
-    const Instant now = loop_.now();
-    untimed_ = now - std::exchange(read_, now) <= quick ? untimed_max : 0;
-    return end_ < now;
-  }
-
- private:
-  static constexpr Duration quick = Duration::microseconds(20);
-  static constexpr int untimed_max = 7;
-
-  const Loop& loop_;
-  Instant read_;
-  const Instant end_;
-  int untimed_ = 0;
-};
 
 }  // namespace
 
 // Entries that are applied on the worker and reported on the loop. They keep their places in `queue_` until then.
-struct MachineRunner::Batch {
-  void apply_to(Machine& machine, BatchClock clock, bool is_on_worker);
+struct MachineRunner::Job {
+  void apply_to(Machine& machine);
 
-  std::vector<raft::Record> records;
-  std::vector<std::shared_ptr<void>> contexts;  // one for each record, or none
-  std::vector<Outcome> outcomes;                // of the applied entries; fewer than `records` if the time was up
-  std::optional<Error> failure;                 // of the entry after them
-  bool is_next_long = false;                    // the entry after them must not run on the loop
+  Outcomes outcomes;
+  std::vector<raft::Record> records = {};
+  std::vector<std::shared_ptr<void>> contexts = {};  // one for each record, or none
+  std::optional<Error> failure = {};                 // of the entry after the applied ones
 };
 
-void MachineRunner::Batch::apply_to(Machine& machine, BatchClock clock, bool is_on_worker) {
-  std::size_t bytes = 0;
-  for (const raft::Record& record : records) {
-    is_next_long = !is_on_worker && machine.is_long(record);
-    if (is_next_long) break;
-    void* const context = contexts.empty() ? nullptr : contexts[outcomes.size()].get();
-    if (Result<> applied = apply_one(machine, record, context, outcomes.emplace_back()); !applied) {
-      failure = applied.error();
-      outcomes.pop_back();
-      break;
-    }
-    bytes += bytes_of(outcomes.back());
-    if (bytes >= batch_outcome_bytes_max || clock.is_up_after(record)) break;
+void MachineRunner::Job::apply_to(Machine& machine) {
+  for (std::size_t at = 0; !outcomes.is_complete() && !failure; ++at) {
+    void* const context = contexts.empty() ? nullptr : contexts[at].get();
+    if (Result<> applied = apply_record(machine, records[at], context, outcomes); !applied) failure = applied.error();
   }
-  if (outcomes.empty()) return;
+  if (outcomes.results.empty()) return;
   // Nobody learns a result before its effect is in the state.
-  const raft::Index last = records[outcomes.size() - 1].index();
+  const raft::Index last = outcomes.next() - 1;
   if (failure) {
-    if (machine.can_sync()) outcomes.clear();
+    if (machine.can_sync()) outcomes.results.clear();
   } else if (Result<> committed = vital(last, [&] { return machine.commit(last); }); !committed) {
     failure = committed.error();
-    outcomes.clear();
+    outcomes.results.clear();
   }
 }
 
@@ -110,6 +73,15 @@ void MachineRunner::attach(raft::Position position, std::shared_ptr<void> contex
 
 Result<> MachineRunner::admit(raft::EntryType type, BytesView data, BytesView command) const {
   return guarded([&] { return machine().admit(type, data, command); });
+}
+
+std::size_t MachineRunner::count_admitted(raft::EntryType type, const raft::Batch& batch) const {
+  std::size_t count = 0;
+  static_cast<void>(guarded([&]() -> Result<> {
+    machine().admit_batch(type, batch, count);
+    return {};
+  }));
+  return count;
 }
 
 void MachineRunner::when_free(Task task) {
@@ -151,9 +123,10 @@ void MachineRunner::pump() {
     return to_install_ || !looks_.empty() || queries_.has_short() || !queue_.empty() || saver_.has_task() ||
            queries_.has_long();
   };
-  const Instant end = machine_.loop().now() + batch_time_on_loop;
-  while (!life.is_over() && machine_.is_free() && has_more()) {
-    if (end < machine_.loop().now()) return rest();
+  for (std::optional<Instant> end; !life.is_over() && machine_.is_free() && has_more();) {
+    const Instant now = machine_.loop().now();
+    if (end && *end < now) return rest();
+    if (!end) end = now + batch_time_on_loop;
     pump_once();
   }
   if (life.is_over() || !has_large_state()) return;
@@ -193,52 +166,64 @@ void MachineRunner::pump_once() {
 
 // Applies the next entries, up to the first index where a snapshot is due.
 void MachineRunner::apply_batch() {
-  while (!queue_.empty() && queue_.front().index() <= applied()) queue_.pop_front();
+  while (!queue_.empty() && queue_.front().last().index <= applied()) queue_.pop_front();
   if (queue_.empty()) return;
-  const raft::Index from = queue_.front().index();
-  const std::size_t count = saver_.end_of_batch(from, from + (std::min(queue_.size(), batch_max) - 1)) - from + 1;
-  Batch batch;
-  const auto first = std::make_move_iterator(queue_.begin());
-  batch.records.assign(first, first + static_cast<std::ptrdiff_t>(count));
-  batch.outcomes.reserve(count);
-  for (std::size_t at = 0; at < count && !contexts_.empty(); ++at) {
-    const auto found = contexts_.find(batch.records[at].position());
-    batch.contexts.push_back(found == contexts_.end() ? nullptr : found->second);
-  }
+  const raft::Index from = std::max(queue_.front().index(), next(applied()));
+  const raft::Index enough = std::min(queue_.back().last().index, from + (batch_max - 1));
+  const raft::Index last = saver_.end_of_batch(from, find_entry(queue_, enough)->last().index);
   last_batch_.begun = machine_.loop().now();
-  const BatchClock clock(machine_.loop(), last_batch_.begun,
-                         machine_.may_block() ? batch_time_on_worker : batch_time_on_loop);
   const bool is_on_worker = machine_.may_block() || std::exchange(is_next_long_, false);
-  machine_.run<Batch>(
+  const Outcomes::Limits limits{.first = from,
+                                .last = last,
+                                .begun = last_batch_.begun,
+                                .time = machine_.may_block() ? batch_time_on_worker : batch_time_on_loop,
+                                .is_on_loop = !is_on_worker};
+  auto job = std::make_unique<Job>(Outcomes(machine_.loop(), limits));  // it is passed on many times
+  const auto end = std::next(find_entry(queue_, last));
+  job->records.assign(std::make_move_iterator(queue_.begin()), std::make_move_iterator(end));
+  for (std::size_t at = 0; at < job->records.size() && !contexts_.empty(); ++at) {
+    const auto found = contexts_.find(job->records[at].position());
+    job->contexts.push_back(found == contexts_.end() ? nullptr : found->second);
+  }
+  machine_.run<std::unique_ptr<Job>>(
       saver_.can_sync() ? "apply() or commit()" : "apply()", is_on_worker,
-      [batch = std::move(batch), clock, is_on_worker](Machine& machine) mutable {
-        batch.apply_to(machine, clock, is_on_worker);
-        return std::move(batch);
+      [job = std::move(job)](Machine& machine) mutable {
+        job->apply_to(machine);
+        return std::move(job);
       },
-      [this](Batch done) { end_batch(std::move(done)); });
+      [this](std::unique_ptr<Job> done) { end_batch(std::move(*done)); });
 }
 
-void MachineRunner::end_batch(Batch batch) {
+void MachineRunner::end_batch(Job job) {
   last_batch_.ended = machine_.loop().now();
-  is_next_long_ = batch.is_next_long;
-  if (!batch.failure) {
+  is_next_long_ = job.outcomes.is_next_long();
+  if (!job.failure) {
     saver_.look_at_state();
     owner_.on_answering(next(applied()));
   }
-  for (std::size_t at = batch.outcomes.size(); at < batch.records.size(); ++at) {
-    queue_[at] = std::move(batch.records[at]);
-  }
-  queue_.pop_front(batch.outcomes.size());
-  if (!batch.outcomes.empty()) forget_contexts(batch.records[batch.outcomes.size() - 1].position());
+  std::span<Settled> results = job.outcomes.results;
+  std::span<Effects> effects = job.outcomes.effects;
+  raft::Index first = std::max(job.records.front().index(), next(applied()));
+  const auto unfinished = find_entry(job.records, first + results.size());
+  const auto finished = unfinished - job.records.begin();
+  std::copy(unfinished, job.records.end(), queue_.begin() + finished);
+  queue_.pop_front(static_cast<std::size_t>(finished));
   const auto life = machine_.watch();
-  for (std::size_t at = 0; at < batch.outcomes.size(); ++at) {
-    machine_.set_applied(batch.records[at].index());
-    owner_.on_applied(batch.records[at], batch.outcomes[at]);
+  for (auto record = job.records.begin(); !results.empty(); ++record) {
+    const std::size_t count = std::min<std::size_t>(results.size(), record->last().index - first + 1);
+    const auto later = std::ranges::lower_bound(effects, first + count, {}, &Effects::index);
+    const AppliedEntries entries{*record, first, results.first(count), {effects.begin(), later}};
+    results = results.subspan(count);
+    effects = {later, effects.end()};
+    first = first + count;
+    machine_.set_applied(entries.last());
+    if (!contexts_.empty()) forget_contexts({record->term(), applied()});
+    owner_.on_applied(entries);
     if (life.is_over() || has_stopped()) return;
   }
-  if (!batch.outcomes.empty()) owner_.on_applied_to(applied());
+  if (!job.outcomes.results.empty()) owner_.on_applied_to(applied());
   if (life.is_over() || has_stopped()) return;
-  if (batch.failure) return machine_.break_down(*batch.failure);
+  if (job.failure) return machine_.break_down(*job.failure);
   if (machine_.is_sound()) saver_.on_applied();
 }
 

@@ -30,8 +30,8 @@ class MachineRunner final : private SharedMachine::Scheduler {
   // Receives the results. Its functions may be called within feed() and other functions of the runner and its parts.
   class Owner : public SnapshotSaver::Owner {
    public:
-    virtual void on_applied(const raft::Record& record, Outcome& outcome) = 0;  // for each entry, in order
-    virtual void on_applied_to(raft::Index index) = 0;                          // at the end of each batch
+    virtual void on_applied(const AppliedEntries& entries) = 0;  // in order
+    virtual void on_applied_to(raft::Index index) = 0;           // at the end of each job
     virtual void on_restored(const raft::SnapshotMeta& meta) = 0;
     // The machine cannot continue: an entry was corrupt in memory, or the machine has failed or thrown an exception.
     virtual void on_broken(const Error& why) = 0;
@@ -59,6 +59,7 @@ class MachineRunner final : private SharedMachine::Scheduler {
   void attach(raft::Position position, std::shared_ptr<void> context);
   // Checks an entry before it is proposed. Errors: those of the machine.
   [[nodiscard]] Result<> admit(raft::EntryType type, BytesView data, BytesView command) const;
+  [[nodiscard]] std::size_t count_admitted(raft::EntryType type, const raft::Batch& batch) const;
   // Runs `task` on the loop while no function of the machine runs: now or after more entries, possibly before this
   // function returns. Drops it if the runner stops first.
   void when_free(Task task);
@@ -81,14 +82,14 @@ class MachineRunner final : private SharedMachine::Scheduler {
   [[nodiscard]] bool has_stopped() const { return machine_.has_stopped(); }
 
  private:
-  struct Batch;
+  struct Job;
 
   void pump() override;
   void on_broken(const Error& why) override { owner_.on_broken(why); }
   void rest();
   void pump_once();
   void apply_batch();
-  void end_batch(Batch batch);
+  void end_batch(Job job);
   void forget_contexts(raft::Position applied);
   void restore();
 
@@ -98,7 +99,7 @@ class MachineRunner final : private SharedMachine::Scheduler {
   SnapshotSaver saver_;
   Queue<raft::Record> queue_;
   std::map<raft::Position, std::shared_ptr<void>> contexts_;
-  bool is_next_long_ = false;  // the first entry of `queue_`
+  bool is_next_long_ = false;  // the entry after applied()
   Span last_batch_;
   Queue<Task> looks_;  // see when_free()
   std::optional<raft::SnapshotMeta> to_install_;

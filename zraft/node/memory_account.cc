@@ -24,6 +24,7 @@ std::int64_t headroom_of(std::int64_t limit) {
 
 void MemoryAccount::set_limit(std::uint64_t limit) {
   limit_.store(static_cast<std::int64_t>(std::min(limit, account_limit_max)), std::memory_order_relaxed);
+  room_->notify();
 }
 
 std::int64_t MemoryAccount::held(MemoryKind kind) const {
@@ -39,7 +40,8 @@ std::int64_t MemoryAccount::held_up_to(MemoryKind last) const {
 std::int64_t MemoryAccount::drawn() const { return held_up_to(MemoryKind::events) - held(MemoryKind::reserve); }
 
 void MemoryAccount::add(MemoryKind kind, std::int64_t bytes) {
-  held_[std::to_underlying(kind)].fetch_add(bytes, std::memory_order_relaxed);
+  held_[std::to_underlying(kind)].fetch_add(bytes);
+  if (bytes < 0) room_->notify();
 }
 
 void MemoryAccount::note_measured(std::uint64_t bytes) {
@@ -53,6 +55,7 @@ void MemoryAccount::note_measured(std::uint64_t bytes) {
   }
   least_other_ = std::min(least_other_, other);
   if (other < lasting_other_) lasting_other_ = other;
+  room_->notify();
 }
 
 void MemoryAccount::end_period() { lasting_other_ = std::exchange(least_other_, held(MemoryKind::other)); }

@@ -14,7 +14,10 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string_view>
+
+#include "zraft/node/room_signal.h"
 
 namespace zraft::node {
 
@@ -66,11 +69,14 @@ class MemoryAccount {
   [[nodiscard]] std::int64_t promised() const;
   // The lasting part of `other`, beyond that of a node at rest.
   [[nodiscard]] std::int64_t unaccounted() const;
+  // Is notified when free() may have risen.
+  [[nodiscard]] const std::shared_ptr<RoomSignal>& room() const { return room_; }
 
  private:
   [[nodiscard]] std::int64_t held_up_to(MemoryKind last) const;
 
   const std::int64_t promised_part_;
+  const std::shared_ptr<RoomSignal> room_ = std::make_shared<RoomSignal>();
   std::atomic<std::int64_t> limit_;
   std::array<std::atomic<std::int64_t>, memory_kind_names.size()> held_{};
   std::atomic<std::int64_t> lasting_other_ = 0;

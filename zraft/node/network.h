@@ -11,7 +11,6 @@
 #pragma once
 
 #include <algorithm>
-#include <any>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -82,8 +81,7 @@ class LinkHandler {
   virtual ~LinkHandler() = default;
   virtual void on_open() {}  // only for links that this side connected; frames may be sent before
   virtual void on_frame(FrameKind kind, const SharedBytes& body) = 0;
-  // Called instead of on_frame() for Link::send_object(). The handler may move the object away.
-  virtual void on_object(std::any& /*object*/) {}
+  virtual void on_sent() {}  // Link::queued_bytes() may have fallen. The handler may send, or destroy the link
   // The link has closed: the other side was unreachable, disconnected, or violated the format; `why` says which. No
   // callback follows. The handler may destroy the link here.
   virtual void on_closed(const Error& why) = 0;
@@ -107,10 +105,6 @@ class Link {
   // Never blocks. Frames that the other side does not receive yet are queued. The caller checks queued_bytes() and
   // pauses.
   virtual void send(FrameKind kind, Pieces body) = 0;
-  // A link inside one process can also carry an object as it is, in order with the frames. The object counts `size`
-  // bytes in queued_bytes(). Requires: carries_objects(), and the other side knows the type of the object.
-  [[nodiscard]] virtual bool carries_objects() const { return false; }
-  virtual void send_object(std::any&& /*object*/, std::size_t /*size*/) {}
   // Sends one frame that consists of `head` and a part of a file. If the system allows it, the file goes from the disk
   // to the socket without being copied into this process.
   virtual void send_file(FrameKind kind, Bytes head, FilePart part) {

@@ -17,11 +17,6 @@ namespace {
 
 // Maximum time for reads in one turn, so that they do not delay heartbeats, votes and the log.
 constexpr Duration reads_in_turn = Duration::milliseconds(2);
-// How long a leader without room in its log waits before it asks another member again to lead, in election timeouts.
-constexpr std::int64_t yield_pause_min = 10;
-constexpr std::int64_t yield_pause_max = 10'000;
-constexpr std::size_t small_log = std::size_t{1} << 20;  // is not worth a second snapshot on a full disk
-constexpr std::size_t small_entry = 256;                 // as those that keep sessions alive
 // Under load, the next entries tell a follower sooner which ones are committed.
 constexpr Duration pause_before_asking = Duration::milliseconds(1);
 constexpr Duration pause_between_batches = Duration::milliseconds(4);  // of a follower; see may_apply_later()
@@ -29,6 +24,7 @@ constexpr Duration pause_between_batches = Duration::milliseconds(4);  // of a f
 constexpr Duration pause_before_early_reply = Duration::milliseconds(5);
 constexpr Duration query_hangs_after = Duration::seconds(5);
 constexpr Duration forget_removed_after = Duration::seconds(60);
+constexpr std::size_t spare_inputs_max = 4;  // each of thousands of idle members keeps their memory
 constexpr Duration load_period = Duration::milliseconds(100);
 
 // A state machine says `loading` if this member has not applied yet what the request needs. Another one may have.
@@ -53,6 +49,17 @@ Node::Node(Seams seams, Options options, raft::Recovered recovered)
       core_(options.core, std::move(recovered), seams.loop.now()),
       runner_({.loop = seams.loop, .worker = seams.worker, .snapshots = seams.snapshots, .machine = seams.machine},
               *this, options.snapshots, options.core.group, core_.applied(), core_.snapshot().last.index),
+      growth_({.loop = seams.loop,
+               .core = core_,
+               .runner = runner_,
+               .log = seams.log,
+               .snapshots = seams.snapshots,
+               .is_short_of_memory = [this] { return seams_.observer.is_short_of_memory(); },
+               .hand_over =
+                   [this] {
+                     inputs_.emplace_back(raft::Transfer{next_id(), std::nullopt});
+                     want_turn();
+                   }}),
       offered_(options.half_fetched) {
   weigh_old_log();
   want_turn();
@@ -92,14 +99,14 @@ void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done
   Result<> admitted = runner_.admit(type, data, command.bytes);
   if (binding.is_admitted && !admitted && admitted.error().code == Code::too_large) admitted = {};
   const bool is_of_machine = !admitted && is_the_same_elsewhere(admitted.error().code);
-  if (admitted) admitted = check_growth(type, data, command.bytes, data.size() + command.bytes.size());
+  if (admitted) admitted = growth_.check(type, data, command.bytes, data.size() + command.bytes.size());
   if (!admitted) {
     Reply reply = refusal(admitted.error().code, std::move(admitted.error().text));
     reply.is_of_machine = is_of_machine;
     seams_.loop.post([done = std::move(done), reply = std::move(reply)]() mutable { done(std::move(reply)); });
     return;
   }
-  const Instant now = seams_.loop.now();
+  const Instant now = seams_.loop.turn_time();
   const raft::RequestId id =
       ask({.done = std::move(done), .deadline = deadline, .arrived = now, .context = std::move(binding.context)});
   if (id.value == 0) return;
@@ -108,23 +115,24 @@ void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done
   ++proposed_;
 }
 
-void Node::propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32_t> sizes, Instant deadline,
-                       Done done) {
-  std::size_t count = 0;
-  std::size_t bytes = 0;
-  for (; count < sizes.size(); bytes += sizes[count++]) {
-    const BytesView payload = BytesView(data).substr(bytes, sizes[count]);
-    if (!runner_.admit(type, payload, {}) || !check_growth(type, payload, {}, bytes + payload.size())) break;
+void Node::propose_all(raft::EntryType type, raft::Batch batch, Instant deadline, Done done) {
+  std::size_t count = runner_.count_admitted(type, batch);
+  if (!growth_.has_room_for(batch.bytes())) {
+    const std::size_t admitted = std::exchange(count, 0);
+    std::size_t bytes = 0;
+    for (auto command = batch.commands.begin(); count < admitted; ++command, ++count) {
+      const auto [data, rest] = parts_of(batch, *command);
+      if (!growth_.check(type, data, rest, bytes += data.size() + rest.size())) break;
+    }
   }
   if (count == 0) {
     return seams_.loop.post([done = std::move(done)]() mutable { done({.each = std::vector<Settled>()}); });
   }
-  data.resize(bytes);
-  sizes.resize(count);
   const raft::RequestId id =
-      ask({.done = std::move(done), .deadline = deadline, .arrived = seams_.loop.now(), .count = count});
+      ask({.done = std::move(done), .deadline = deadline, .arrived = seams_.loop.turn_time(), .count = count});
   if (id.value == 0) return;
-  inputs_.emplace_back(raft::Propose{id, std::move(data), type, {}, std::move(sizes)});
+  if (count < batch.size()) batch = batch.take(count);
+  inputs_.emplace_back(raft::Propose{id, {}, type, {}, std::move(batch)});
   proposed_ += count;
 }
 
@@ -132,19 +140,6 @@ void Node::propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32
 std::size_t Node::unapplied() const {
   const raft::Index last = core_.log().last().index;
   return proposed_ + (last - std::min(last, runner_.applied()));
-}
-
-// `bytes`: of this entry, and of those that are proposed with it.
-Result<> Node::check_growth(raft::EntryType type, BytesView data, BytesView command, std::size_t bytes) {
-  const bool has_room = may_grow(bytes);
-  const bool is_outrun = runner_.saver().is_outrun() && core_.is_leader();
-  const bool is_short = core_.is_leader() && seams_.observer.is_short_of_memory();
-  if (has_room && !is_outrun && !is_short) return {};
-  // Only a large state tells which commands add data.
-  if (runner_.has_large_state() ? !runner_.machine().adds_data(type, data, command) : bytes <= small_entry) return {};
-  if (!has_room) return refuse_growth();
-  // Otherwise the log would fill the memory, and the next start would have to apply all of it.
-  return fail(Code::busy, "writes arrive faster than the disk takes them, and nothing was written: try again");
 }
 
 void Node::query(Bytes data, ReadMode mode, Instant deadline, Done done, Duration staleness_max,
@@ -296,49 +291,8 @@ bool Node::finds_no_room(const raft::Input& input, std::size_t& taken) {
                                   "the disk of the leader's log is full: free space there, or try again "
                                   "when another member leads. Nothing was written"));
   }
-  let_another_lead();
+  growth_.let_another_lead();
   return true;
-}
-
-// The next snapshot of a store writes the values of the log once more, so they need room twice, maybe on two disks.
-bool Node::may_grow(std::size_t bytes) const {
-  if (stopped_ || !core_.is_leader() || !runner_.has_large_state()) return true;
-  const std::size_t unsaved =
-      bytes + core_.log().bytes_after(core_.snapshot().last.index) + saver().needs().unlogged_bytes;
-  return seams_.log.has_room_to_grow(bytes + unsaved) && seams_.snapshots.has_room(unsaved);
-}
-
-// The client tries again as long as something may help: first a new measurement and a snapshot, then another leader.
-std::unexpected<Error> Node::refuse_growth() {
-  const Instant now = seams_.loop.now();
-  const raft::Index snapshot = core_.snapshot().last.index;
-  const bool has_grown = snapshot != full_.snapshot && core_.log().bytes_after(snapshot) >= small_log;
-  const Duration timeout = core_.config().election_timeout;
-  const std::uint64_t stored_bytes = saver().needs().stored_bytes.value_or(0);
-  const bool has_shrunk = stored_bytes + small_log <= full_.stored_bytes;
-  if (has_grown || has_shrunk || full_.last + timeout * yield_pause_min < now) {
-    full_.since = now;
-    full_.snapshot = snapshot;
-    full_.stored_bytes = stored_bytes;
-    runner_.saver().save_now([](const Result<raft::SnapshotMeta>&) {});
-  }
-  full_.last = now;
-  if (now - full_.since >= timeout) let_another_lead();
-  const bool may_pass = runner_.saver().is_saving() || now - full_.since < timeout * 2;
-  return fail(may_pass ? Code::busy : Code::no_space,
-              "the disk of the leader is nearly full, and nothing was written: delete keys and compact the history, "
-              "or free space there");
-}
-
-// Another member may have room. The pause grows with each attempt, because every election uses some space too.
-void Node::let_another_lead() {
-  const Instant now = seams_.loop.now();
-  if (now < yielding_.next || core_.membership().voters.size() < 2) return;
-  const Duration timeout = core_.config().election_timeout;
-  yielding_.pause = std::clamp(yielding_.pause * 2, timeout * yield_pause_min, timeout * yield_pause_max);
-  yielding_.next = now + yielding_.pause;
-  inputs_.emplace_back(raft::Transfer{next_id(), std::nullopt});
-  want_turn();
 }
 
 // Any call counts here, because a query may follow it without a turn.
@@ -351,7 +305,7 @@ Instant Node::next_look_at_call() const {
 void Node::look_at_call() {
   looked_at_call_ = turn_began_;
   if (runner_.call()->function == std::string_view("query()") && !runner_.queries().runs_wanted_query())
-    let_another_lead();
+    growth_.let_another_lead();
 }
 
 bool Node::runs_long_query() const {
@@ -365,9 +319,12 @@ void Node::turn() {
   const Instant now = turn_began_ = seams_.loop.now();
   std::size_t taken = 0;
   const bool has_proposals = std::exchange(proposed_, 0) > 0;
-  for (raft::Input& input : std::exchange(inputs_, {})) {
+  std::vector<raft::Input> inputs = std::exchange(inputs_, {});
+  for (raft::Input& input : inputs) {
     if (!finds_no_room(input, taken)) give(now, std::move(input));
   }
+  inputs.clear();
+  if (inputs_.empty() && inputs.capacity() <= spare_inputs_max) inputs_.swap(inputs);
   const bool ticks = next_tick() <= now && may_tick(now);
   if (ticks) core_.step(now, raft::Tick{.runs_long_query = runs_long_query()});
   if (has_accepted()) commits_.note(core_.commit(), now);
@@ -458,9 +415,9 @@ void Node::start(raft::Write write) {
 
 // --- callbacks of the runner ---
 
-void Node::on_applied(const raft::Record& record, Outcome& outcome) {
-  seams_.observer.on_applied(record, outcome);
-  if (!requests_.empty()) settle(record.index(), record.term(), std::move(outcome));
+void Node::on_applied(const AppliedEntries& entries) {
+  seams_.observer.on_applied(entries);
+  if (!requests_.empty()) settle(entries);
 }
 
 void Node::on_applied_to(raft::Index index) {
@@ -602,43 +559,49 @@ void Node::read_old_log(const raft::ReadOldLog& wanted) {
 
 // P43: a proposal is decided only when an entry at its index is applied. An entry that was overwritten here may still
 // be committed by a member that has it, so two proposals of this node may wait for one index.
-void Node::settle(raft::Index index, raft::Term term, Outcome&& outcome) {
+void Node::settle(const AppliedEntries& entries) {
   for (auto at = requests_.lower_bound({Stage::accepted, {}, {}});
-       at != requests_.end() && at->first.stage == Stage::accepted && at->first.index <= index;) {
+       at != requests_.end() && at->first.stage == Stage::accepted && at->first.index <= entries.last();) {
     Request& request = at->second;
     const raft::Index awaited = at->first.index + request.settled.size();
-    const bool is_its = awaited == index && request.term == term;
-    if (is_its && request.count > 0) {
-      Settled& settled = request.settled.emplace_back(std::move(outcome.result));
-      if (outcome.refusal.code == Code::ok) settled.index = outcome.repeats == raft::Index{} ? index : outcome.repeats;
+    const bool is_own = entries.first <= awaited && awaited <= entries.last() && request.term == entries.record.term();
+    if (is_own && request.count > 0) {
+      const std::span<Settled> rest = entries.results.subspan(awaited - entries.first);
+      const std::span<Settled> own = rest.first(std::min(rest.size(), request.count - request.settled.size()));
+      request.settled.insert(request.settled.end(), std::move_iterator(own.begin()), std::move_iterator(own.end()));
     }
-    if (index < awaited || (is_its && request.settled.size() < request.count)) {
+    if (entries.last() < awaited || (is_own && request.settled.size() < request.count)) {
       ++at;
       continue;
     }
-    end_proposal(requests_.extract(at).mapped(), index, is_its, std::move(outcome));
+    end_proposal(requests_.extract(at).mapped(), entries, is_own ? std::optional(awaited) : std::nullopt);
     at = requests_.lower_bound({Stage::accepted, {}, {}});  // the callback may have changed them
   }
 }
 
-// If another leader has replaced one of several entries, it has replaced the later ones too.
-void Node::end_proposal(Request& request, raft::Index index, bool is_its, Outcome&& outcome) {
-  if (!is_its && request.settled.empty()) {
+// `own`: the first of the entries that belongs to the request. If another leader has replaced one of several entries,
+// it has replaced the later ones too.
+void Node::end_proposal(Request& request, const AppliedEntries& entries, std::optional<raft::Index> own) {
+  if (!own && request.settled.empty()) {
     return request.done(
         refusal(Code::not_leader, "another leader replaced this entry: it was not applied", core_.leader()));
   }
   const auto& batch = runner_.last_batch();
-  tell_times(request, {.committed = commits_.of(index), .applying = batch.begun, .ended = batch.ended});
+  tell_times(request, {.committed = commits_.of(entries.last()), .applying = batch.begun, .ended = batch.ended});
   if (request.count > 0) {
     return request.done({.term = core_.term(), .each = std::move(request.settled), .is_machine_busy = load_.is_busy});
   }
-  request.done({.error = std::move(outcome.refusal),
-                .data = std::move(outcome.result),
-                .leader = {},
-                .index = outcome.repeats == raft::Index{} ? index : outcome.repeats,
-                .term = core_.term(),
-                .is_machine_busy = load_.is_busy,
-                .cause = outcome.cause});
+  Settled& settled = entries.results[*own - entries.first];
+  Reply reply{.data = std::move(settled.result),
+              .index = settled.index == raft::Index{} ? *own : settled.index,
+              .term = core_.term(),
+              .is_machine_busy = load_.is_busy};
+  if (const auto effects = std::ranges::find(entries.effects, *own, &Effects::index);
+      effects != entries.effects.end()) {
+    reply.error = std::move(effects->refusal);
+    reply.cause = effects->cause;
+  }
+  request.done(std::move(reply));
 }
 
 // Only one request has results for a part of its entries: the one with the entry that was applied last.
@@ -702,7 +665,7 @@ void Node::take(const raft::Answer& answer) {
 }
 
 void Node::answer_reads() {
-  if (requests_.empty()) return;
+  if (first_up_to(Stage::read, core_.applied()) == requests_.end()) return;
   const Instant end = seams_.loop.now() + reads_in_turn;
   while (auto request = take_up_to(Stage::read, core_.applied())) {
     answer_query(std::move(request));

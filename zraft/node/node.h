@@ -16,6 +16,7 @@
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/node/loop.h"
+#include "zraft/node/growth_guard.h"
 #include "zraft/node/machine_runner.h"
 #include "zraft/node/old_log_reads.h"
 #include "zraft/node/request_times.h"
@@ -66,8 +67,8 @@ class Observer {
  public:
   virtual ~Observer() = default;
   virtual void on_event(const raft::Event& event) = 0;
-  // The observer may take the changes of `effects`, and nothing else.
-  virtual void on_applied(const raft::Record& record, Outcome& effects) { (void)record, (void)effects; }
+  // The observer may take the changes of the effects, and nothing else.
+  virtual void on_applied(const AppliedEntries& entries) { (void)entries; }
   // The state machine has applied a batch of entries.
   virtual void on_batch_applied(Duration took) { (void)took; }
   // For a machine with a LargeState: see MachineRunner::Owner.
@@ -134,10 +135,10 @@ class Node final : private MachineRunner::Owner {
   // `command` of a write may come apart from the rest of its entry, which saves a copy.
   void propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {},
                Binding binding = {});
-  // The same for several entries, whose payloads have these sizes and follow each other in `data`. An error holds for
-  // all. Otherwise Reply::each has the results of the first ones, and the others were not applied and never will be.
-  // While some are applied and others wait, `done` gets early replies. The last reply repeats their results.
-  void propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32_t> sizes, Instant deadline, Done done);
+  // The same for a batch, whose commands must have an owner. An error holds for all entries. Otherwise Reply::each has
+  // the results of the first ones, and the others were not applied and never will be. While some are applied and
+  // others wait, `done` gets early replies. The last reply repeats their results.
+  void propose_all(raft::EntryType type, raft::Batch batch, Instant deadline, Done done);
 
   // Queries the state machine. timeout: there was no answer in time. `staleness_max` is the maximum age of the answer
   // with ReadMode::bounded. If the last linearizable read at this member is recent enough, the query uses its index.
@@ -246,10 +247,6 @@ class Node final : private MachineRunner::Owner {
   [[nodiscard]] const Seen* seen_within(Duration staleness_max, Instant now) const;
   void give(Instant now, raft::Input&& input);
   [[nodiscard]] bool finds_no_room(const raft::Input& input, std::size_t& taken);
-  [[nodiscard]] Result<> check_growth(raft::EntryType type, BytesView data, BytesView command, std::size_t bytes);
-  [[nodiscard]] bool may_grow(std::size_t bytes) const;
-  [[nodiscard]] std::unexpected<Error> refuse_growth();
-  void let_another_lead();
   [[nodiscard]] Instant next_look_at_call() const;
   void look_at_call();
   [[nodiscard]] bool runs_long_query() const;
@@ -264,7 +261,7 @@ class Node final : private MachineRunner::Owner {
   void fetch(const raft::Fetch& wanted);
   void weigh_old_log();
   void read_old_log(const raft::ReadOldLog& wanted);
-  void on_applied(const raft::Record& record, Outcome& outcome) override;
+  void on_applied(const AppliedEntries& entries) override;
   void on_applied_to(raft::Index index) override;
   void on_saved(const raft::SnapshotMeta& meta) override;
   void on_restored(const raft::SnapshotMeta& meta) override;
@@ -279,8 +276,8 @@ class Node final : private MachineRunner::Owner {
   // Removes and returns this request; empty if there is none.
   [[nodiscard]] Requests::node_type take_up_to(Stage stage, raft::Index index);
   void move_to(Place place, Requests::node_type request);
-  void settle(raft::Index index, raft::Term term, Outcome&& outcome);
-  void end_proposal(Request& request, raft::Index index, bool is_its, Outcome&& outcome);
+  void settle(const AppliedEntries& entries);
+  void end_proposal(Request& request, const AppliedEntries& entries, std::optional<raft::Index> own);
   void tell_early();
   void measure_load();
   void take(const raft::Answer& answer);
@@ -309,6 +306,7 @@ class Node final : private MachineRunner::Owner {
   const std::uint64_t snapshot_overhead_;
   raft::Core core_;
   MachineRunner runner_;
+  GrowthGuard growth_;
   std::unique_ptr<OldLogReads> old_reads_;  // null: there was none yet
   std::vector<raft::Input> inputs_;
   std::size_t proposed_ = 0;  // entries in `inputs_`
@@ -324,16 +322,6 @@ class Node final : private MachineRunner::Owner {
   CommitTimes commits_;
   std::optional<Seen> seen_;          // of the newest confirmed read
   std::optional<Seen> seen_applied_;  // of an earlier one, whose index is applied
-  struct {
-    Instant next;    // earliest time of the next handover because of a full log or a query that hangs
-    Duration pause;  // the pause after that attempt
-  } yielding_;
-  struct {
-    Instant since;         // when the present series of refusals began
-    Instant last;          // the last refusal because the disk is nearly full
-    raft::Index snapshot;  // the newest one at `since`
-    std::uint64_t stored_bytes = 0;  // of the state at `since`
-  } full_;
   struct {
     Instant since;
     Duration applying;     // since then

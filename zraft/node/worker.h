@@ -13,7 +13,8 @@ class Worker {
   virtual ~Worker() = default;
 
   // Runs `work` off the loop, and then `then` on the loop that this worker belongs to. Several tasks may run at the
-  // same time and in any order. Both tasks are destroyed on the thread of the loop, or after the loop has ended.
+  // same time and in any order. Both tasks are destroyed on the thread of the loop, or after the loop has ended. If
+  // `then` is null, the loop is not woken, and any thread may destroy `work`.
   virtual void run(Task work, Task then) = 0;
 };
 

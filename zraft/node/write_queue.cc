@@ -82,18 +82,13 @@ void WriteQueue::propose(raft::EntryType type, Bytes data, Instant deadline, Don
         .binding = std::move(binding)});
 }
 
-void WriteQueue::propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32_t> sizes, Instant deadline,
-                             Done done) {
-  if (sizes.empty() || (waiting_.empty() && room() >= sizes.size() && !is_slow(lasting_cost_))) {
-    note_next_entries(sizes.size());
-    node_.propose_all(type, std::move(data), std::move(sizes), deadline, std::move(done));
+void WriteQueue::propose_all(raft::EntryType type, raft::Batch batch, Instant deadline, Done done) {
+  if (batch.size() == 0 || (waiting_.empty() && room() >= batch.size() && !is_slow(lasting_cost_))) {
+    note_next_entries(batch.size());
+    node_.propose_all(type, std::move(batch), deadline, std::move(done));
     return;
   }
-  keep({.type = type,
-        .data = std::move(data),
-        .deadline = deadline,
-        .done = std::move(done),
-        .sizes = std::move(sizes)});
+  keep({.type = type, .deadline = deadline, .done = std::move(done), .batch = std::move(batch)});
 }
 
 // Two batches are always allowed. Otherwise a machine with a slow commit() would never get larger ones.
@@ -152,11 +147,12 @@ Instant WriteQueue::earliest_answer() const {
 bool WriteQueue::is_too_late(Waiting& write, Instant earliest) const {
   if (write.is_vital || earliest < write.deadline) return false;
   const Machine& machine = node_.runner().machine();
-  write.is_vital = write.sizes.empty() && machine.is_vital(write.type, write.data, write.command.bytes);
-  std::size_t byte = write.proposed_bytes;
-  for (std::size_t at = write.proposed; at < write.sizes.size() && !write.is_vital; byte += write.sizes[at++]) {
-    write.is_vital = machine.is_vital(write.type, BytesView(write.data).substr(byte, write.sizes[at]), {});
-  }
+  const auto is_vital = [&](BytesView command) {
+    const auto [data, rest] = parts_of(write.batch, command);
+    return machine.is_vital(write.type, data, rest);
+  };
+  write.is_vital = write.batch.size() == 0 ? machine.is_vital(write.type, write.data, write.command.bytes)
+                                           : std::ranges::any_of(write.batch.commands, is_vital);
   return !write.is_vital;
 }
 
@@ -167,7 +163,7 @@ void WriteQueue::keep(Waiting write) {
     refuse(std::move(write), is_full ? too_many : too_late);
     return;
   }
-  waiting_bytes_ += write.bytes();
+  waiting_bytes_ += write.bytes;
   waiting_.push_back(std::move(write));
   release();
   arm();
@@ -178,7 +174,7 @@ void WriteQueue::refuse(Waiting write, const char* why) {
     if (write.parts == nullptr) {
       write.done(refusal(Code::busy, why));
     } else {
-      write.parts->on_reply(write.proposed, write.sizes.size() - write.proposed, refusal(Code::busy, why));
+      write.parts->on_reply(write.proposed, write.batch.size(), refusal(Code::busy, why));
     }
   });
 }
@@ -186,7 +182,7 @@ void WriteQueue::refuse(Waiting write, const char* why) {
 void WriteQueue::release() {
   while (!waiting_.empty() && room() > 0) {
     Waiting& first = waiting_.front();
-    const std::size_t bytes = first.bytes();
+    const std::size_t bytes = first.bytes;
     if (is_too_late(first, earliest_answer())) {
       refuse(std::move(first), too_late);
     } else if (!pass_on(first, room())) {
@@ -198,29 +194,24 @@ void WriteQueue::release() {
 }
 
 bool WriteQueue::pass_on(Waiting& write, std::size_t count_max) {
-  note_next_entries(std::clamp<std::size_t>(write.sizes.size() - write.proposed, 1, count_max));
-  if (write.sizes.empty()) {
+  const std::size_t count = std::clamp<std::size_t>(write.batch.size(), 1, count_max);
+  note_next_entries(count);
+  if (write.batch.size() == 0) {
     node_.propose(write.type, std::move(write.data), write.deadline, std::move(write.done), std::move(write.command),
                   std::move(write.binding));
     return true;
   }
-  if (write.parts == nullptr && write.sizes.size() <= count_max) {
-    node_.propose_all(write.type, std::move(write.data), std::move(write.sizes), write.deadline, std::move(write.done));
-    return true;
+  if (write.parts == nullptr && count < write.batch.size()) {
+    write.parts = std::make_shared<Parts>(write.batch.size(), std::move(write.done));
   }
-  if (write.parts == nullptr) write.parts = std::make_shared<Parts>(write.sizes.size(), std::move(write.done));
-  const std::size_t from = write.proposed;
-  const std::size_t from_byte = write.proposed_bytes;
-  std::vector<std::uint32_t> sizes;
-  while (sizes.size() < count_max && write.proposed < write.sizes.size()) {
-    write.proposed_bytes += sizes.emplace_back(write.sizes[write.proposed++]);
+  if (write.parts != nullptr) {
+    write.done = [parts = write.parts, from = write.proposed, count](Reply reply) {
+      parts->on_reply(from, count, std::move(reply));
+    };
   }
-  Done done = [parts = write.parts, from, count = sizes.size()](Reply reply) {
-    parts->on_reply(from, count, std::move(reply));
-  };
-  node_.propose_all(write.type, write.data.substr(from_byte, write.proposed_bytes - from_byte), std::move(sizes),
-                    write.deadline, std::move(done));
-  return write.proposed == write.sizes.size();
+  write.proposed += count;
+  node_.propose_all(write.type, write.batch.take(count), write.deadline, std::move(write.done));
+  return write.batch.size() == 0;
 }
 
 void WriteQueue::arm() {
@@ -239,7 +230,7 @@ void WriteQueue::sweep() {
   if (std::ranges::none_of(waiting_, is_late)) return;
   for (Waiting& write : std::exchange(waiting_, {})) {
     if (is_late(write)) {
-      waiting_bytes_ -= write.bytes();
+      waiting_bytes_ -= write.bytes;
       refuse(std::move(write), too_late);
     } else {
       waiting_.push_back(std::move(write));

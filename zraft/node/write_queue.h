@@ -40,7 +40,7 @@ class WriteQueue {
   // See Node. A write that has to wait gets `busy` as soon as it is too late for its deadline, unless it is vital
   // (Machine::is_vital).
   void propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {}, Binding binding = {});
-  void propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32_t> sizes, Instant deadline, Done done);
+  void propose_all(raft::EntryType type, raft::Batch batch, Instant deadline, Done done);
 
   // The state machine has applied a batch with so many commands. May be called inside a callback of the node.
   void on_applied(std::size_t commands, Duration took);
@@ -57,13 +57,11 @@ class WriteQueue {
     Piece command = {};
     Binding binding = {};
     // Of propose_all(), whose entries may enter the log in several parts.
-    std::vector<std::uint32_t> sizes = {};
+    raft::Batch batch = {};  // those that wait
     std::shared_ptr<Parts> parts = nullptr;
     std::size_t proposed = 0;
-    std::size_t proposed_bytes = 0;
+    std::size_t bytes = data.size() + command.bytes.size() + batch.bytes();
     bool is_vital = false;  // known only once it is late
-
-    [[nodiscard]] std::size_t bytes() const { return data.size() + command.bytes.size(); }
   };
 
   // Entries that follow each other in the log.

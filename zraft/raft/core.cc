@@ -13,7 +13,7 @@
 namespace zraft::raft {
 namespace {
 
-// Maximum number of entries in one output, so that a long replay does not delay heartbeats.
+// An output ends with the record that reaches so many entries, so that a long replay does not delay heartbeats.
 constexpr std::uint64_t apply_batch_max = 1024;
 
 LogWindow log_of(Recovered& recovered) {
@@ -56,7 +56,7 @@ Core::Core(Config config, Recovered recovered, Instant now)
 // The snapshot replaces the log, but `later` is still on the disk.
 void Core::resume(std::vector<Record> later) {
   const Index first = later.front().index();
-  const bool is_covered = later.back().index() <= log_.last().index;
+  const bool is_covered = later.back().last().index <= log_.last().index;
   std::vector<Record> kept = entries_after(snapshot_, std::move(later));
   if (kept.empty() && !is_covered) write().truncate_from = first;
   for (const Record& record : kept) log_.append(record);
@@ -169,23 +169,36 @@ Code Core::may_append(Leader& role, std::size_t payload_size, std::size_t taken)
   return Code::ok;
 }
 
+// Each entry counts as if it had a record of its own. Requires: the first one is acceptable.
+std::size_t Core::count_acceptable(Leader& role, const Batch& batch) {
+  const std::size_t all = batch.bytes() + batch.size() * record_header_size;
+  if (batch.bytes() <= config_.command_bytes_max && may_append(role, 0, all - record_header_size) == Code::ok) {
+    return batch.size();
+  }
+  std::size_t count = 0;
+  std::size_t taken = 0;
+  for (const BytesView command : batch.commands) {
+    const std::size_t size = batch.head.size() + command.size();
+    if (count > 0 && may_append(role, size, taken) != Code::ok) break;
+    taken += record_header_size + size;
+    ++count;
+  }
+  return count;
+}
+
 void Core::on(const Propose& input) {
   auto* role = std::get_if<Leader>(&role_);
   const auto refuse = [&](Code code) { out_.answers.emplace_back(Refused{input.id, code, leader()}); };
   if (role == nullptr || (input.term != Term{} && input.term != hard_.term)) return refuse(Code::not_leader);
-  std::size_t count = 0;
-  for (std::size_t taken = 0; count < input.count(); ++count) {
-    std::size_t size = input.sizes.empty() ? input.size() : input.sizes[count];
-    if (input.is_admitted && size <= record_payload_max) size = std::min(size, config_.command_bytes_max);
-    if (const Code code = may_append(*role, size, taken); code != Code::ok) {
-      if (count == 0) return refuse(code);
-      break;
-    }
-    taken += record_header_size + size;
-  }
-  out_.answers.emplace_back(Accepted{input.id, {hard_.term, next(log_.last().index)}, count});
-  if (input.sizes.empty()) return append_own(input.type, input.data, input.rest.bytes);
-  append_all(input.type, input.data, std::span(input.sizes).first(count));
+  const Batch& batch = input.batch;
+  const Position position{hard_.term, next(log_.last().index)};
+  std::size_t size = batch.size() == 0 ? input.size() : batch.head.size() + (*batch.commands.begin()).size();
+  if (input.is_admitted && size <= record_payload_max) size = std::min(size, config_.command_bytes_max);
+  if (const Code code = may_append(*role, size, 0); code != Code::ok) return refuse(code);
+  const std::size_t count = batch.size() <= 1 ? 1 : count_acceptable(*role, batch);
+  out_.answers.emplace_back(Accepted{input.id, position, count});
+  if (batch.size() == 0) return append_own(input.type, input.data, input.rest.bytes);
+  append_own_batch(input.type, Batch(batch).take(count));
 }
 
 void Core::on(const ReadBarrier& input) {
@@ -288,13 +301,14 @@ void Core::commit_to(Index index) {
 }
 
 void Core::hand_over_committed() {
-  const Index end = std::min({commit_, promises_.durable(), handed_ + apply_batch_max});
+  const Index end = std::min(commit_, promises_.durable());
   if (end <= handed_) return;
   if (applied_ == handed_) applying_since_ = now_;
-  out_.apply.reserve(end - handed_);
-  while (handed_ < end) {
-    handed_ = next(handed_);
-    out_.apply.push_back(log_.at(handed_));
+  const Index enough = std::min(end, handed_ + apply_batch_max);
+  out_.apply.reserve(log_.records_after(handed_) - log_.records_after(enough) + 1);
+  for (; handed_ < enough; handed_ = out_.apply.back().last().index) {
+    const Record& record = log_.record_of(next(handed_));
+    out_.apply.push_back(record.part(next(handed_), std::min(end, record.last().index)));
   }
 }
 

@@ -214,6 +214,7 @@ class Core {
   void on(const Receive&);
   void on(const Propose&);
   [[nodiscard]] Code may_append(Leader& role, std::size_t payload_size, std::size_t taken);
+  [[nodiscard]] std::size_t count_acceptable(Leader& role, const Batch& batch);
   void on(const ReadBarrier&);
   void on(const Reconfigure&);
   void on(const Transfer&);
@@ -282,7 +283,8 @@ class Core {
   // replication.cc: thesis 3.5, 3.6.2, 6.4, 10.2.1
   void on(Leader&, const Tick&);
   void append_own(EntryType type, BytesView payload, BytesView rest = {});
-  void append_all(EntryType type, BytesView payloads, std::span<const std::uint32_t> sizes);
+  void append_own_batch(EntryType type, Batch batch);
+  void append_own(Record record);
   void replicate(Leader& role);
   void heartbeat(Leader& role);
   [[nodiscard]] Heartbeat heartbeat_for(const Progress& progress) const;

@@ -28,7 +28,7 @@ Bytes text(const std::vector<NodeId>& ids) {
 Bytes run_of(const std::vector<Record>& records) {
   if (records.empty()) return "nothing";
   const Bytes first = describe(records.front().position());
-  return records.size() == 1 ? first : first + ".." + describe(records.back().position());
+  return count_entries(records) == 1 ? first : first + ".." + describe(records.back().last());
 }
 
 Bytes words(const RequestPreVote& body) {
@@ -98,7 +98,7 @@ Bytes words(const Announce&) { return "announce the commit index"; }
 Bytes words(const OldLog& input) { return input.is_readable ? "the old log is readable" : "the old log is gone"; }
 Bytes words(const OldEntries& input) {
   if (!input.previous) return "no old entries for " + text(input.member);
-  return std::to_string(input.entries.size()) + " old entries for " + text(input.member) + " after " +
+  return std::to_string(count_entries(input.entries)) + " old entries for " + text(input.member) + " after " +
          describe(*input.previous);
 }
 Bytes words(const Wake&) { return "wake"; }
@@ -203,6 +203,7 @@ Bytes describe(const Membership& membership) {
 
 Bytes describe(const Record& record) {
   const Bytes at = describe(record.position());
+  if (record.count() > 1) return at + " batch of " + std::to_string(record.count()) + " entries";
   switch (record.type()) {
     case EntryType::noop:
       return at + " noop";

@@ -4,6 +4,7 @@
 // and the same inputs always behaves the same, so a recorded list of inputs reproduces a bug.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <utility>
@@ -31,15 +32,14 @@ struct Propose {
   Bytes data;
   EntryType type = EntryType::command;  // command or session
   Piece rest = {};                      // of the payload, after `data`
-  // If not empty, `data` has the payloads of several entries, with these sizes. The core accepts the first ones, as far
-  // as it would accept them one by one.
-  std::vector<std::uint32_t> sizes = {};
+  // If not empty, it replaces `data`. The core accepts its first entries, as far as it would accept them one by one.
+  Batch batch = {};
   Term term = {};  // if not 0: refused with not_leader, unless this member leads in this term
   // Another member has admitted the command under its own limit. Here it counts as Config::command_bytes_max at most.
   bool is_admitted = false;
 
-  [[nodiscard]] std::size_t size() const { return data.size() + rest.bytes.size(); }
-  [[nodiscard]] std::size_t count() const { return sizes.empty() ? 1 : sizes.size(); }
+  [[nodiscard]] std::size_t size() const { return data.size() + rest.bytes.size() + batch.bytes(); }
+  [[nodiscard]] std::size_t count() const { return std::max<std::size_t>(batch.size(), 1); }
 };
 // Ask for the index that must be applied before a linearizable read is answered. Answered by ReadReady or Refused.
 enum class ReadFrom : std::uint8_t {

@@ -26,13 +26,19 @@ class LogWindow {
   [[nodiscard]] Index first() const { return next(base_.last.index); }  // of the first record, if any
   [[nodiscard]] Position last() const { return last_; }
   [[nodiscard]] std::size_t bytes() const { return end_ - start_; }
-  // Size of the entries after `index`. Requires: base <= index <= last.
+  // The size and the number of the records that have entries after `index`. Requires: index <= last.
   [[nodiscard]] std::size_t bytes_after(Index index) const;
+  [[nodiscard]] std::size_t records_after(Index index) const { return records_.size() - place_after(index); }
 
   // Empty before the base and after the last entry. Index 0 has term 0.
   [[nodiscard]] std::optional<Term> term_at(Index index) const;
-  // Requires: first <= index <= last.
-  [[nodiscard]] const Record& at(Index index) const;
+  // The record that has this entry, and the entry alone. Requires: first <= index <= last.
+  [[nodiscard]] const Record& record_of(Index index) const;
+  [[nodiscard]] Record at(Index index) const { return record_of(index).part(index, index); }
+  // The entries from `index` to the end of their record. Requires the same.
+  [[nodiscard]] Record record_from(Index index) const;
+  // All entries after `index`. Requires: base <= index <= last.
+  [[nodiscard]] std::vector<Record> entries_after(Index index) const;
 
   // Requires: the record follows last(), its term is not smaller, and a membership in it is valid.
   void append(const Record& record);
@@ -64,10 +70,19 @@ class LogWindow {
   [[nodiscard]] ClusterTime last_time() const { return records_.empty() ? base_.time : records_.back().time(); }
 
  private:
+  // Where a record ends.
+  struct End {
+    Index last;
+    std::size_t offset = 0;  // 0 is the start of the first append
+  };
+
+  // The place of the first record that has an entry after `index`.
+  [[nodiscard]] std::size_t place_after(Index index) const;
+
   SnapshotMeta base_;
   Position last_;  // nearly every step asks for it, and with many groups the last record is not in the cache
   LongQueue<Record> records_;
-  Queue<std::size_t> ends_;  // the offset at which each record ends; offset 0 is the first append
+  Queue<End> ends_;
   std::vector<Placed> memberships_;
   std::size_t start_ = 0;  // the offset of the first record
   std::size_t end_ = 0;    // the offset at which the log ends

@@ -34,7 +34,7 @@ void Core::on(const OldEntries& input) {
   }
   std::size_t bytes = 0;
   for (const Record& record : input.entries) bytes += record.size();
-  progress->on_sent_old(*input.previous, input.entries.back().position(), bytes);
+  progress->on_sent_old(*input.previous, input.entries.back().last(), bytes);
   send(input.member, Append{.previous = *input.previous, .commit = commit_, .entries = input.entries});
 }
 

@@ -1,25 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A log entry as an immutable, shared buffer. The leader encodes it once. The same bytes are kept in memory, sent to
-// the followers and written to every log, and the payload is never copied. Both checksums are computed when the leader
-// creates the entry, and are verified at every later step. The header has its own checksum, so term and index remain
-// known if the payload is corrupt. Fields that differ between members are in the batches of the log
-// (docs/log_format.md), not here.
+// One log entry, or a batch of them, as an immutable, shared buffer. The leader encodes it once. The same bytes are
+// kept in memory, sent to the followers and written to every log, and the payload is never copied. Both checksums are
+// computed when the leader creates the record, and are verified at every later step. The header has its own checksum,
+// so term and index remain known if the payload is corrupt. Fields that differ between members are in the batches of
+// the log (docs/log_format.md), not here.
 //
-//   offset  0  u16  magic 0x525a ("ZR")      offset 24  u64  index
-//           2  u8   version, 1                      32  i64  cluster time, ns
+//   offset  0  u16  magic 0x525a ("ZR")      offset 24  u64  index of the first entry
+//           2  u8   version: 1, or 2 (batch)        32  i64  cluster time, ns
 //           3  u8   type (EntryType)                40  u32  CRC32C of the payload
 //           4  u32  payload length                  44  u32  CRC32C of bytes 0..43
 //           8  u64  group                           48       payload
 //          16  u64  term
+//
+// The payload of a batch (commands.h) is: u16 number of entries, u16 offset of the counter, u32 length and the head,
+// then for each entry a u32 length and the command. The entries have consecutive indexes, and share the other fields.
+//
+// A batch is only a shorter way to write its entries. Nothing has to fall on its ends: whoever needs a part of it, for
+// example after a snapshot, makes a new record with part().
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <memory>
-#include <span>
 #include <utility>
 #include <vector>
 
+#include "zraft/raft/commands.h"
 #include "zraft/raft/types.h"
 
 namespace zraft::raft {
@@ -49,6 +56,7 @@ constexpr std::size_t record_payload_max = std::size_t{64} << 20;
 
 // From this size on, a record is worth a buffer of its own, which a state machine can keep instead of a copy.
 constexpr std::size_t record_large = std::size_t{2} << 10;
+constexpr std::size_t record_entries_max = 1'024;
 
 class Record {
  public:
@@ -58,9 +66,8 @@ class Record {
   static Record make(GroupId group, Position position, EntryType type, ClusterTime time, BytesView payload,
                      BytesView rest = {});
 
-  // Adds records with consecutive indexes to `to`, all in one buffer. Their payloads follow each other in `payloads`.
-  static void make_all(GroupId group, Position first, EntryType type, ClusterTime time, BytesView payloads,
-                       std::span<const std::uint32_t> sizes, std::vector<Record>& to);
+  // Requires: the batch has 1 to record_entries_max entries, and the type is `command` or `session`.
+  static Record make(GroupId group, Position first, EntryType type, ClusterTime time, const Batch& batch);
 
   // Parses the record at the start of `bytes`, which stay valid as long as `owner` exists. Ignores the bytes after it.
   // Errors: corrupt (the text names the failed check), unsupported (a newer version, or an unknown type).
@@ -73,9 +80,11 @@ class Record {
   static Result<Record> parse_header(BytesView bytes);
 
   [[nodiscard]] GroupId group() const { return group_; }
-  [[nodiscard]] Position position() const { return position_; }
+  [[nodiscard]] Position position() const { return position_; }  // of the first entry, like index()
   [[nodiscard]] Term term() const { return position_.term; }
   [[nodiscard]] Index index() const { return position_.index; }
+  [[nodiscard]] std::size_t count() const { return count_; }  // of its entries
+  [[nodiscard]] Position last() const { return {term(), index() + (count() - 1)}; }
   [[nodiscard]] EntryType type() const { return type_; }
   [[nodiscard]] ClusterTime time() const { return time_; }
   [[nodiscard]] std::uint32_t payload_checksum() const { return payload_checksum_; }
@@ -84,7 +93,14 @@ class Record {
   [[nodiscard]] std::size_t size() const { return bytes_.size(); }
   [[nodiscard]] const std::shared_ptr<const void>& owner() const { return owner_; }
 
-  // Whether owner() holds nothing but this record. True after make(), false after make_all() and parse().
+  // The payload, decoded. It is valid as long as this record. Requires: count() > 1, and is_intact().
+  [[nodiscard]] Batch batch() const;
+  // Returns a record with some of the entries. It is corrupt if this one is. Requires: index() <= from <= to <= last().
+  [[nodiscard]] Record part(Index from, Index to) const;
+  // Returns a record for each entry.
+  [[nodiscard]] std::vector<Record> split() const;
+
+  // Whether owner() holds nothing but this record. True after make(), false after parse().
   [[nodiscard]] bool is_alone() const { return is_alone_; }
   // Returns the same record in a buffer of its own.
   [[nodiscard]] Record alone() const;
@@ -95,7 +111,9 @@ class Record {
  private:
   [[nodiscard]] char* allocate(std::size_t size);
   [[nodiscard]] Result<std::size_t> read_header(BytesView bytes);
-  void encode(char* memory, BytesView payload, BytesView rest);
+  [[nodiscard]] Result<> read_count();
+  void seal(char* memory, std::uint32_t payload_checksum);
+  [[nodiscard]] Record corrupt_part(Index from, Index to) const;
 
   GroupId group_;
   Position position_;
@@ -103,8 +121,32 @@ class Record {
   std::uint32_t payload_checksum_ = 0;
   EntryType type_ = EntryType::noop;
   bool is_alone_ = false;
+  std::uint16_t count_ = 1;
   std::shared_ptr<const void> owner_;
   BytesView bytes_;
 };
+
+// These functions are for a vector or deque of records without gaps.
+
+[[nodiscard]] std::uint64_t count_entries(const auto& records) {
+  return records.empty() ? 0 : records.back().last().index - records.front().index() + 1;
+}
+
+// Returns the record that has this entry, or else the first one after it.
+[[nodiscard]] auto find_entry(auto& records, Index index) {
+  return std::ranges::lower_bound(records, index, {}, [](const Record& record) { return record.last().index; });
+}
+
+void erase_entries_from(auto& records, Index index) {
+  while (!records.empty() && index <= records.back().index()) records.pop_back();
+  if (records.empty() || records.back().last().index < index) return;
+  records.back() = records.back().part(records.back().index(), index - 1);
+}
+
+void erase_entries_up_to(auto& records, Index index) {
+  records.erase(records.begin(), find_entry(records, next(index)));
+  if (records.empty() || index < records.front().index()) return;
+  records.front() = records.front().part(next(index), records.front().last().index);
+}
 
 }  // namespace zraft::raft

@@ -11,7 +11,28 @@
 
 namespace zraft::raft {
 
-constexpr std::uint64_t entries_reserved_max = 1024;  // in a message, whose size is not known yet
+constexpr std::size_t records_reserved_max = 1024;  // in a message, whose size is not known yet
+constexpr std::size_t batch_record_bytes = std::size_t{64} << 10;
+
+// How many of the first entries can share a record of this size. A large command gets its own (record_large).
+static std::size_t count_sharing(const Batch& batch, std::size_t bytes_max) {
+  if (!batch.shares_records || batch.head.size() > Batch::head_bytes_max) return 1;
+  constexpr std::size_t before_head = record_header_size + 2 * sizeof(std::uint16_t) + Commands::length_size;
+  std::size_t count = 0;
+  std::size_t bytes = before_head + batch.head.size();
+  for (const BytesView command : batch.commands) {
+    bytes += Commands::length_size + command.size();
+    if (count == record_entries_max || command.size() >= record_large || bytes > bytes_max) break;
+    ++count;
+  }
+  return std::max<std::size_t>(count, 1);
+}
+
+// The leader that has made the record may have allowed larger messages.
+static Record first_part_of(Record record, std::size_t bytes_max) {
+  if (record.size() <= bytes_max || record.count() == 1 || !record.is_intact()) return record;
+  return record.part(record.index(), record.index() + (count_sharing(record.batch(), bytes_max) - 1));
+}
 
 // --- the leader ---
 
@@ -55,17 +76,21 @@ std::optional<ClusterTime> Core::cluster_time(Instant now) const {
 void Core::append_own(EntryType type, BytesView payload, BytesView rest) {
   const Position position{hard_.term, next(log_.last().index)};
   const ClusterTime time = cluster_time(std::get<Leader>(role_), now_);
-  Record record = Record::make(config_.group, position, type, time, payload, rest);
-  log_.append(record);
-  write().entries.push_back(std::move(record));
-  promises_.wrote_to(position.index);
+  append_own(Record::make(config_.group, position, type, time, payload, rest));
 }
 
-void Core::append_all(EntryType type, BytesView payloads, std::span<const std::uint32_t> sizes) {
-  std::vector<Record>& entries = write().entries;
-  Record::make_all(config_.group, {hard_.term, next(log_.last().index)}, type,
-                   cluster_time(std::get<Leader>(role_), now_), payloads, sizes, entries);
-  for (const Record& record : std::span(entries).last(sizes.size())) log_.append(record);
+void Core::append_own_batch(EntryType type, Batch batch) {
+  const ClusterTime time = cluster_time(std::get<Leader>(role_), now_);
+  const std::size_t bytes_max = std::min(batch_record_bytes, config_.replication.append_bytes_max);
+  while (batch.size() > 0) {
+    const Batch some = batch.take(count_sharing(batch, bytes_max));
+    append_own(Record::make(config_.group, {hard_.term, next(log_.last().index)}, type, time, some));
+  }
+}
+
+void Core::append_own(Record record) {
+  log_.append(record);
+  write().entries.push_back(std::move(record));
   promises_.wrote_to(log_.last().index);
 }
 
@@ -159,12 +184,13 @@ void Core::send_entries(Progress& progress) {
   Append append{.previous = {*log_.term_at(previous), previous}, .commit = commit_, .entries = {}};
   std::size_t bytes = 0;
   Index index = progress.next();
-  append.entries.reserve(std::min(log_.last().index - previous, entries_reserved_max));
-  for (; index <= log_.last().index; index = next(index)) {
-    const Record& record = log_.at(index);
+  append.entries.reserve(std::min(log_.records_after(previous), records_reserved_max));
+  for (; index <= log_.last().index; index = next(append.entries.back().last().index)) {
+    Record record = log_.record_from(index);
+    if (bytes == 0) record = first_part_of(std::move(record), config_.replication.append_bytes_max);
     if (bytes > 0 && bytes + record.size() > config_.replication.append_bytes_max) break;
     bytes += record.size();
-    append.entries.push_back(record);
+    append.entries.push_back(std::move(record));
   }
   progress.on_sent(index - 1, bytes);
   send(progress.id(), std::move(append));
@@ -301,7 +327,7 @@ bool Core::is_well_formed(const Message& message, const Append& body) const {
     if (record.term() < before.term || message.term < record.term()) return false;
     if (record.group() != config_.group) return false;
     if (record.type() == EntryType::membership && !decode_membership(record.payload())) return false;
-    before = record.position();
+    before = record.last();
   }
   return true;
 }
@@ -309,17 +335,20 @@ bool Core::is_well_formed(const Message& message, const Append& body) const {
 // Thesis 3.5: keep the entries that match, truncate only from the first conflicting one on (P25), and append the new
 // ones.
 void Core::take_entries(const Append& body) {
-  for (const Record& record : body.entries) {
-    const auto term = log_.last().index < record.index() ? std::nullopt : log_.term_at(record.index());
-    if (term && *term == record.term()) continue;
-    if (term) {
+  for (const Record& sent : body.entries) {
+    const Index last = sent.last().index;
+    const bool begins_alike = log_.term_at(sent.index()) == sent.term();
+    const Index first_new = begins_alike ? next(log_.last_with_term_at_most(sent.term(), last).index) : sent.index();
+    if (last < first_new) continue;
+    Record record = sent.part(first_new, last);
+    if (const auto term = log_.term_at(record.index())) {
       CHECK(commit_ < record.index(), "a committed entry conflicts with the leader's");
       const Index membership_before = log_.membership_index();
       tell(Event::Kind::truncates, {}, {*term, record.index()});
       log_.truncate_from(record.index());
       promises_.truncated_from(record.index());
       Write& wanted = write();
-      while (!wanted.entries.empty() && record.index() <= wanted.entries.back().index()) wanted.entries.pop_back();
+      erase_entries_from(wanted.entries, record.index());
       if (wanted.entries.empty()) {
         wanted.truncate_from = std::min(wanted.truncate_from.value_or(record.index()), record.index());
       }
@@ -329,13 +358,13 @@ void Core::take_entries(const Append& body) {
       }
     }
     log_.append(record);
-    if (write().entries.empty()) write().entries.reserve(body.entries.size());
-    write().entries.push_back(record);
-    promises_.wrote_to(record.index());
     if (record.type() == EntryType::membership) {
       out_.membership_changed = true;
       tell(Event::Kind::adopts_membership, {}, record.position());
     }
+    if (write().entries.empty()) write().entries.reserve(body.entries.size());
+    write().entries.push_back(std::move(record));
+    promises_.wrote_to(last);
   }
 }
 
@@ -358,7 +387,7 @@ void Core::on(Follower& role, const Message& message, const Append& body) {
   if (!body.entries.empty() && log_.bytes() > config_.log_bytes_max + config_.uncommitted_bytes_max) return;
   take_entries(body);
   // The message has verified only the entries up to here. Later ones may differ from the leader's (P26, P27).
-  const Index match = body.previous.index + body.entries.size();
+  const Index match = body.previous.index + count_entries(body.entries);
   commit_to(std::min(body.commit, match));
   acknowledge(role, match);
 }

@@ -29,7 +29,7 @@ Result<> check(const Recovered& recovered) {
   const Position snapshot = recovered.snapshot.last;
   const std::vector<Record> later = entries_after(recovered.snapshot, recovered.later);
   const std::vector<Record>& entries = later.empty() ? recovered.entries : later;
-  const Index last = entries.empty() ? base : entries.back().index();
+  const Index last = entries.empty() ? base : entries.back().last().index;
   // Entries are missing between the snapshot and the log.
   if (snapshot.index < base) {
     return fail(Code::corrupt, "the log begins after index " + std::to_string(base.value) +
@@ -51,11 +51,10 @@ Result<> check(const Recovered& recovered) {
 
 std::vector<Record> entries_after(const SnapshotMeta& snapshot, std::vector<Record> later) {
   const Position last = snapshot.last;
-  const auto covered = std::ranges::upper_bound(later, last.index, {}, &Record::index);
-  const bool agrees = covered == later.begin() ? !later.empty() && last.term <= covered->term()
-                                               : std::prev(covered)->term() == last.term;
-  if (!agrees) return {};
-  later.erase(later.begin(), covered);
+  const auto found = find_entry(later, last.index);
+  if (found == later.end()) return {};
+  if (last.index < found->index() ? found->term() < last.term : found->term() != last.term) return {};
+  erase_entries_up_to(later, last.index);
   return later;
 }
 

@@ -59,7 +59,7 @@ bool needs_admin(const net::RequestBody& request, const Result<KeyFinder>& keys)
   if (const auto* propose = std::get_if<net::Propose>(&request)) return holds(propose->data);
   if (const auto* write = std::get_if<net::SessionWrite>(&request)) return holds(write->data.bytes);
   const auto* writes = std::get_if<net::SessionWrites>(&request);
-  return writes != nullptr && std::ranges::any_of(writes->commands.list, holds);
+  return writes != nullptr && std::ranges::any_of(writes->commands, holds);
 }
 
 Result<Parts> parts_of_message(BytesView message, bool is_command, const Result<KeyFinder>& keys) {
@@ -69,9 +69,9 @@ Result<Parts> parts_of_message(BytesView message, bool is_command, const Result<
   return find == nullptr ? whole : node::guarded([&] { return Result<Parts>(find(message)); }).value_or(whole);
 }
 
-Result<Parts> parts_of_commands(const net::SessionWrites::Commands& commands, const Result<KeyFinder>& keys) {
+Result<Parts> parts_of_commands(const raft::Commands& commands, const Result<KeyFinder>& keys) {
   Parts all;
-  for (const BytesView command : commands.list) {
+  for (const BytesView command : commands) {
     Result<Parts> parts = parts_of_message(command, true, keys);
     if (!parts) return parts;
     std::ranges::move(*parts, std::back_inserter(all));

@@ -15,6 +15,7 @@ static_assert(is_alternative<1, Entry, Open> && is_alternative<2, Entry, KeepAli
               is_alternative<6, Entry, Compare>);
 
 constexpr char of_a_client = 7;
+constexpr std::size_t sequence_offset = 9;  // in a write
 
 struct EntryFields {
   static void list(Is<Open> auto& self, auto& fields) { fields(self.nonce[0], self.nonce[1], self.timeout_ms); }
@@ -55,30 +56,29 @@ Bytes encode(const Entry& entry, BytesView client) {
   return client.empty() ? encode(entry) : encode_fields<EntryFields>(of_a_client, client, entry);
 }
 
-EncodedWrites encode_all(Write first, std::span<const BytesView> commands, BytesView client) {
+// Only the first write skips earlier ones. If it does, the entries have no common head.
+raft::Batch batch_of(Write first, raft::Commands commands, BytesView client) {
   first.command = {};
-  const Bytes head = encode(first, client);
-  ByteCounter of_write;
-  FieldWriter<EntryFields, ByteCounter>{of_write}(first);
-  const BytesView before_write = BytesView(head).substr(0, head.size() - of_write.size);
-  EncodedWrites all;
-  all.sizes.reserve(commands.size());
-  std::size_t size = 0;
-  for (const BytesView command : commands) {
-    size += all.sizes.emplace_back(static_cast<std::uint32_t>(head.size() + command.size()));
+  if (first.skipped == 0) {
+    raft::Batch batch{.head = encode(first, client), .counter_at = 0, .commands = std::move(commands)};
+    batch.counter_at = static_cast<std::uint16_t>(batch.head.size() - split(batch.head).entry.size() + sequence_offset);
+    return batch;
   }
-  all.entries.resize_and_overwrite(size, [&](char* memory, std::size_t /*room*/) {
-    ByteCursor to{memory};
-    for (const BytesView command : commands) {
-      first.command = command;
-      to.raw(before_write);
-      FieldWriter<EntryFields, ByteCursor>{to}(first);
-      ++first.sequence;
-      first.skipped = 0;
-    }
-    return size;
-  });
-  return all;
+  Bytes entries;
+  for (const BytesView command : commands) {
+    first.command = command;
+    Encoder(entries).bytes(encode(first, client));
+    ++first.sequence;
+    first.skipped = 0;
+  }
+  return {.commands = raft::Commands(piece_of(std::move(entries)), commands.size())};
+}
+
+bool decode_head(const raft::Batch& batch, BytesView& client, Write& first) {
+  const Sent sent = split(batch.head);
+  client = sent.client;
+  return decode_write(sent.entry, first) && first.command.empty() &&
+         batch.counter_at == batch.head.size() - sent.entry.size() + sequence_offset;
 }
 
 Sent split(BytesView bytes) {

@@ -24,7 +24,6 @@
 #include <array>
 #include <cstdint>
 #include <optional>
-#include <span>
 #include <variant>
 #include <vector>
 
@@ -105,12 +104,10 @@ struct Sent {
 [[nodiscard]] Bytes encode(const Entry& entry, BytesView client);
 [[nodiscard]] Sent split(BytesView bytes);
 
-// The entries of several writes, one after the other. They are like `first`, but have the following sequence numbers.
-struct EncodedWrites {
-  Bytes entries;
-  std::vector<std::uint32_t> sizes;
-};
-[[nodiscard]] EncodedWrites encode_all(Write first, std::span<const BytesView> commands, BytesView client);
+// The entries of several writes. They are like `first`, but have the following sequence numbers, and skip nothing.
+[[nodiscard]] raft::Batch batch_of(Write first, raft::Commands commands, BytesView client);
+// Returns false unless the head is that of such writes, and nothing but the sequence numbers differs between them.
+[[nodiscard]] bool decode_head(const raft::Batch& batch, BytesView& client, Write& first);
 
 // True for a Write, also of a client. Looks only at the type.
 [[nodiscard]] bool is_write(BytesView bytes);

@@ -3,8 +3,6 @@
 // See outcome_digest.h. This runs for every entry and takes a few tens of nanoseconds.
 #include "zraft/session/outcome_digest.h"
 
-#include "zraft/base/digest.h"
-
 namespace zraft::session {
 
 Result<bool> OutcomeDigest::add(raft::Index index, const node::Outcome& outcome) {

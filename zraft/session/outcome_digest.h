@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "zraft/base/digest.h"
 #include "zraft/node/machine.h"
 
 namespace zraft::session {
@@ -23,6 +24,15 @@ class OutcomeDigest {
   // Adds the outcome of the next entry. Returns true if the entry completes an interval; then call end().
   // Errors: those of Outcome::long_changes.
   [[nodiscard]] Result<bool> add(raft::Index index, const node::Outcome& outcome);
+  // The same for the usual entry, which has only a result and ends no interval. Returns false if it has done nothing.
+  [[nodiscard]] bool add_quickly(raft::Index index, const node::Outcome& outcome) {
+    if (end_ <= index || outcome.refusal.code != Code::ok || !outcome.changes.empty() || outcome.long_changes) {
+      return false;
+    }
+    hash_ = mix(hash_, index.value);
+    if (!outcome.result.empty()) hash_ = mix_some(hash_, outcome.result);
+    return true;
+  }
   [[nodiscard]] std::uint64_t end(std::uint64_t state) const;
   // Call after the state was replaced. The next entry may have any index.
   void begin_anew() { end_ = {}; }

@@ -69,8 +69,10 @@ Result<RecordsCheck> check_records(const SessionTable& stored, bool is_on_disk, 
   const Replies of_snapshot = replies_of(again.table());
   Replies certain = of_snapshot;
   for (const raft::Record& record : entries) {
-    if (const auto applied = again.apply(record); !applied) return fail(applied);
-    add_if_oldest(record, certain);
+    for (const raft::Record& entry : record.split()) {
+      if (const auto applied = again.apply(entry); !applied) return fail(applied);
+      add_if_oldest(entry, certain);
+    }
   }
   if (agree(stored, again.table(), certain)) return RecordsCheck{};
   if (stored.size() > 0 || stored.version() != versions::v3) {

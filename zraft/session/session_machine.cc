@@ -43,22 +43,20 @@ Result<> deny(SessionId session, BytesView client, node::Outcome& outcome) {
 }
 
 std::shared_ptr<const void> buffer_of(const raft::Record& record) {
-  return record.is_alone() && record.size() >= raft::record_large ? record.owner() : nullptr;
+  return record.is_alone() && record.count() == 1 && record.size() >= raft::record_large ? record.owner() : nullptr;
 }
 
-StoredReply reply_to_keep(const node::Applied& applied, raft::Index index, const SessionTable& table) {
+// Something is kept in any case, because a late copy of the write must not succeed.
+bool is_too_large_to_keep(const node::Applied& applied, const SessionTable& table) {
   const std::size_t bytes = applied.result.size();
-  const bool is_dropped = applied.is_declined && table.version() >= versions::v12 && bytes > small_reply_bytes &&
-                          table.reply_bytes() + bytes > few_replies_bytes;
-  // Something is kept in any case, because a late copy of the write must not succeed.
-  if (is_dropped) return {.result = {}, .refusal = {Code::too_large, reply_was_not_kept}, .index = index};
-  return {.result = applied.result, .index = index};
+  return applied.is_declined && table.version() >= versions::v12 && bytes > small_reply_bytes &&
+         table.reply_bytes() + bytes > few_replies_bytes;
 }
 
 Result<> take(node::Applied&& applied, node::Outcome& outcome) {
   if (applied.failure) return std::unexpected(*applied.failure);
   if (!applied.result.empty()) outcome.result = std::move(applied.result);
-  outcome.changes.swap(applied.changes);
+  if (!applied.changes.empty()) outcome.changes.swap(applied.changes);
   return {};
 }
 
@@ -157,6 +155,19 @@ Result<> SessionMachine::admit(raft::EntryType type, BytesView data, BytesView c
   return admit_command(command.empty() ? write.command : command);
 }
 
+void SessionMachine::admit_batch(raft::EntryType type, const raft::Batch& batch, std::size_t& admitted) const {
+  BytesView client;
+  Write write;
+  if (type != raft::EntryType::session || !decode_head(batch, client, write)) {
+    return Machine::admit_batch(type, batch, admitted);
+  }
+  for (const BytesView command : batch.commands) {
+    if (!(admitted == 0 ? admit(type, batch.head, command) : admit_command(command))) return;
+    ++admitted;
+    if (write.sequence++ == UINT64_MAX) return;
+  }
+}
+
 bool SessionMachine::is_vital(raft::EntryType type, BytesView data, BytesView command) const {
   const auto renews = [this](BytesView any) { return large_state_ != nullptr && large_state_->is_vital(any); };
   if (type != raft::EntryType::session) return type == raft::EntryType::command && renews(data);
@@ -201,17 +212,79 @@ Result<> SessionMachine::apply_into(const raft::Record& record, void* context, n
   if (record.type() == raft::EntryType::version) {
     if (Result<> supported = raise_versions(record.payload()); !supported) return supported;
   }
-  machine_->begin_entry({.index = record.index(),
-                         .time = record.time(),
-                         .version = table_.version(),
-                         .begins_term = record.type() == raft::EntryType::noop,
-                         .term = record.term()});
-  if (large_state_ != nullptr) large_state_->begin_changes();
+  begin_entry(entry_of(record));
   if (Result<> applied = apply_by_type(record, context, outcome); !applied) return applied;
   table_memory_.store(table_.memory(), std::memory_order_relaxed);
+  return end_entry(record.index(), outcome);
+}
+
+// The writes of a batch share the decoding of their head, and the search for their session. Without the attribute,
+// the calls for each write take a third of the time.
+[[gnu::flatten]] Result<> SessionMachine::apply_batch(const raft::Record& record, node::Outcomes& outcomes) {
+  raft::Batch batch = record.batch();
+  if (record.index() < outcomes.next()) batch.take(outcomes.next() - record.index());
+  BytesView client;
+  Write write;
+  if (record.type() != raft::EntryType::session || !decode_head(batch, client, write)) {
+    return Machine::apply_batch(record, outcomes);
+  }
+  const bool ends_before_long = large_state_ != nullptr && outcomes.is_on_loop();
+  node::LogEntry entry = entry_of(record);
+  node::Command command = command_of(record);
+  SessionTable::Entered* session = nullptr;
+  node::Outcome outcome;
+  for (const BytesView data : batch.commands) {
+    if (ends_before_long && large_state_->is_long_command(data)) {
+      outcomes.end_before_long_entry();
+      break;
+    }
+    entry.index = command.index = outcomes.next();
+    write.command = data;
+    begin_entry(entry);
+    if (session == nullptr) session = enter(write, client, command, outcome);
+    if (session != nullptr) {
+      if (Result<> applied = apply_write(*session, write, command, outcome); !applied) return applied;
+    }
+    if (Result<> ended = end_entry(entry.index, outcome); !ended) return ended;
+    outcomes.add(outcome);
+    if (outcomes.is_complete()) break;
+    ++write.sequence;
+  }
+  table_memory_.store(table_.memory(), std::memory_order_relaxed);
+  return {};
+}
+
+node::LogEntry SessionMachine::entry_of(const raft::Record& record) const {
+  return {.index = record.index(),
+          .time = record.time(),
+          .version = table_.version(),
+          .begins_term = record.type() == raft::EntryType::noop,
+          .term = record.term()};
+}
+
+// Without the data.
+node::Command SessionMachine::command_of(const raft::Record& record) const {
+  return {.index = record.index(),
+          .time = record.time(),
+          .data = {},
+          .buffer = buffer_of(record),
+          .term = record.term(),
+          .program_version = table_.program_version()};
+}
+
+void SessionMachine::begin_entry(const node::LogEntry& entry) {
+  machine_->begin_entry(entry);
+  if (large_state_ != nullptr) large_state_->begin_changes();
+}
+
+Result<> SessionMachine::end_entry(raft::Index index, node::Outcome& outcome) {
   if (large_state_ != nullptr) outcome.long_changes = large_state_->end_changes();
-  if (Result<> committed = storage_->end_entry(record.index(), table_); !committed) return committed;
-  const Result<bool> ends_interval = digest_.add(record.index(), outcome);
+  if (Result<> committed = storage_->end_entry(index, table_); !committed) return committed;
+  return digest_.add_quickly(index, outcome) ? Result<>() : add_to_digest(index, outcome);
+}
+
+Result<> SessionMachine::add_to_digest(raft::Index index, node::Outcome& outcome) {
+  const Result<bool> ends_interval = digest_.add(index, outcome);
   if (!ends_interval) return fail(ends_interval);
   if (*ends_interval) outcome.digest = digest_.end(mix(machine_->state_digest(), table_.size()));
   return {};
@@ -221,14 +294,10 @@ Result<> SessionMachine::apply_by_type(const raft::Record& record, void* context
   if (record.type() == raft::EntryType::session) return apply_session(record, outcome);
   if (record.type() == raft::EntryType::noop) table_.begin_term(record.time());
   if (record.type() != raft::EntryType::command) return {};
-  return take(machine_->apply({.index = record.index(),
-                               .time = record.time(),
-                               .data = record.payload(),
-                               .buffer = buffer_of(record),
-                               .term = record.term(),
-                               .program_version = table_.program_version(),
-                               .context = context}),
-              outcome);
+  node::Command command = command_of(record);
+  command.data = record.payload();
+  command.context = context;
+  return take(machine_->apply(command), outcome);
 }
 
 Result<> SessionMachine::apply_session(const raft::Record& record, node::Outcome& outcome) {
@@ -290,37 +359,50 @@ Result<> SessionMachine::end(SessionId session, raft::Index index, node::Outcome
 // The writes of a node have no name, and everybody could use a session without an owner.
 constexpr BytesView owner_without_name = "(a node)";
 
-Result<> SessionMachine::on(Write write, BytesView client, const raft::Record& record, node::Outcome& outcome) {
-  if (write.opening && table_.may_open(write.session, *write.opening, record.index())) {
+Result<> SessionMachine::on(const Write& write, BytesView client, const raft::Record& record, node::Outcome& outcome) {
+  node::Command command = command_of(record);
+  SessionTable::Entered* const session = enter(write, client, command, outcome);
+  return session == nullptr ? Result<>() : apply_write(*session, write, command, outcome);
+}
+
+SessionTable::Entered* SessionMachine::enter(Write write, BytesView client, const node::Command& command,
+                                             node::Outcome& outcome) {
+  if (write.opening && table_.may_open(write.session, *write.opening, command.index)) {
     const Open open{.nonce = nonce_of(write.session), .timeout_ms = write.opening->timeout_ms};
-    const auto session = table_.open(open, client.empty() ? owner_without_name : client, record.index(), record.time());
+    const auto session = table_.open(open, client.empty() ? owner_without_name : client, command.index, command.time);
     if (!session) {
       outcome.refusal = session.error();
-      return {};
+      return nullptr;
     }
     outcome.opened = {*session, Duration::milliseconds(open.timeout_ms)};
   }
   write.session = table_.id_of(write.session);
-  if (!table_.may_use(write.session, client)) return deny(write.session, client, outcome);
-  const SessionTable::Decision decision = table_.begin_write(write, record.time());
-  if (!decision.apply) {
-    const StoredReply& reply = *decision.reply;
-    outcome.result = reply.result;
-    outcome.refusal = reply.refusal;
-    outcome.repeats = reply.index;
-    outcome.cause = decision.cause;
-    return {};
+  if (!table_.may_use(write.session, client)) {
+    static_cast<void>(deny(write.session, client, outcome));
+    return nullptr;
   }
-  node::Applied applied = machine_->apply({.index = record.index(),
-                                           .time = record.time(),
-                                           .data = write.command,
-                                           .session = write.session,
-                                           .is_ephemeral = write.is_ephemeral,
-                                           .buffer = buffer_of(record),
-                                           .term = record.term(),
-                                           .program_version = table_.program_version()});
-  const raft::Index index = write.is_ordered || table_.version() >= versions::v11 ? record.index() : raft::Index{};
-  if (!applied.failure) table_.told(write.session, write.sequence, reply_to_keep(applied, index, table_));
+  Result<SessionTable::Entered*> session = table_.enter(write, command.time);
+  if (!session) outcome.refusal = std::move(session.error());
+  return session.value_or(nullptr);
+}
+
+Result<> SessionMachine::apply_write(SessionTable::Entered& session, const Write& write,
+                                                                   node::Command& command, node::Outcome& outcome) {
+  if (!table_.is_to_apply(session, write, outcome)) return {};
+  command.data = write.command;
+  command.session = session.first;
+  command.is_ephemeral = write.is_ephemeral;
+  node::Applied applied = machine_->apply(command);
+  const raft::Index index = write.is_ordered || table_.version() >= versions::v11 ? command.index : raft::Index{};
+  if (applied.failure) return std::unexpected(*applied.failure);
+  if (is_too_large_to_keep(applied, table_)) {
+    const Error refusal{Code::too_large, reply_was_not_kept};
+    Bytes size;
+    if (table_.version() >= versions::v13) Encoder(size).u64(applied.result.size());
+    table_.keep_reply(session, write.sequence, index, size, &refusal);
+  } else {
+    table_.keep_reply(session, write.sequence, index, applied.result);
+  }
   return take(std::move(applied), outcome);
 }
 

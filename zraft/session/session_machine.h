@@ -47,7 +47,9 @@ class SessionMachine final : public node::Machine {
                                                       MachineHome home = {});
 
   Result<> apply_into(const raft::Record& record, void* context, node::Outcome& outcome) override;
+  Result<> apply_batch(const raft::Record& record, node::Outcomes& outcomes) override;
   [[nodiscard]] Result<> admit(raft::EntryType type, BytesView data, BytesView command) const override;
+  void admit_batch(raft::EntryType type, const raft::Batch& batch, std::size_t& admitted) const override;
   [[nodiscard]] Result<node::Queried> query(BytesView query) const override { return machine_->query(query); }
   // Encodes the table immediately: about 80 bytes per session, plus the unacknowledged replies.
   Result<node::SnapshotTask> snapshot() override;
@@ -86,6 +88,15 @@ class SessionMachine final : public node::Machine {
   [[nodiscard]] Result<> admit_command(BytesView command) const;
   [[nodiscard]] Result<> check_versions(raft::Version version, std::uint32_t program_version) const;
   [[nodiscard]] Result<> raise_versions(BytesView payload);
+  void begin_entry(const node::LogEntry& entry);
+  Result<> end_entry(raft::Index index, node::Outcome& outcome);
+  Result<> add_to_digest(raft::Index index, node::Outcome& outcome);
+  [[nodiscard]] node::LogEntry entry_of(const raft::Record& record) const;
+  [[nodiscard]] node::Command command_of(const raft::Record& record) const;
+  // Null: the write is refused.
+  SessionTable::Entered* enter(Write write, BytesView client, const node::Command& command, node::Outcome& outcome);
+  Result<> apply_write(SessionTable::Entered& session, const Write& write, node::Command& command,
+                       node::Outcome& outcome);
   Result<> apply_by_type(const raft::Record& record, void* context, node::Outcome& outcome);
   Result<> apply_session(const raft::Record& record, node::Outcome& outcome);
   // `client`: see Sent.
@@ -93,7 +104,7 @@ class SessionMachine final : public node::Machine {
   Result<> on(const KeepAlive& keep_alive, BytesView client, const raft::Record& record, node::Outcome& outcome);
   Result<> on(const Close& close, BytesView client, const raft::Record& record, node::Outcome& outcome);
   Result<> on(const Expire& expire, BytesView client, const raft::Record& record, node::Outcome& outcome);
-  Result<> on(Write write, BytesView client, const raft::Record& record, node::Outcome& outcome);
+  Result<> on(const Write& write, BytesView client, const raft::Record& record, node::Outcome& outcome);
   static Result<> on(const Compare&, BytesView, const raft::Record&, node::Outcome&) { return {}; }
   Result<> end(SessionId session, raft::Index index, node::Outcome& outcome);
 

@@ -18,7 +18,7 @@ class SessionRecords final : public MachineStorage {
   Result<Stored> load() override;
   [[nodiscard]] bool takes_records() const override { return is_on_disk_; }
   Result<> end_entry(raft::Index index, SessionTable& table) override {
-    return machine_.commit(index, table.take_session_records());
+    return is_on_disk_ ? machine_.commit(index, table.take_session_records()) : machine_.commit(index, none_);
   }
   Result<> end_batch(raft::Index index, SessionTable& table) override;
   [[nodiscard]] bool can_sync() const override { return false; }
@@ -27,6 +27,7 @@ class SessionRecords final : public MachineStorage {
   Result<> restore(node::SnapshotReader& reader) override;
 
  private:
+  const std::vector<node::SessionRecord> none_;
   node::StateMachine& machine_;
   const bool is_on_disk_;
   const bool has_commands_;

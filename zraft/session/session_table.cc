@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <string>
 
-#include "zraft/base/check.h"
 #include "zraft/base/digest.h"
 #include "zraft/node/settled.h"
 
@@ -19,7 +18,10 @@ constexpr std::uint64_t id_offset_max = std::uint64_t{1} << 52;
 
 ClusterTime operator+(ClusterTime time, Duration duration) { return {time.ns + duration.ns}; }
 
-StoredReply refuse(Code code, std::string text) { return {.result = {}, .refusal = {code, std::move(text)}}; }
+bool refuse_write(node::Outcome& outcome, Code code, std::string text) {
+  outcome.refusal = {code, std::move(text)};
+  return false;
+}
 
 }  // namespace
 
@@ -130,13 +132,14 @@ void SessionTable::set_deadline(SessionId session, SessionState& state, ClusterT
 void SessionTable::acknowledge(SessionId session, SessionState& state, std::uint64_t acknowledged) {
   if (acknowledged <= state.acknowledged) return;
   state.acknowledged = acknowledged;
-  while (!state.replies.empty() && state.replies.first_number() <= acknowledged) {
-    --replies_;
-    reply_bytes_ -= state.replies.front().bytes();
-    state.reply_bytes -= state.replies.front().bytes();
-    changed(session, state.replies.first_number());
-    state.replies.pop_front();
-  }
+  std::size_t bytes = 0;
+  replies_ -= state.replies.erase_up_to(acknowledged, [&](std::uint64_t sequence, const StoredReply& reply) {
+    bytes += reply.bytes();
+    state.unkept_bytes -= reply.unkept_bytes();
+    if (changes_ != nullptr) changes_->replies.emplace(session, sequence);
+  });
+  reply_bytes_ -= bytes;
+  state.reply_bytes -= bytes;
   changed(session);
 }
 
@@ -179,53 +182,58 @@ void SessionTable::begin_term(ClusterTime now) {
   }
 }
 
-SessionTable::Decision SessionTable::begin_write(const Write& write, ClusterTime now) {
+Result<SessionTable::Entered*> SessionTable::enter(const Write& write, ClusterTime now) {
   const auto found = sessions_.find(write.session);
   if (found == sessions_.end() || write.session <= last_former_) {
-    return {.apply = false,
-            .reply = refuse(Code::session_expired,
-                            "unknown session " + std::to_string(write.session.value) +
-                                ": it has expired or was closed, and the write was not applied; open a new session")};
+    return fail(Code::session_expired,
+                "unknown session " + std::to_string(write.session.value) +
+                    ": it has expired or was closed, and the write was not applied; open a new session");
   }
-  SessionState& state = found->second;
-  see(write.session, state, now);
-  acknowledge(write.session, state, write.acknowledged);
+  see(found->first, found->second, now);
+  acknowledge(found->first, found->second, write.acknowledged);
+  return &*found;
+}
+
+bool SessionTable::decide(const SessionState& state, const Write& write, node::Outcome& outcome) const {
   if (write.sequence <= state.acknowledged) {
-    return {.apply = false,
-            .reply = refuse(Code::bad_request, "cannot repeat the answer to write " + std::to_string(write.sequence) +
-                                                   " of the session: the client has acknowledged it already")};
+    return refuse_write(outcome, Code::bad_request,
+                        "cannot repeat the answer to write " + std::to_string(write.sequence) +
+                            " of the session: the client has acknowledged it already");
   }
-  if (const StoredReply* known = state.replies.find(write.sequence)) return {.apply = false, .reply = *known};
+  if (const StoredReply* known = state.replies.find(write.sequence)) {
+    if (known->refusal.code == Code::ok) outcome.result = known->result;
+    outcome.refusal = known->refusal;
+    outcome.repeats = known->index;
+    return false;
+  }
   if (write.is_ordered && state.replies.from(write.sequence) != state.replies.end()) {
-    return {.apply = false, .reply = refuse(Code::bad_request, "the write is too late: a later one has skipped it")};
+    return refuse_write(outcome, Code::bad_request, "the write is too late: a later one has skipped it");
   }
   const bool follows_acknowledged = write.sequence - 1 - state.acknowledged <= write.skipped;
   if (write.is_ordered && !follows_acknowledged && !state.replies.contains(write.sequence - 1 - write.skipped)) {
-    return {
-        .apply = false,
-        .reply = refuse(Code::busy, "the write before it is not applied yet; send the writes again in their order")};
+    return refuse_write(outcome, Code::busy,
+                        "the write before it is not applied yet; send the writes again in their order");
   }
   // The oldest unacknowledged write is always accepted. Otherwise a client whose later writes were answered first
   // could never acknowledge anything.
-  const bool is_oldest = write.sequence == state.acknowledged + 1;
-  const std::size_t count_max = version_ >= versions::v11 ? replies_max_v11 : replies_max;
-  if (!is_oldest && (state.replies.size() >= count_max || state.reply_bytes >= reply_bytes_max)) {
-    return {.apply = false,
-            .reply = refuse(Code::busy, Bytes(node::session_is_full) + ": " + std::to_string(state.replies.size()) +
-                                            "; acknowledge them and retry the write"),
-            .cause = node::Cause::session_is_full};
-  }
-  return {.apply = true, .reply = std::nullopt};
+  if (write.sequence == state.acknowledged + 1 || !is_full(state)) return true;
+  outcome.cause = node::Cause::session_is_full;
+  return refuse_write(outcome, Code::busy,
+                      Bytes(node::session_is_full) + ": " + std::to_string(state.replies.size()) +
+                          "; acknowledge them and retry the write");
 }
 
-void SessionTable::told(SessionId session, std::uint64_t sequence, StoredReply&& reply) {
-  const auto found = sessions_.find(session);
-  CHECK(found != sessions_.end(), "the session ended while its write was applied");
-  ++replies_;
+void SessionTable::fill(SessionState& state, StoredReply& reply, BytesView result, const Error* refusal) {
+  reply.result = result;
+  if (refusal != nullptr) reply.refusal = *refusal;
   reply_bytes_ += reply.bytes();
-  found->second.reply_bytes += reply.bytes();
-  found->second.replies.insert(sequence, std::move(reply));
-  changed(session, sequence);
+  state.reply_bytes += reply.bytes();
+  state.unkept_bytes += reply.unkept_bytes();
+}
+
+void SessionTable::note_change(SessionId session, std::uint64_t sequence) {
+  if (touched_) touched_->insert(session);
+  if (changes_ != nullptr) changes_->replies.emplace(session, sequence);
 }
 
 node::Sessions SessionTable::look(ClusterTime now) const {

@@ -23,6 +23,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/codec.h"
 #include "zraft/base/numbered_queue.h"
 #include "zraft/base/versions.h"
 #include "zraft/node/machine.h"
@@ -41,6 +42,9 @@ constexpr std::size_t reply_bytes_max = std::size_t{1} << 20;
 // sessions could fill the memory with copies of one value.
 constexpr std::size_t small_reply_bytes = std::size_t{4} << 10;
 constexpr std::size_t few_replies_bytes = std::size_t{64} << 10;
+// Since version 13: like reply_bytes_max, for the results that were not kept. The leader holds those of a batch until
+// its end, so small writes could otherwise fill its memory.
+constexpr std::size_t unkept_bytes_max = std::size_t{4} << 20;
 
 constexpr std::size_t session_bytes = 384;  // in the table, without its replies
 
@@ -48,10 +52,11 @@ constexpr std::size_t session_bytes = 384;  // in the table, without its replies
 
 // The answer to a write.
 struct StoredReply {
-  Bytes result;
+  Bytes result;  // with a refusal: empty, or the size of a result that was not kept, as u64
   Error refusal = {};
   raft::Index index = {};  // of the entry that has applied the write; 0 before version 11
   [[nodiscard]] std::size_t bytes() const { return result.size() + refusal.text.size(); }
+  [[nodiscard]] std::size_t unkept_bytes() const { return refusal.code == Code::ok ? 0 : Decoder(result).u64(); }
   friend bool operator==(const StoredReply&, const StoredReply&) = default;
 };
 
@@ -65,6 +70,7 @@ struct SessionState {
   std::uint64_t acknowledged = 0;
   NumberedQueue<StoredReply> replies;  // by sequence, all above `acknowledged`
   std::size_t reply_bytes = 0;
+  std::size_t unkept_bytes = 0;
 };
 
 class SessionTable {
@@ -106,15 +112,25 @@ class SessionTable {
   // ephemeral data until their deadline, because their clients count on that.
   void begin_life(std::uint64_t random, raft::Index index);
 
-  // Decides about a write before it is applied. If `apply` is true, the caller applies the write and then calls
-  // told(). Otherwise `reply` is the answer.
-  struct Decision {
-    bool apply = false;
-    std::optional<StoredReply> reply;
-    node::Cause cause = node::Cause::none;
-  };
-  [[nodiscard]] Decision begin_write(const Write& write, ClusterTime now);
-  void told(SessionId session, std::uint64_t sequence, StoredReply&& reply);
+  // --- the steps of a write. The writes of a batch share the first one ---
+
+  // Counts the write as a sign of life, and forgets the replies that it acknowledges. Returns its session, which is
+  // valid until a session ends. Errors: session_expired.
+  using Entered = std::map<SessionId, SessionState>::value_type;
+  [[nodiscard]] Result<Entered*> enter(const Write& write, ClusterTime now);
+  // If the write is not to be applied, because it is repeated or refused, puts its answer into `outcome`.
+  [[nodiscard]] bool is_to_apply(const Entered& session, const Write& write, node::Outcome& outcome) const {
+    return continues(session.second, write.sequence) || decide(session.second, write, outcome);
+  }
+  // Keeps the answer of a write that was applied.
+  void keep_reply(Entered& session, std::uint64_t sequence, raft::Index index, BytesView result,
+                  const Error* refusal = nullptr) {
+    StoredReply& reply = session.second.replies.insert(sequence);
+    reply.index = index;
+    ++replies_;
+    changed(session.first, sequence);
+    if (!result.empty() || refusal != nullptr) fill(session.second, reply, result, refusal);
+  }
 
   [[nodiscard]] node::Sessions look(ClusterTime now) const;
 
@@ -144,6 +160,17 @@ class SessionTable {
     bool has_life = false;
   };
 
+  // The usual case: the write follows the last applied one, and the session has room.
+  [[nodiscard]] bool continues(const SessionState& state, std::uint64_t sequence) const {
+    return !state.replies.empty() && state.replies.is_after_last(sequence) && !is_full(state);
+  }
+  [[nodiscard]] bool is_full(const SessionState& state) const {
+    const std::size_t count_max = version_ >= versions::v11 ? replies_max_v11 : replies_max;
+    return state.replies.size() >= count_max || state.reply_bytes >= reply_bytes_max ||
+           state.unkept_bytes >= unkept_bytes_max;
+  }
+  [[nodiscard]] bool decide(const SessionState& state, const Write& write, node::Outcome& outcome) const;
+  void fill(SessionState& state, StoredReply& reply, BytesView result, const Error* refusal);
   void raise_id_offset(std::uint64_t random);
   void see(SessionId session, SessionState& state, ClusterTime now);
   void set_deadline(SessionId session, SessionState& state, ClusterTime deadline);
@@ -152,7 +179,10 @@ class SessionTable {
   SessionState remove(std::map<SessionId, SessionState>::iterator session);
   [[nodiscard]] std::uint16_t format() const;
   void changed(SessionId session);
-  void changed(SessionId session, std::uint64_t sequence);
+  void changed(SessionId session, std::uint64_t sequence) {
+    if (touched_ || changes_ != nullptr) note_change(session, sequence);
+  }
+  void note_change(SessionId session, std::uint64_t sequence);
 
   raft::Version version_ = versions::v3;
   std::uint32_t program_version_ = 0;

@@ -68,6 +68,7 @@ Bytes key_of(SessionId session, std::uint64_t sequence) {
 std::size_t add_reply(SessionState& state, std::uint64_t sequence, StoredReply reply) {
   const std::size_t bytes = reply.bytes();
   state.reply_bytes += bytes;
+  state.unkept_bytes += reply.unkept_bytes();
   state.replies.insert(sequence, std::move(reply));
   return bytes;
 }
@@ -202,11 +203,6 @@ Result<> SessionTable::apply_changes(BytesView bytes) {
 void SessionTable::changed(SessionId session) {
   if (touched_) touched_->insert(session);
   if (changes_ != nullptr) changes_->sessions.insert(session);
-}
-
-void SessionTable::changed(SessionId session, std::uint64_t sequence) {
-  if (touched_) touched_->insert(session);
-  if (changes_ != nullptr) changes_->replies.emplace(session, sequence);
 }
 
 std::vector<node::SessionRecord> SessionTable::take_session_records() {

@@ -56,12 +56,12 @@ Result<> perform(Transfer& transfer) {
       transfer.sync = Transfer::Sync::file;
       continue;
     }
-    if (written < 0) return std::unexpected(system_error(transfer.path + ": write", errno));
-    if (written == 0) return fail(Code::io, transfer.path + ": write: nothing was written");
+    if (written < 0) return std::unexpected(system_error(transfer.file->path() + ": write", errno));
+    if (written == 0) return fail(Code::io, transfer.file->path() + ": write: nothing was written");
     transfer.advance(static_cast<std::size_t>(written));
   }
   while (transfer.sync == Transfer::Sync::file && ::fdatasync(fd) != 0) {
-    if (errno != EINTR) return std::unexpected(system_error(transfer.path + ": fdatasync", errno));
+    if (errno != EINTR) return std::unexpected(system_error(transfer.file->path() + ": fdatasync", errno));
   }
   return {};
 }

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "zraft/base/move_only_function.h"
@@ -20,14 +21,16 @@ namespace zraft::storage {
 // Closes the file descriptor when it is destroyed.
 class Descriptor {
  public:
-  explicit Descriptor(int fd) : fd_(fd) {}
+  explicit Descriptor(int fd, std::string path = {}) : fd_(fd), path_(std::move(path)) {}
   ~Descriptor();
   Descriptor(const Descriptor&) = delete;
   Descriptor& operator=(const Descriptor&) = delete;
   [[nodiscard]] int get() const { return fd_; }
+  [[nodiscard]] const std::string& path() const { return path_; }  // for error messages
 
  private:
   const int fd_;
+  const std::string path_;
 };
 
 // Describes an error of the operating system. The code is no_space if the disk is full, busy if no file descriptor is
@@ -42,7 +45,6 @@ struct Transfer {
   };
 
   std::shared_ptr<Descriptor> file;
-  std::string path;  // for error messages
   std::uint64_t offset = 0;
   std::vector<iovec> parts;            // the data that remains to be written
   std::shared_ptr<const void> memory;  // owns the memory of the parts

@@ -31,6 +31,7 @@ void BatchBuilder::add_small(std::size_t length) {
 
 std::size_t BatchBuilder::begin(ItemKind kind, raft::GroupId group) {
   run_.reset();
+  if (parts_.empty()) parts_.reserve(4);
   Encoder to(small_);
   to.u8(static_cast<std::uint8_t>(kind));
   to.raw(BytesView("\0\0\0", 3));

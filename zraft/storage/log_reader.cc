@@ -100,15 +100,14 @@ Result<> LogReader::apply(raft::GroupId group, const HardStateItem& item) { retu
 
 Result<> LogReader::apply(raft::GroupId group, const TruncateItem& item) {
   if (auto ok = log_index_.truncate(group, item.from); !ok) return ok;
-  Entries& entries = entries_[group];
-  while (!entries.empty() && entries.back().index() >= item.from) entries.pop_back();
+  raft::erase_entries_from(entries_[group], item.from);
   return {};
 }
 
 Result<> LogReader::apply(raft::GroupId group, const EntriesItem& item) {
   Entries& entries = entries_[group];
   for (const raft::Record& record : item.records) {
-    if (auto ok = log_index_.append(group, segment_, record.index()); !ok) return ok;
+    if (auto ok = log_index_.append(group, segment_, record.index(), record.count()); !ok) return ok;
     if (!entries.empty() && record.term() < entries.back().term()) {
       return fail(Code::corrupt,
                   name_of(group) + ": the term decreases at index " + std::to_string(record.index().value));
@@ -144,8 +143,7 @@ Result<> LogReader::apply(raft::GroupId group, const CarryItem& item) {
 
 Result<> LogReader::apply(raft::GroupId group, const MarkItem& item) {
   if (auto ok = log_index_.mark(group, item.base); !ok) return ok;
-  Entries& entries = entries_[group];
-  while (!entries.empty() && entries.front().index() <= item.base.last.index) entries.pop_front();
+  raft::erase_entries_up_to(entries_[group], item.base.last.index);
   return {};
 }
 

@@ -74,7 +74,7 @@ void LogWriter::submit(Unit unit) {
   }
   if (unit.is_whole) rewritten_at_[unit.group] = fresh_bytes_;
   if (unit.kind == Kind::end) rewritten_at_.erase(unit.group);
-  unit.since = loop_.now();
+  unit.since = loop_.turn_time();
   queued_bytes_ += unit.size;
   queue_.push_back(std::move(unit));
   pump_soon();
@@ -216,10 +216,10 @@ void LogWriter::place_entries(Batch& batch, raft::GroupId group, std::span<const
   raft::Index index = records.front().index();
   for (const raft::Record& record : records) {
     CHECK(record.is_intact(), "an entry has changed in memory: check the memory of this machine");
-    CHECK(record.index() == std::exchange(index, next(index)), "the entries of a write have a gap");
+    CHECK(record.index() == std::exchange(index, index + record.count()), "the entries of a write have a gap");
     batch.items.entry(group, record);
   }
-  must(log_index_.append(group, current_.number, records.front().index(), records.size()));
+  must(log_index_.append(group, current_.number, records.front().index(), raft::count_entries(records)));
 }
 
 void LogWriter::issue(Batch batch) {

@@ -44,7 +44,7 @@ Result<std::optional<OldLog::Found>> OldLog::read_some(const Wanted& wanted) {
   const raft::Index previous = last_within(wanted.bound);
   Found found{.previous = {.term = term_at(previous).value_or(raft::Term{}), .index = previous}, .entries = {}};
   std::size_t bytes = 0;
-  for (raft::Index index = next(previous); index <= verified_; index = next(index)) {
+  for (raft::Index index = next(previous); index <= verified_; index = next(found.entries.back().last().index)) {
     if (Result<> taken = take_more(index); !taken) return fail(taken);
     bytes += ready_.front().size();
     if (!found.entries.empty() && bytes > wanted.message_bytes) break;
@@ -192,7 +192,7 @@ Result<> OldLog::note(const raft::Record& record, Place place) {
   if (stretches_.empty() || !is_continued(stretches_.back())) {
     stretches_.push_back({.first = record.position(), .place = place, .bytes_before = bytes_});
   }
-  last_ = record.index();
+  last_ = record.last().index;
   bytes_ += record.size();
   return {};
 }
@@ -236,10 +236,12 @@ Result<> OldLog::take_more(raft::Index wanted) {
       const auto* entries = std::get_if<EntriesItem>(&item.body);
       if (entries == nullptr) continue;
       for (const raft::Record& record : entries->records) {
-        if (record.index() != next_ || term_at(next_) != record.term()) continue;
+        if (next_ < record.index() || record.last().index < next_ || term_at(next_) != record.term()) continue;
+        // A later leader may have replaced the end of the record.
+        const raft::Index last = last_within({record.term(), std::min(record.last().index, verified_)});
         // In a buffer of its own, a small entry does not keep a large batch in memory.
-        ready_.push_back(record.alone());
-        next_ = next_ == verified_ ? raft::Index{} : next(next_);
+        ready_.push_back(record.part(next_, last).alone());
+        next_ = last == verified_ ? raft::Index{} : next(last);
       }
     }
   }

@@ -140,12 +140,11 @@ class RealFile final : public File {
         spare_(std::move(spare)),
         written_(written),
         path_(std::move(path)),
-        file_(std::make_shared<Descriptor>(fd)) {}
+        file_(std::make_shared<Descriptor>(fd, path_)) {}
 
   void write(std::uint64_t offset, Pieces pieces, bool durable, MoveOnlyFunction<void(Result<>)> done) override {
     auto transfer = std::make_unique<Transfer>();
     transfer->file = file_;
-    transfer->path = path_;
     transfer->offset = offset;
     transfer->done = std::move(done);
     // RWF_DSYNC covers only its own data. If earlier writes are still in the cache, the whole file must be synced.
@@ -273,7 +272,7 @@ class RealFile final : public File {
       is_direct_refused_ = true;
       return false;
     }
-    direct_ = std::make_shared<Descriptor>(fd);
+    direct_ = std::make_shared<Descriptor>(fd, path_);
     // Recovery has read the file into the cache. io_uring would leave each write over such pages to another thread.
     (void)::posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     // This lock prevents a late write. Scenario:

@@ -43,7 +43,7 @@ using WillRun = std::function<bool(raft::GroupId)>;
 [[nodiscard]] inline raft::Position last_write(const std::vector<raft::Record>& entries, raft::Position base) {
   for (auto entry = entries.rbegin(); entry != entries.rend(); ++entry) {
     if (entry->type() == raft::EntryType::command || entry->type() == raft::EntryType::session)
-      return entry->position();
+      return entry->last();
   }
   return base;
 }

@@ -4,8 +4,8 @@
 // the ring. A thread of its own for the log makes puts 11 to 18 % slower, and so does a separate step for the sync.
 #include <liburing.h>
 
+#include <algorithm>
 #include <cerrno>
-#include <map>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -29,8 +29,7 @@ class RingIo final : public AsyncIo {
     loop_.forget(ring_.ring_fd);
     for (io_uring_cqe* completion = nullptr; !transfers_.empty();) {
       if (io_uring_wait_cqe(&ring_, &completion) != 0) continue;  // interrupted
-      transfers_.erase(static_cast<Transfer*>(io_uring_cqe_get_data(completion)));
-      io_uring_cqe_seen(&ring_, completion);
+      take(completion);
     }
     node::close_ring(ring_);
   }
@@ -53,7 +52,7 @@ class RingIo final : public AsyncIo {
   // Submits the next operation of a transfer: write the remaining data, then sync if requested.
   void go_on(std::unique_ptr<Transfer> owned) {
     Transfer& transfer = *owned;
-    transfers_.emplace(&transfer, std::move(owned));
+    transfers_.push_back(std::move(owned));
     io_uring_sqe* entry = io_uring_get_sqe(&ring_);
     CHECK(entry != nullptr, "the submission queue is full, although entries are submitted at once");
     const int fd = transfer.file->get();
@@ -72,16 +71,22 @@ class RingIo final : public AsyncIo {
     CHECK(submitted == 1, "io_uring_submit refused: " + std::to_string(submitted));
   }
 
+  std::unique_ptr<Transfer> take(io_uring_cqe* completion) {
+    const auto found = std::ranges::find(transfers_, static_cast<Transfer*>(io_uring_cqe_get_data(completion)),
+                                         &std::unique_ptr<Transfer>::get);
+    io_uring_cqe_seen(&ring_, completion);
+    std::unique_ptr<Transfer> taken = std::move(*found);
+    transfers_.erase(found);
+    return taken;
+  }
+
+  // No more than there are now, because each callback may start another transfer.
   void take_completions() {
-    std::vector<std::pair<std::unique_ptr<Transfer>, int>> completed;
-    for (io_uring_cqe* completion = nullptr; io_uring_peek_cqe(&ring_, &completion) == 0;) {
-      auto* const transfer = static_cast<Transfer*>(io_uring_cqe_get_data(completion));
-      completed.emplace_back(std::move(transfers_.extract(transfer).mapped()), completion->res);
-      io_uring_cqe_seen(&ring_, completion);
-    }
     const auto watch = lifetime_.watch();
-    for (auto& [transfer, result] : completed) {
-      on_complete(std::move(transfer), result);
+    io_uring_cqe* completion = nullptr;
+    for (std::size_t left = transfers_.size(); left > 0 && io_uring_peek_cqe(&ring_, &completion) == 0; --left) {
+      const int result = completion->res;
+      on_complete(take(completion), result);
       if (watch.is_over()) return;  // P87
     }
   }
@@ -91,11 +96,11 @@ class RingIo final : public AsyncIo {
     if (result == -EINTR || result == -EAGAIN) return go_on(std::move(owned));
     const bool was_sync = transfer.is_written();
     if (result < 0) {
-      const std::string what = transfer.path + (was_sync ? ": fdatasync" : ": write");
+      const std::string what = transfer.file->path() + (was_sync ? ": fdatasync" : ": write");
       return transfer.done(std::unexpected(system_error(what, -result)));
     }
     if (!was_sync) {
-      if (result == 0) return transfer.done(fail(Code::io, transfer.path + ": write: nothing was written"));
+      if (result == 0) return transfer.done(fail(Code::io, transfer.file->path() + ": write: nothing was written"));
       transfer.advance(static_cast<std::size_t>(result));
       if (!transfer.is_written() || transfer.sync == Transfer::Sync::file) return go_on(std::move(owned));
     }
@@ -106,7 +111,7 @@ class RingIo final : public AsyncIo {
   node::Loop& loop_;
   io_uring ring_{};
   bool is_open_ = false;
-  std::map<Transfer*, std::unique_ptr<Transfer>> transfers_;  // in the kernel
+  std::vector<std::unique_ptr<Transfer>> transfers_;  // in the kernel; they are few
   node::Lifetime lifetime_;
 };
 

@@ -57,6 +57,7 @@ TEST_F(LargeAnswerTest, AListIsOfOneRevisionAndWaitsForItsClient) {
   EXPECT_LT(list.heard->answers.at(0).size(), 100U);
   apply(etcd::only(kv::PutOperation{.key = "key120", .value = "new"}));
   list.heard->unread = 0;
+  list.heard->give_room();
   const auto answer = answer_of<pb::RangeResponse>(*list.heard);
   ASSERT_EQ(answer.kvs_size(), 30);
   EXPECT_EQ(answer.count(), 30);
@@ -102,6 +103,7 @@ TEST_F(LargeAnswerTest, AClientThatStallsHoldsItsStateForTwoMinutes) {
     apply(kv::Compact{std::get<kv::TxnResult>(apply(etcd::only(kv::PutOperation{.key = "a"}))).revision});
     serve_for(seconds * 1'000);
     list.heard->unread = 0;
+    list.heard->give_room();
     settle(*list.heard);
     EXPECT_EQ(list.heard->end.value().code, seconds < 120 ? Status::Code::ok : Status::Code::out_of_range);
   }
@@ -132,7 +134,7 @@ TEST_F(LargeAnswerTest, OnlySmallAnswersAreSentWhileThePortHasNoRoom) {
   settle(*large.heard);
   EXPECT_TRUE(small.heard->end.has_value());
   EXPECT_LT(large.heard->answers.at(0).size(), 100U);
-  large.heard->is_room_left = true;
+  large.heard->give_room();
   EXPECT_EQ(answer_of<pb::RangeResponse>(*large.heard).kvs_size(), 1);
 }
 
@@ -241,7 +243,7 @@ TEST_F(LargeAnswerTest, TheAnswersOfTransactionsAndWritesWaitForRoom) {
     running.heard->is_room_left = false;
     settle(*running.heard);
     EXPECT_LT(running.heard->answers.at(0).size(), 100U);
-    running.heard->is_room_left = true;
+    running.heard->give_room();
     settle(*running.heard);
     EXPECT_NEAR(static_cast<double>(running.heard->answers.at(0).size()), 100'050, 50);
     return running.heard;
@@ -264,7 +266,7 @@ TEST_F(LargeAnswerTest, WhatTheHistoryCannotRebuildNeedsMemoryUntilThereIsRoom) 
   const Running second = begin_call("/etcdserverpb.KV/Txn", between);
   settle(*second.heard);
   EXPECT_TRUE(second.heard->end.value().text.starts_with("the request was applied at revision"));
-  first.heard->is_room_left = true;
+  first.heard->give_room();
   EXPECT_EQ(answer_of<pb::TxnResponse>(*first.heard).responses(1).response_range().kvs_size(), 4);
 }
 
@@ -286,7 +288,7 @@ TEST_F(LargeAnswerTest, TransactionsWaitForTheMemoryOfTheirOperations) {
   settle(*second.heard);
   EXPECT_FALSE(second.heard->end.has_value());
   EXPECT_TRUE(small.heard->end.has_value());
-  first.heard->is_room_left = true;
+  first.heard->give_room();
   settle(*second.heard);
   EXPECT_EQ(second.heard->last<pb::TxnResponse>().responses(0).response_txn().responses_size(), 110);
 }

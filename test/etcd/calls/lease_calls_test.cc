@@ -62,7 +62,7 @@ TEST_F(LeaseCalls, ListsWaitForRoomAndThenEnd) {
   const Running refused = begin_without_room();
   serve_for(1'000);
   EXPECT_TRUE(served.heard->answers.empty());
-  served.heard->is_room_left = true;
+  served.heard->give_room();
   serve_for(20'000);
   EXPECT_EQ(served.heard->last<etcdserverpb::LeaseTimeToLiveResponse>().grantedttl(), 100);
   EXPECT_EQ(refused.heard->end.value().code, Status::Code::unavailable);

@@ -32,6 +32,10 @@ struct Told final : Answers {
     if (keeps_pieces) unread += part.size();
   }
   [[nodiscard]] bool has_room() const override { return is_room_left; }
+  void give_room() {
+    is_room_left = true;
+    room()->notify();
+  }
   void send_encoded(Pieces answer) override {
     answers.emplace_back();
     for (const Piece& piece : answer) answers.back() += piece.bytes;

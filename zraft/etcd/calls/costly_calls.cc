@@ -6,7 +6,7 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr Duration costly_pause = Duration::milliseconds(1);  // polling interval while calls wait
+constexpr Duration costly_pause = Duration::milliseconds(1);  // see node::RoomWaiter
 constexpr Duration costly_wait_max = Duration::seconds(20);
 
 struct AdmittedCall {
@@ -19,6 +19,12 @@ struct AdmittedCall {
 
 }  // namespace
 
+CostlyCalls::CostlyCalls(node::Loop& loop, const node::Allowance& allowance, bool needs_room)
+    : loop_(loop),
+      allowance_(allowance),
+      needs_room_(needs_room),
+      waiter_(loop, costly_pause, [this] { resume_all(); }) {}
+
 std::shared_ptr<Answers> CostlyCalls::admit(const std::shared_ptr<Answers>& answers, std::size_t cost) const {
   if ((allowance_.used() != 0 && !allowance_.has_room(cost)) || (needs_room_ && !answers->has_room())) return nullptr;
   return {std::make_shared<AdmittedCall>(answers, allowance_, cost), answers.get()};
@@ -26,17 +32,23 @@ std::shared_ptr<Answers> CostlyCalls::admit(const std::shared_ptr<Answers>& answ
 
 void CostlyCalls::wait(std::shared_ptr<Answers> answers, std::size_t cost, Begin begin) {
   waiting_.push_back({std::move(answers), cost, loop_.now() + costly_wait_max, std::move(begin)});
-  if (timer_ == node::TimerId{}) resume_later();
+  wait_for_room(waiting_.back());
 }
 
-void CostlyCalls::resume_later() {
-  timer_ = loop_.wake_at(loop_.now() + costly_pause, [this] {
-    for (auto next = waiting_.begin(); next != waiting_.end();) {
-      next = resume(*next) ? waiting_.erase(next) : std::next(next);
+void CostlyCalls::wait_for_room(const Waiting& call) {
+  waiter_.wait(allowance_.room());
+  waiter_.wait(call.answers->room());
+  waiter_.wait_until(call.until);
+}
+
+void CostlyCalls::resume_all() {
+  for (auto next = waiting_.begin(); next != waiting_.end();) {
+    if (resume(*next)) {
+      next = waiting_.erase(next);
+    } else {
+      wait_for_room(*next++);
     }
-    timer_ = {};
-    if (!waiting_.empty()) resume_later();
-  });
+  }
 }
 
 // Returns false if the call must go on waiting.

@@ -19,9 +19,8 @@ namespace zraft::etcd {
 class CostlyCalls {
  public:
   // `needs_room`: a call also waits for Answers::has_room(). Requires: the loop outlives this object.
-  CostlyCalls(node::Loop& loop, const node::Allowance& allowance, bool needs_room)
-      : loop_(loop), allowance_(allowance), needs_room_(needs_room) {}
-  ~CostlyCalls() { loop_.cancel(timer_); }
+  CostlyCalls(node::Loop& loop, const node::Allowance& allowance, bool needs_room);
+  ~CostlyCalls() = default;
   CostlyCalls(const CostlyCalls&) = delete;
   CostlyCalls& operator=(const CostlyCalls&) = delete;
 
@@ -48,14 +47,15 @@ class CostlyCalls {
   // Returns a pointer to the same object that also owns the share, or null.
   [[nodiscard]] std::shared_ptr<Answers> admit(const std::shared_ptr<Answers>& answers, std::size_t cost) const;
   void wait(std::shared_ptr<Answers> answers, std::size_t cost, Begin begin);
-  void resume_later();
+  void wait_for_room(const Waiting& call);
+  void resume_all();
   [[nodiscard]] bool resume(Waiting& call) const;
 
   node::Loop& loop_;
   const node::Allowance allowance_;
   const bool needs_room_;
   std::list<Waiting> waiting_;  // oldest first
-  node::TimerId timer_;
+  node::RoomWaiter waiter_;
 };
 
 }  // namespace zraft::etcd

@@ -16,7 +16,7 @@ namespace {
 // A client retries a stream that ends with this code, and is then checked anew.
 const Status roles_changed{Status::Code::unavailable, "etcdserver: permission denied: the client's roles have changed"};
 
-// The others reach the store before they do any work. For AuthDisable, see host/logged_rights.cc.
+// The others reach the store before they do any work. For AuthDisable, see host/store/store_users.cc.
 bool needs_store_first(const roles::Right& right) {
   return right.name.starts_with("Cluster/") || right.name.starts_with("Maintenance/") || right.name == "Auth/UserAdd" ||
          right.name == "Auth/UserChangePassword" || right.name == "Auth/AuthDisable";

@@ -43,7 +43,7 @@ NodeHealth::NodeHealth(GroupClient& group) : group_(group) {
 }
 
 void NodeHealth::refresh(MoveOnlyFunction<void()> then) {
-  group_.status().doubt();
+  group_.status().suspect();
   group_.status().learn(std::move(then));
 }
 

@@ -14,7 +14,7 @@ namespace zraft::etcd {
 namespace {
 
 constexpr std::size_t pages_in_flight_max = 4;
-constexpr Duration room_pause = Duration::milliseconds(10);  // polling interval: the port does not signal room
+constexpr Duration room_pause = Duration::milliseconds(10);  // see node::RoomWaiter
 
 std::expected<kv::TxnResult, Status> page_of(std::expected<kv::RevisionAnswer, Status> answer) {
   if (!answer) return std::unexpected(std::move(answer.error()));
@@ -30,6 +30,9 @@ void continue_after(const kv::RangeResult& page, kv::RangeOperation& range) {
   if (range.limit > 0) range.limit -= std::ssize(page.items);
   range.without_count = true;
 }
+
+PagedReads::PagedReads(GroupClient& group, std::uint32_t page_bytes)
+    : group_(group), page_bytes_(page_bytes), waiter_(group.loop(), room_pause, [this] { resume(); }) {}
 
 void PagedReads::read(std::shared_ptr<const Answers> caller, kv::RangeOperation range, bool is_stale, Take take,
                       Then<kv::Revision> then, Pace pace) {
@@ -114,17 +117,14 @@ void PagedReads::resume() {
     const Answers& caller = *at->caller;
     const bool must_wait = at->pace == Pace::of_client && !caller.has_call_ended() &&
                            (caller.queued_bytes() >= page_bytes_ || !caller.has_room());
-    if (must_wait) continue;
+    if (must_wait) {
+      waiter_.wait(caller.room());
+      continue;
+    }
     ready.splice(ready.end(), waiting_, at);
     ++in_flight_;
   }
   for (QueuedRead& waiting : ready) start(std::move(waiting));
-  if (waiting_.empty() || std::exchange(has_timer_, true)) return;
-  group_.loop().wake_at(group_.loop().now() + room_pause, [this, life = lifetime_.watch()] {
-    if (life.is_over()) return;
-    has_timer_ = false;
-    resume();
-  });
 }
 
 void PagedReads::start(QueuedRead waiting) {

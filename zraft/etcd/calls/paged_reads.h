@@ -24,8 +24,7 @@ class PagedReads {
  public:
   enum class Pace : std::uint8_t { of_store, of_client };
 
-  explicit PagedReads(GroupClient& group, std::uint32_t page_bytes = range_page_bytes)
-      : group_(group), page_bytes_(page_bytes) {}
+  explicit PagedReads(GroupClient& group, std::uint32_t page_bytes = range_page_bytes);
 
   [[nodiscard]] std::uint32_t page_bytes() const { return page_bytes_; }
 
@@ -74,7 +73,7 @@ class PagedReads {
   const std::uint32_t page_bytes_;
   std::list<QueuedRead> waiting_;  // oldest first
   std::size_t in_flight_ = 0;
-  bool has_timer_ = false;
+  node::RoomWaiter waiter_;
   node::Lifetime lifetime_;
 };
 

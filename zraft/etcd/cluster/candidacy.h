@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Turns the settings and the data of etcd into a wish for the group `kv` (host/forming.h). What etcd adds to the rules:
-// the ids of the cluster and its members follow from the settings, a member is known by its URLs, and nodes with data
-// of etcd found the group with the newest log. Its operators also get the advice that their tools understand.
+// Turns the settings and the data of etcd into a wish for the group `kv` (host/forming/forming.h). What etcd adds to
+// the rules: the ids of the cluster and its members follow from the settings, a member is known by its URLs, and nodes
+// with data of etcd found the group with the newest log. Its operators also get the advice that their tools understand.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@
 
 #include "zraft/etcd/cluster/member.h"
 #include "zraft/etcd/cluster_settings.h"
-#include "zraft/host/forming.h"
+#include "zraft/host/forming/forming.h"
 
 namespace zraft::etcd {
 

@@ -12,7 +12,7 @@
 #include "zraft/base/versions.h"
 #include "zraft/etcd/cluster/membership_edit.h"
 #include "zraft/etcd/group/notes.h"
-#include "zraft/host/formations.h"
+#include "zraft/host/forming/formations.h"
 #include "zraft/raft/lineage.h"
 
 namespace zraft::etcd {
@@ -32,7 +32,8 @@ ClusterKeeper::ClusterKeeper(node::Loop& loop, node::Network& network, Options o
               {.hosts = {options_.own_address},
                .group = group_,
                .attempt_timeout = client::patience_for(options_.election_timeout),
-               .origin = net::Origin::node},
+               .origin = net::Origin::node,
+               .local_node = options_.local_node},
               random.fork()) {
   look_later({});
 }

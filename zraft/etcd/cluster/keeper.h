@@ -27,7 +27,8 @@ class ClusterKeeper {
     kv::Configure before_etcd_rules = {};
   };
   struct Options {
-    std::string own_address = {};  // this node's "host:port"
+    std::string own_address = {};                        // this node's "host:port"
+    std::shared_ptr<client::LocalNode> local_node = {};  // null: the keeper connects to this node too
     Candidacy own = {};
     host::Wish wish = {};  // of `own`
     StoreSettings store = {};

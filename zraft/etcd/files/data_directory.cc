@@ -23,8 +23,9 @@
 #include "zraft/etcd/files/live_files.h"
 #include "zraft/etcd/files/read_only.h"
 #include "zraft/etcd/files/replay.h"
-#include "zraft/host/embedded_network.h"
+#include "zraft/host/embed.h"
 #include "zraft/net/event_loop.h"
+#include "zraft/net/tcp_network.h"
 
 namespace zraft::etcd {
 namespace {
@@ -327,7 +328,7 @@ Result<> hand_to_host(const backup::RestoreSource& source, host::EmbeddedHost& h
                       ImportProgress& progress) {
   const auto loop = net::EventLoop::open();
   if (!loop) return fail(loop);
-  host::EmbeddedNetwork network(host, **loop);
+  net::TcpNetwork network(**loop, host.network_settings());
   Result<> result;
   const auto end = [&](Result<> how) {
     if (result) result = std::move(how);

@@ -15,6 +15,7 @@
 #include "zraft/base/time.h"
 #include "zraft/kv/accounts.h"
 #include "zraft/node/network.h"
+#include "zraft/node/room_signal.h"
 
 namespace google::protobuf {
 class Message;
@@ -68,6 +69,11 @@ class Answers {
   [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
   // Backpressure: false while this node's clients have too much unread data. Answers that can wait should then wait.
   [[nodiscard]] virtual bool has_room() const { return true; }
+  // Is notified when has_room() may have become true, when queued_bytes() has fallen, and when the call has ended.
+  [[nodiscard]] const std::shared_ptr<node::RoomSignal>& room() const {
+    if (room_ == nullptr) room_ = room_of_port();
+    return room_;
+  }
   // The client's certificate; null without TLS, or if the client sent no certificate.
   [[nodiscard]] virtual const node::Principal* client() const = 0;
   [[nodiscard]] virtual bool is_json() const { return false; }
@@ -88,6 +94,7 @@ class Answers {
   // Marks the call as ended, and cancels its write in flight. Nobody waits for the answer any more.
   void end_call() {
     has_call_ended_ = true;
+    if (room_ != nullptr) room_->notify();
     if (auto cancel = std::exchange(cancel_, nullptr)) cancel();
   }
   [[nodiscard]] bool has_call_ended() const { return has_call_ended_; }
@@ -99,7 +106,13 @@ class Answers {
     if (drained_) drained_();
   }
 
+ protected:
+  [[nodiscard]] virtual std::shared_ptr<node::RoomSignal> room_of_port() const {
+    return std::make_shared<node::RoomSignal>();
+  }
+
  private:
+  mutable std::shared_ptr<node::RoomSignal> room_;  // null: nobody has waited
   std::string token_;
   std::optional<Bytes> proved_user_;
   bool has_call_ended_ = false;

@@ -16,7 +16,6 @@ namespace {
 constexpr Duration patient_time = Duration::seconds(600);
 constexpr Duration time_for_change = Duration::seconds(4);
 constexpr Duration pause_until_ready = Duration::milliseconds(100);
-constexpr Duration idle_session_max = Duration::seconds(10);  // an open session writes keep-alives
 
 Error error_in(const client::Outcome& outcome) {
   const auto decoded = kv::decode_revision_outcome(outcome.data);
@@ -43,9 +42,10 @@ GroupClient::GroupClient(node::Loop& loop, node::Network& network, GroupOptions 
                .attempt_timeout = options_.patience(),
                .loaded_tls = options_.tls,
                .learns_hosts = !options_.needs_own_member,
-               .origin = net::Origin::node},
+               .origin = net::Origin::node,
+               .local_node = options_.local_node},
               random.fork(), client::AsyncClient::Place::inside_first_host),
-      writes_(loop, client_, random.fork()),
+      writes_(loop, client_, random.fork(), {.is_patient = true, .rests = true}),
       random_(random.fork()),
       status_(loop, client_, options_,
               {.probe = [this](auto then) { probe(std::move(then)); },
@@ -54,9 +54,7 @@ GroupClient::GroupClient(node::Loop& loop, node::Network& network, GroupOptions 
                      if (history_ != History::unwanted) history_ = History::replaced;
                      reads_.forget_group();
                      writes_.forget_session();
-                   }}) {
-  writes_.be_patient();
-}
+                   }}) {}
 
 // --- the start ---
 
@@ -84,17 +82,17 @@ void GroupClient::begin_history(Instant deadline, Then<void> then) {
   const bool is_old = version != 0 && version < versions::v5;
   // The member may still be behind if the leader has answered instead, or the group may have been upgraded just now.
   const Instant until = is_old ? std::min(deadline, loop_.now() + options_.patience()) : deadline;
-  submit(encode(kv::RevisionCommand(kv::KeepHistory{})), until, /*is_own=*/true,
-         [this, version, is_old, then = std::move(then)](const client::Outcome& outcome) mutable {
-           if (outcome.error.code != Code::ok) {
-             const bool is_sure = is_old && (status_.is_current() || !status_.has_member());
-             return then(std::unexpected(status_of(is_sure ? too_old(options_.name, version) : outcome.error)));
-           }
-           const auto applied = kv::decode_revision_outcome(outcome.data);
-           if (applied) reads_.note_told(revision_in(*applied));
-           history_ = History::begun;
-           then({});
-         });
+  auto done = [this, version, is_old, then = std::move(then)](const client::Outcome& outcome) mutable {
+    if (outcome.error.code != Code::ok) {
+      const bool is_sure = is_old && (status_.is_current() || !status_.has_member());
+      return then(std::unexpected(status_of(is_sure ? too_old(options_.name, version) : outcome.error)));
+    }
+    const auto applied = kv::decode_revision_outcome(outcome.data);
+    if (applied) reads_.note_told(revision_in(*applied));
+    history_ = History::begun;
+    then({});
+  };
+  writes_.write(encode(kv::RevisionCommand(kv::KeepHistory{})), until, std::move(done), {.is_vital = true});
 }
 
 void GroupClient::probe(MoveOnlyFunction<void(bool)> then) {
@@ -103,7 +101,7 @@ void GroupClient::probe(MoveOnlyFunction<void(bool)> then) {
     begin(loop_.now() + options_.request_time(), [this](const auto& begun) {
       if (begun || begun.error().code != Status::Code::unavailable || history_ == History::begun) return;
       history_ = History::replaced;
-      status_.doubt();
+      status_.suspect();
     });
   }
   if (!status_.has_member()) return then(status_.is_current());
@@ -112,7 +110,8 @@ void GroupClient::probe(MoveOnlyFunction<void(bool)> then) {
   if (reads_.may_have_authentication()) query = kv::signed_by(callers_.identify(nullptr), query);
   reads_.ask_member(std::move(query), net::Consistency::bounded, loop_.now() + options_.patience(),
                     [this, then = std::move(then)](const std::optional<StoreAnswer>& answer) mutable {
-                      if (answer && !*answer && answer->error().denial) status_.doubt();  // the alarms are still unread
+                      if (answer && !*answer && answer->error().denial)
+                        status_.suspect();  // the alarms are still unread
                       then(answer.has_value());
                     });
 }
@@ -219,28 +218,14 @@ void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, const 
       return take_outcome({.error = admitted.error(), .data = {}}, write->deadline, done);
     }
     ++pending_writes_;
-    write->number = submit(std::move(message), write->deadline, write->is_own,
-                           [this, write, done = std::move(done)](const client::Outcome& outcome) mutable {
-                             --pending_writes_;
-                             if (write->audited) write->audited(error_in(outcome));
-                             take_outcome(outcome, write->deadline, done);
-                           });
+    auto take = [this, write, done = std::move(done)](const client::Outcome& outcome) mutable {
+      --pending_writes_;
+      if (write->audited) write->audited(error_in(outcome));
+      take_outcome(outcome, write->deadline, done);
+    };
+    write->number = writes_.write(std::move(message), write->deadline, std::move(take), {.is_vital = write->is_own});
   };
   callers_.send_as<kv::RevisionOutcome>(who, std::move(command), attempt, std::move(then));
-}
-
-std::uint64_t GroupClient::submit(Bytes&& command, Instant deadline, bool is_own, client::Done done) {
-  if (!std::exchange(written_, loop_.now())) close_session_later();
-  return writes_.write_shared(piece_of(std::move(command)), deadline, std::move(done), is_own);
-}
-
-void GroupClient::close_session_later() {
-  loop_.wake_at(loop_.now() + idle_session_max, [this, life = lifetime_.watch(), before = written_] {
-    if (life.is_over()) return;
-    if (written_ != before || pending_writes_ != 0) return close_session_later();
-    written_.reset();
-    writes_.rest();
-  });
 }
 
 std::expected<kv::RevisionOutcome, Status> GroupClient::decode(const client::Outcome& outcome) {
@@ -248,7 +233,7 @@ std::expected<kv::RevisionOutcome, Status> GroupClient::decode(const client::Out
     ++failed_writes_;
     // Clients of etcd know this error by its exact text.
     if (outcome.error == client::WriteLimit::refusal()) return std::unexpected(statuses::too_many_requests);
-    status_.doubt();
+    status_.suspect();
     return std::unexpected(status_of(outcome.error));
   }
   auto result = kv::decode_revision_outcome(outcome.data);

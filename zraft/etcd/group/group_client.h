@@ -13,7 +13,7 @@
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/base/random.h"
-#include "zraft/client/exactly_once.h"
+#include "zraft/client/writes/proposer.h"
 #include "zraft/etcd/group/callers.h"
 
 namespace zraft::etcd {
@@ -101,8 +101,6 @@ class GroupClient {
             Then<kv::RevisionOutcome>&& then);
   void send_now(const std::shared_ptr<WriteInProgress>& write, const kv::Caller& who, Bytes&& command,
                 Then<kv::RevisionOutcome>&& then);
-  std::uint64_t submit(Bytes&& command, Instant deadline, bool is_own, client::Done done);
-  void close_session_later();
   [[nodiscard]] std::expected<kv::RevisionOutcome, Status> decode(const client::Outcome& outcome);
   void take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome>& then);
 
@@ -115,13 +113,12 @@ class GroupClient {
   node::Loop& loop_;
   const GroupOptions options_;
   client::AsyncClient client_;
-  client::ExactlyOnce writes_;
+  client::Proposer writes_;
   Random random_;
   MemberStatus status_;
   MemberReads reads_{loop_, client_, options_, status_};
   Callers callers_{loop_, options_, status_, reads_};
   History history_ = History::unwanted;
-  std::optional<Instant> written_;  // when the last write began. Empty: the session is closed
   std::uint64_t pending_writes_ = 0;
   std::uint64_t failed_writes_ = 0;
   node::Lifetime lifetime_;

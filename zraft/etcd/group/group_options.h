@@ -28,7 +28,8 @@ struct GroupOptions {
   std::string own_address = {};  // this node's "host:port"
   std::string name = "kv";       // the name of the group
   std::shared_ptr<net::TlsContext> tls = {};
-  Duration election_timeout = Duration::seconds(1);  // of this node; the limits of time follow from it
+  std::shared_ptr<client::LocalNode> local_node = {};  // null: the client connects to this node too
+  Duration election_timeout = Duration::seconds(1);    // of this node; the limits of time follow from it
   bool raises_alarm = false;  // raise NOSPACE when the store refuses a write because of its quota
   // If true, only this node's member is asked for the leader, because other nodes may have started another group.
   bool needs_own_member = false;

@@ -51,7 +51,7 @@ void MemberReads::ask_newest(Bytes&& query, Instant deadline, Then<kv::RevisionA
 void MemberReads::ask_leader(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   client_.query(std::move(query), net::Consistency::linearizable, deadline,
                 [this, then = std::move(then)](const client::Outcome& outcome) mutable {
-                  if (outcome.error.code != Code::ok) status_.doubt();
+                  if (outcome.error.code != Code::ok) status_.suspect();
                   then(take_answer(outcome.error, outcome.data));
                 });
 }
@@ -87,7 +87,7 @@ void MemberReads::ask_here_keyless(Bytes&& query, Instant deadline, Then<kv::Rev
 void MemberReads::ask_leader_keyless(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   if (!status_.has_member() || status_.leads()) return ask_leader(std::move(query), deadline, std::move(then));
   auto take = [this, then = std::move(then)](const client::Outcome& outcome) mutable {
-    if (outcome.error.code != Code::ok) status_.doubt();
+    if (outcome.error.code != Code::ok) status_.suspect();
     StoreAnswer answer = decode(outcome.error, outcome.data);
     if (!answer || revision_in(*answer) <= told()) return then(std::move(answer));
     const Instant until = loop_.now() + options_.patience() / share_of_keyless_answer;
@@ -112,7 +112,7 @@ void MemberReads::forward_local(Bytes&& query, Instant deadline, Then<kv::Revisi
   read.request = client_.query(std::move(query), net::Consistency::linearizable, deadline,
                                [this, number](const client::Outcome& outcome) {
                                  auto ended = forwarded_.extract(number);
-                                 if (outcome.error.code != Code::ok) status_.doubt();
+                                 if (outcome.error.code != Code::ok) status_.suspect();
                                  if (ended) ended.mapped().then(take_answer(outcome.error, outcome.data));
                                });
   if (status_.is_cut_off()) take_back(number, read);
@@ -145,7 +145,7 @@ void MemberReads::ask_after_change(Bytes&& query, Instant deadline, Then<kv::Rev
   const net::QueryChanges request{.group = options_.name, .after = shown_.answered_index, .data = std::move(query)};
   const bool cannot_follow = status_.has_member() && !status_.follows();
   const bool asks_leader = cannot_follow && !status_.member().leader.empty();
-  status_.doubt();
+  status_.suspect();
   (client_.*(asks_leader ? &client::AsyncClient::ask_for_leader : &client::AsyncClient::ask))(
       options_.own_address, request, deadline,
       [this, request, deadline, then = std::move(then)](const net::Reply& reply) mutable {
@@ -172,7 +172,7 @@ void MemberReads::ask_member(Bytes&& query, net::Consistency consistency, Instan
                 const kv::Revision revision = answer && *answer ? revision_in(**answer) : 0;
                 shown_.applied_here = std::max(shown_.applied_here, revision);
                 const bool lags = revision != 0 && revision < least;
-                answer && !lags ? status_.note_current() : status_.doubt();
+                answer && !lags ? status_.note_current() : status_.suspect();
                 if (lags && !may_lag) answer.reset();
                 then(std::move(answer));
               });

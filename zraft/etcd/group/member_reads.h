@@ -8,7 +8,7 @@
 //   3. If this node's member still lags, the leader answers, or the request fails.
 //   4. An answer of the leader that has no keys, such as that to a renewal, names no revision that this member lacks.
 // The one exception: if a member lags (3) and is then cut off, it serves local reads from the state that it has.
-// But a member never answers while it lacks a loss of rights that it has forwarded (host::Group::lacks_restriction).
+// But a member never answers while it lacks a loss of rights that it has forwarded (host/store/store_users.h).
 #pragma once
 
 #include <algorithm>

@@ -90,7 +90,7 @@ bool MemberStatus::take(const net::Reply& reply) {
     committed_ = {};
     client_.forget_term();
     owner_.on_replaced();
-    doubt();
+    suspect();
   }
   member_ = there;
   leaderless_since_ = there.leader.empty() ? std::optional(leaderless_since_.value_or(loop_.now())) : std::nullopt;
@@ -109,14 +109,14 @@ std::string MemberStatus::another_node() {
 
 void MemberStatus::end_learning(Instant asked, bool has_answer) {
   silent_since_ = has_answer ? std::nullopt : std::optional(silent_since_.value_or(asked));
-  if (checked_ && (!follows() || member_.leader.empty())) doubt();
+  if (checked_ && (!follows() || member_.leader.empty())) suspect();
   tell_listeners();
 }
 
 // --- checks ---
 
 // A check in progress may have missed the reason for the doubt.
-void MemberStatus::doubt() { check_at(checked_.value_or(loop_.now()) + check_pause); }
+void MemberStatus::suspect() { check_at(checked_.value_or(loop_.now()) + check_pause); }
 
 void MemberStatus::check_at(Instant due) {
   if (due >= due_) return;
@@ -160,7 +160,7 @@ void MemberStatus::await_report() {
               [this, seen](const net::Reply& reply) {
                 const auto* report = std::get_if<net::Data>(&reply.body);
                 stamp_ = report == nullptr ? seen : report->index;
-                stamp_ == seen ? doubt() : check_at(loop_.now());
+                stamp_ == seen ? suspect() : check_at(loop_.now());
               });
 }
 

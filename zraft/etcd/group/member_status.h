@@ -66,7 +66,7 @@ class MemberStatus {
   // Reads the status now.
   void learn(MoveOnlyFunction<void()> then);
   // Asks for a check, within a second.
-  void doubt();
+  void suspect();
   void note_current() { is_current_ = true; }
   // Calls `listener` whenever the status may have changed, until `life` is over. It must not call listen().
   void listen(node::Lifetime::Watch life, std::function<void()> listener);

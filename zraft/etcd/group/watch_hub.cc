@@ -66,6 +66,13 @@ const kv::Refusal* compaction_in(const std::expected<kv::RevisionAnswer, Status>
 
 }  // namespace
 
+WatchHub::WatchHub(GroupClient& group, WatchHubOptions options)
+    : group_(group), options_(std::move(options)), waiter_(group.loop(), memory_pause, [this] {
+        std::erase_if(starved_, [](const std::shared_ptr<Reader>& reader) { return reader->watches.empty(); });
+        start_reads();
+        watch_memory();
+      }) {}
+
 bool WatchHub::Order::operator()(const kv::KeyRange& left, const kv::KeyRange& right) const {
   return std::tie(left.key, left.end) < std::tie(right.key, right.end);
 }
@@ -456,17 +463,14 @@ void WatchHub::wait_for_memory(const std::shared_ptr<Reader>& reader) {
          " MiB of earlier ones");
   }
   starved_.push_back(reader);
-  if (!is_watching_memory_) watch_memory();
+  watch_memory();
 }
 
+// With enough memory, the readers go on one at a time.
 void WatchHub::watch_memory() {
-  std::erase_if(starved_, [](const std::shared_ptr<Reader>& reader) { return reader->watches.empty(); });
-  is_watching_memory_ = !starved_.empty();
-  if (!is_watching_memory_) return;
-  after(memory_pause, [this] {
-    start_reads();
-    watch_memory();
-  });
+  if (starved_.empty()) return;
+  waiter_.wait(kept().room());
+  if (!is_short_of_memory()) waiter_.wait_until(group_.loop().now() + memory_pause);
 }
 
 // --- the feed ---

@@ -94,7 +94,7 @@ class WatchHub {
 
   static constexpr Duration patience = Duration::seconds(30);
 
-  explicit WatchHub(GroupClient& group, WatchHubOptions options = {}) : group_(group), options_(std::move(options)) {}
+  explicit WatchHub(GroupClient& group, WatchHubOptions options = {});
 
   // Returns the number that identifies the watch. The watcher must exist until remove(), or until the watch has ended.
   // The watcher gets no callback before add() has returned. A compaction ends the watch only if the member has freed
@@ -214,7 +214,7 @@ class WatchHub {
   std::deque<std::shared_ptr<Reader>> starved_;  // readers that wait for memory
   std::weak_ptr<Reader> inside_;                 // the only reader that may have unfinished watches
   std::size_t reads_ = 0;                        // history reads in flight
-  bool is_watching_memory_ = false;
+  node::RoomWaiter waiter_;                      // for `starved_`
   bool is_start_posted_ = false;
 
   std::optional<Cursor> feed_;  // has a value while the feed reads or pauses

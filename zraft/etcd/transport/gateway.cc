@@ -22,7 +22,7 @@ namespace {
 const Status json_no_leader{.code = Status::Code::unavailable, .text = "etcdserver: no leader"};
 const Status json_too_late{.code = Status::Code::deadline_exceeded, .text = "context deadline exceeded"};
 constexpr std::size_t json_step_bytes = std::size_t{64} << 10;    // encoded bytes that one step converts to JSON
-constexpr Duration json_room_pause = Duration::milliseconds(50);  // polling interval: the port does not signal room
+constexpr Duration json_room_pause = Duration::milliseconds(50);  // see node::RoomWaiter
 constexpr std::string_view line_begin = R"({"result":)";
 constexpr std::string_view line_end = "}\n";
 
@@ -94,12 +94,17 @@ void GatewayCall::start(http::HttpRequest raw) {
 
 void GatewayCall::begin_in_turn(Method& method, http::HttpRequest request) {
   if (is_finished()) return;
-  stream_ = service_.take_json_stream();
+  stream_ = service_.json_streams().take(1);
   if (stream_ != nullptr) return begin(method, request);
-  service_.loop().wake_at(service_.now() + json_room_pause,
-                          [weak = weak_from_this(), &method, request = std::move(request)]() mutable {
-                            if (const auto self = weak.lock()) self->begin_in_turn(method, std::move(request));
-                          });
+  auto retry = [this, &method, request = std::move(request)] {
+    const auto self = shared_from_this();
+    if (!is_finished()) stream_ = service_.json_streams().take(1);
+    if (!is_finished() && stream_ == nullptr) return waiter_->wait(service_.json_streams().room());
+    waiter_.reset();
+    if (stream_ != nullptr) begin(method, request);
+  };
+  waiter_ = std::make_unique<node::RoomWaiter>(service_.loop(), json_room_pause, std::move(retry));
+  waiter_->wait(service_.json_streams().room());
 }
 
 void GatewayCall::show_page(const http::Request& request) {
@@ -221,16 +226,15 @@ void GatewayCall::send_encoded(Pieces answer) {
 
 // Converts and writes one step of the first waiting answer. The next step follows when the client has read this one.
 void GatewayCall::write_waiting() {
-  if (answer_ == nullptr || waiting_.empty() || answer_->unsent_bytes() > 0 || is_waiting_for_room_) return;
+  if (answer_ == nullptr || waiting_.empty() || answer_->unsent_bytes() > 0 || waiter_ != nullptr) return;
   if (!answer_->has_room()) {
-    is_waiting_for_room_ = true;
-    service_.loop().wake_at(service_.now() + json_room_pause, [weak = weak_from_this()] {
-      const auto self = weak.lock();
-      if (self == nullptr) return;
-      self->is_waiting_for_room_ = false;
-      self->write_waiting();
+    waiter_ = std::make_unique<node::RoomWaiter>(service_.loop(), json_room_pause, [this] {
+      const auto self = shared_from_this();
+      if (answer_ != nullptr && !answer_->has_room()) return waiter_->wait(room());
+      waiter_.reset();
+      write_waiting();
     });
-    return;
+    return waiter_->wait(room());
   }
   for (bool has_written = false; !has_written && answer_ != nullptr;) {
     http::Backlog& first = waiting_.front().encoded;

@@ -45,6 +45,9 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
     return answer_ == nullptr ? 0 : waiting_bytes_ + answer_->unsent_bytes();
   }
   [[nodiscard]] bool has_room() const override { return answer_ == nullptr || answer_->has_room(); }
+  [[nodiscard]] std::shared_ptr<node::RoomSignal> room_of_port() const override {
+    return service_.limits().room_for_answers();
+  }
   [[nodiscard]] const node::Principal* client() const override {
     return answer_ == nullptr ? nullptr : answer_->principal();
   }
@@ -77,7 +80,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   std::unique_ptr<Call> call_;
   CountedCall counted_call_;
   Service::Presence presence_;
-  Service::Presence stream_;
+  node::Allowance::Share stream_;
   node::Allowance::Share call_share_;  // the shares last as long as this object, which a request in flight keeps
   node::Allowance::Share request_share_;
   Instant deadline_ = Instant::never();
@@ -88,11 +91,11 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   Bytes unary_answer_;
   std::list<Waiting> waiting_;
   std::size_t waiting_bytes_ = 0;
-  bool is_waiting_for_room_ = false;
-  std::optional<JsonWriter> writer_;   // writes the answer that is in progress
-  bool is_answer_open_ = false;        // a part of that answer's JSON is written
-  std::size_t line_left_ = 0;          // bytes that its chunk still lacks
-  std::optional<Status> last_status_;  // the final status, sent after the waiting answers
+  std::unique_ptr<node::RoomWaiter> waiter_;  // null: the call waits neither for a stream, nor for room
+  std::optional<JsonWriter> writer_;          // writes the answer that is in progress
+  bool is_answer_open_ = false;               // a part of that answer's JSON is written
+  std::size_t line_left_ = 0;                 // bytes that its chunk still lacks
+  std::optional<Status> last_status_;         // the final status, sent after the waiting answers
 };
 
 }  // namespace zraft::etcd

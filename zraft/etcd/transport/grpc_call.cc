@@ -232,6 +232,10 @@ void GrpcCall::send_part(BytesView part) {
 
 bool GrpcCall::has_room() const { return session() == nullptr || session()->outlet().has_room(); }
 
+std::shared_ptr<node::RoomSignal> GrpcCall::room_of_port() const {
+  return session() == nullptr ? Answers::room_of_port() : session()->service().limits().room_for_answers();
+}
+
 void GrpcCall::finish(Status status) {
   if (is_finished()) return;
   counted_call_.end(status.code, session()->service().now());

@@ -42,6 +42,7 @@ class GrpcCall final : public Http2Stream, public Answers {
   void finish(Status status) override;
   [[nodiscard]] std::size_t queued_bytes() const override { return unsent().size(); }
   [[nodiscard]] bool has_room() const override;
+  [[nodiscard]] std::shared_ptr<node::RoomSignal> room_of_port() const override;
   [[nodiscard]] const node::Principal* client() const override;
   [[nodiscard]] std::string remote() const override;
   [[nodiscard]] Instant deadline() const override { return deadline_; }

@@ -103,11 +103,8 @@ class Service final : public http::Application {
   [[nodiscard]] const Presence& presence() const { return presence_; }
   [[nodiscard]] bool is_busy() const override { return presence_.use_count() > 1; }
 
-  // Returns a slot that a JSON call holds while it runs, or null if all Limits::streams slots are taken.
-  [[nodiscard]] Presence take_json_stream() const {
-    const auto running = static_cast<std::size_t>(json_streams_.use_count() - 1);
-    return limits().streams == 0 || running < limits().streams ? json_streams_ : nullptr;
-  }
+  // A JSON call holds one of these while it runs; see Limits::streams.
+  [[nodiscard]] const node::Allowance& json_streams() const { return json_streams_; }
 
   // Returns the memory that a call holds, besides its request. Null: the call must be refused. `others`: the calls of
   // its connection.
@@ -129,7 +126,7 @@ class Service final : public http::Application {
   bool is_held_ = options_.is_held;
   std::set<http::Outlet*> held_;
   const Presence presence_ = std::make_shared<const char>();
-  const Presence json_streams_ = std::make_shared<const char>();
+  const node::Allowance json_streams_ = limits().streams == 0 ? SIZE_MAX : limits().streams;
   http::Admission admission_{loop_, limits().admitted_bytes, limits().waiting_bytes};
 };
 

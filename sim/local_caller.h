@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A program in the process of a host, which uses a LocalMember. It opens a new handle after each start of the host, and
+// does nothing while the host is down. Law, besides those of the Ledger:
+//   I89 the callbacks of a handle's proposals run in the order of the calls, except for a refusal with `busy`
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "sim/caller.h"
+#include "sim/sim_host.h"
+
+namespace zraft::sim {
+
+class LocalCaller final : public Caller {
+ public:
+  // `mixes`: while its member leads, a third of its writes are for that term. Requires: the host outlives this object.
+  LocalCaller(World& world, Ledger& ledger, SimHost& host, std::string group, bool mixes)
+      : Caller(world, ledger, host.id()), home_(host), group_(std::move(group)), mixes_(mixes) {}
+  ~LocalCaller() override;
+  LocalCaller(const LocalCaller&) = delete;
+  LocalCaller& operator=(const LocalCaller&) = delete;
+  LocalCaller(LocalCaller&&) = delete;
+  LocalCaller& operator=(LocalCaller&&) = delete;
+
+ private:
+  void send_write(Duration timeout, std::optional<Duration> answer_limit) override;
+  void send_read(Duration timeout) override;
+  [[nodiscard]] std::shared_ptr<host::LocalMember::State> handle();  // null: the host is down
+
+  SimHost& home_;
+  const std::string group_;
+  const bool mixes_;
+  std::weak_ptr<host::LocalMember::State> handle_;
+  std::size_t handle_number_ = 0;                        // in the Ledger
+  std::shared_ptr<std::set<std::uint64_t>> unanswered_;  // the writes of this handle
+};
+
+}  // namespace zraft::sim

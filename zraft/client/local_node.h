@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The node in whose process a client runs. The client calls it, and needs neither a connection nor an encoding.
+// host/local/local_route.h implements it.
+#pragma once
+
+#include <string>
+
+#include "zraft/base/move_only_function.h"
+#include "zraft/net/wire.h"
+
+namespace zraft::client {
+
+class LocalNode {
+ public:
+  using Answer = MoveOnlyFunction<void(net::Reply)>;
+
+  virtual ~LocalNode() = default;
+
+  // `answer` gets the early replies and the last one, on the loop of the client, and never inside this call. It gets
+  // nothing more after the node has stopped. Requires: the request is not about a watch, which needs a connection.
+  virtual void serve(net::Request&& request, Answer answer) = 0;
+  [[nodiscard]] virtual bool has_address(const std::string& address) const = 0;
+  [[nodiscard]] virtual const net::Hello& hello() const = 0;  // what the node would say on a connection
+};
+
+}  // namespace zraft::client

@@ -1,0 +1,346 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See formations.h. Each round begins with look(), and ends with look_later() or end(). A callback holds only a weak
+// reference to its formation, which is gone when the formation has ended or the host has stopped.
+#include "zraft/host/forming/formations.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "zraft/client/async_admin.h"
+#include "zraft/host/creations.h"
+#include "zraft/net/peer_name.h"
+
+namespace zraft::host {
+namespace {
+
+constexpr Duration look_pause_min = Duration::milliseconds(10);
+constexpr Duration look_pause = Duration::milliseconds(100);
+constexpr Duration look_pause_for_each = Duration::milliseconds(1);  // of many formations
+constexpr Duration look_pause_for_operator = Duration::seconds(1);
+constexpr Duration pause_after_disk_error = Duration::seconds(5);  // of the disk
+constexpr Duration wait_reminder = Duration::seconds(30);
+constexpr Duration life_of_foreign_wish = Duration::seconds(10);  // its sender repeats it
+constexpr std::int64_t attempts_of_a_client = 10;
+constexpr std::size_t answers_max = 1'000;  // that wait for one formation
+
+// Returns a callback that passes the formation and its own arguments to `then`, unless the formation has gone.
+template <class Formation>
+auto while_formed(const std::shared_ptr<Formation>& formation, auto then) {
+  return [weak = std::weak_ptr(formation), then = std::move(then)](auto&&... arguments) mutable {
+    if (const auto alive = weak.lock()) then(alive, std::forward<decltype(arguments)>(arguments)...);
+  };
+}
+
+Wish wish_of(const net::EnsureGroup& body, const Host& host) {
+  Wish wish{.group = body.group,
+            .backend = body.backend,
+            .node = host.options().name,
+            .address = host.address(),
+            .first = body.first,
+            .needs_all = !body.founds_with_majority,
+            .version = host.options().version};
+  for (const raft::Member& member : body.first.members) {
+    const auto peer = net::parse_peer(member.peer);
+    if (peer && peer->name != wish.node) wish.addresses.push_back(peer->address);
+    if (!peer || peer->name != wish.node) continue;
+    wish.self = member.id;
+    wish.address = peer->address;
+    wish.cluster_id = 1;
+  }
+  return wish;
+}
+
+}  // namespace
+
+void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetStatus& question,
+                  const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster,
+                  std::optional<Duration> patience) {
+  if (addresses.empty()) return then({}, {});
+  struct Round {
+    std::size_t missing = 0;
+    Survey survey = {};
+    std::set<std::string> silent = {};
+  };
+  const auto round = std::make_shared<Round>(Round{.missing = addresses.size()});
+  for (const std::string& address : addresses) {
+    const auto take = [round, address, then, &client, cluster](net::Reply reply) {
+      const auto agreed = net::agree({.cluster = cluster}, {.cluster = client.cluster_of(address)});
+      if (!agreed) reply = reply_of(agreed.error());
+      auto* const status = std::get_if<net::Status>(&reply.body);
+      Statuses rows = status == nullptr ? Statuses() : std::move(status->peers);
+      if (status == nullptr && reply.error.code != Code::not_found) {
+        round->silent.insert(address);
+      } else if (std::ranges::all_of(rows, is_candidate)) {
+        round->survey.without.push_back(client.node_at(address) + "@" + address);  // the address may have changed hands
+      }
+      for (net::PeerStatus& row : rows) {
+        if (!row.leader.empty()) row.peer = net::name_in(row.peer) + "@" + address;
+        if (row.version_newest == 0) row.version_newest = reply.newest;
+        round->survey.others.push_back(std::move(row));
+      }
+      if (--round->missing > 0) return;
+      std::ranges::sort(round->survey.others, {}, &net::PeerStatus::peer);  // keeps the text of a Wait stable
+      then(std::move(round->survey), std::move(round->silent));
+    };
+    client.ask(address, question, loop.now() + patience.value_or(client.attempt_timeout()), take);
+  }
+}
+
+Host::Formations::Formations(Host& host, directories::Destroyed destroyed)
+    : host_(host), destroyed_(std::move(destroyed)), saves_(host.seams_.front().worker) {}
+
+void Host::Formations::want(Wish wish, Prepare prepare) {
+  if (!formations_.contains(wish.group)) begin(std::move(wish))->prepare = std::move(prepare);
+}
+
+void Host::Formations::announce(const Wish& wish) {
+  if (!host_.places_.contains(wish.group) && !destroyed_.find(wish.group)) announced_[wish.group] = candidate_of(wish);
+}
+
+void Host::Formations::on(const net::EnsureGroup& body, Answer answer) {
+  Wish wish = wish_of(body, host_);
+  const std::string own = wish.node + "@" + wish.address;
+  Result<> good = body.first.valid();
+  for (const raft::Member& member : body.first.members) {
+    if (const auto parsed = net::parse_peer(member.peer); !parsed) good = fail(parsed);
+  }
+  if (good) good = check_peer({body.group, body.peer.empty() ? own : body.peer, body.backend}, host_.options_);
+  if (good && !body.peer.empty()) good = check_backend(body.backend, host_.backends_, host_.options_);
+  const auto known = formations_.find(body.group);
+  const bool is_new = known == formations_.end();
+  if (good && (is_new ? formations_.size() >= count_max : known->second->answers.size() >= answers_max)) {
+    good = fail(Code::busy, "node " + wish.node + " has too many requests to form groups; try again later");
+  }
+  if (!good) return answer(reply_of(good));
+  const Shared formation = is_new ? begin(wish) : known->second;
+  // A wish of the node itself counts more than that of another, unless it was for a group that is destroyed.
+  const bool is_renewed = body.may_begin_again && (body.is_lasting ? destroyed_.is_recent(body.group)
+                                                                   : destroyed_.find(body.group).has_value());
+  if (is_new || formation->until || (formation->prepare ? is_renewed : body.is_lasting)) {
+    formation->wish = std::move(wish);
+    formation->prepare = nullptr;
+    formation->until = body.is_lasting ? std::nullopt : std::optional(loop_.now() + life_of_foreign_wish);
+  }
+  formation->may_begin_again |= is_renewed;
+  formation->answers.emplace_back([is_renewed, answer = std::move(answer)](net::Reply reply) mutable {
+    if (is_renewed) reply.body = net::Data{};
+    answer(std::move(reply));
+  });
+}
+
+void Host::Formations::on(const net::DestroyPeer& body, MoveOnlyFunction<void(Result<>)> go_on) {
+  const auto place = host_.places_.find(body.group);
+  const auto announced = announced_.find(body.group);
+  const bool has_group = place != host_.places_.end() && place->second.ids.contains(body.group_id);
+  // The group lists a member that this node has lost, or the request names the candidate.
+  const bool is_awaited = place == host_.places_.end() && announced != announced_.end();
+  if (body.only_at || (!has_group && !is_awaited)) return go_on({});
+  const bool is_of_candidate = is_awaited && announced->second.group_id == body.group_id;
+  announced_.erase(body.group);
+  // Ends a step in progress too. A front end, and a caller that still waits, name their wish again.
+  if (const auto formation = formations_.find(body.group); formation != formations_.end()) {
+    end(Shared(formation->second), {Code::not_found, "its member of " + body.group + " was destroyed"});
+  }
+  if (!body.is_remembered && !destroyed_.find(body.group)) return go_on({});
+  std::optional<directories::PeerKey> member;
+  if (body.is_remembered)
+    member = is_of_candidate ? directories::PeerKey{} : directories::PeerKey{body.group_id, body.self};
+  if (member && body.ends_group) member->second = {};
+  saves_.compute<Result<>>([&files = host_.seams_.front().files,
+                            change = destroyed_.set(body.group, member)] { return std::optional(change.write(files)); },
+                           lifetime_.watch(), std::move(go_on));
+}
+
+void Host::Formations::release(const std::string& group) {
+  const auto waiting = held_.extract(group);
+  for (node::Task& request : waiting.mapped()) request();
+}
+
+// The connections are renewed, because a name may have led to another node at first.
+client::AsyncClient& Host::Formations::current_client() {
+  if (client_ != nullptr && loop_.now() < client_until_) return *client_;
+  auto fresh = std::make_unique<client::AsyncClient>(loop_, host_.seams_.front().network, host_.client_settings(),
+                                                     host_.random_.fork());
+  client_until_ = loop_.now() + fresh->attempt_timeout() * attempts_of_a_client;
+  const bool is_idle = former_client_ == nullptr || former_client_->under_way() == 0;
+  if (is_idle) former_client_ = std::exchange(client_, std::move(fresh));
+  return *client_;
+}
+
+Host::Formations::Shared Host::Formations::begin(Wish wish) {
+  const Shared formation = std::make_shared<Formation>(Formation{.wish = std::move(wish), .step_since = loop_.now()});
+  formations_.emplace(formation->wish.group, formation);
+  loop_.post(while_formed(formation, [this](const Shared& it) { look(it); }));
+  return formation;
+}
+
+void Host::Formations::end(const Shared& formation, const Error& how) {
+  announced_.erase(formation->wish.group);
+  formations_.erase(formation->wish.group);
+  for (Answer& answer : std::exchange(formation->answers, {})) answer(reply_of(how));
+  loop_.post([this, life = lifetime_.watch()] {
+    if (life.is_over() || !formations_.empty()) return;
+    client_.reset();
+    former_client_.reset();
+  });
+}
+
+void Host::Formations::look(const Shared& formation) {
+  if (formation->until && *formation->until < loop_.now()) return end(formation, {Code::timeout, formation->step});
+  if (host_.is_loading()) return look_later(formation, host_.still_loading().error);
+  host_.serve({.body = net::GetStatus{formation->wish.group}},
+              while_formed(formation, [this](const Shared& it, net::Reply reply) {
+                auto* const status = std::get_if<net::Status>(&reply.body);
+                Statuses own = status == nullptr ? Statuses() : std::move(status->peers);
+                std::erase_if(own, is_candidate);
+                // The node still lists a removed member, possibly beside a newer member of the same group.
+                const auto best = std::ranges::max_element(
+                    own, {}, [](const net::PeerStatus& row) { return !row.is(net::MemberRole::removed); });
+                ask_others(it, best == own.end() ? std::nullopt : std::optional(std::move(*best)));
+              }));
+}
+
+// The pause grows while nothing changes.
+void Host::Formations::look_later(const Shared& formation, const Error& news) {
+  for (Answer& answer : std::exchange(formation->answers, {})) answer(reply_of(news));
+  const Duration longest = std::max(announced_.contains(formation->wish.group) ? look_pause : look_pause_for_operator,
+                                    look_pause_for_each * std::ssize(formations_));
+  const Duration pause = std::clamp((loop_.now() - formation->step_since) / 4, look_pause_min, longest);
+  loop_.wake_at(loop_.now() + pause, while_formed(formation, [this](const Shared& it) { look(it); }));
+}
+
+void Host::Formations::ask_others(const Shared& formation, std::optional<net::PeerStatus> member) {
+  const Wish& wish = formation->wish;
+  const Callers callers = host_.callers();
+  std::set<std::string> addresses = std::exchange(formation->learnt, {});
+  if (member) {
+    addresses.clear();
+    announced_.erase(wish.group);
+    // It shows no members, and the advice depends on whether the others were recovered from an older copy.
+    if (member->is(net::MemberRole::removed)) addresses.insert(wish.addresses.begin(), wish.addresses.end());
+    for (const raft::Member& other :
+         member->leader.empty() ? member->membership.members : std::vector<raft::Member>()) {
+      if (other.id != member->self) addresses.insert(net::address_in(other.peer));
+    }
+  } else {
+    announced_.try_emplace(wish.group, candidate_of(wish));
+    if (destroyed_.find(wish.group) && !formation->may_begin_again) announced_.erase(wish.group);
+    addresses.insert(wish.addresses.begin(), wish.addresses.end());
+    addresses.insert(callers.hosts.begin(), callers.hosts.end());
+    for (const std::string& spare : host_.options_.spares) {
+      if (net::name_in(spare) != wish.node) addresses.insert(net::address_in(spare));
+    }
+  }
+  const auto then = [this, member, callers](const Shared& it, Survey survey, const std::set<std::string>& silent) {
+    const auto caller = std::ranges::find_first_of(callers.hosts, silent);
+    if (caller != callers.hosts.end() && host_.places_.empty()) survey.silent_caller = *caller;
+    survey.member = member;
+    survey.destroyed = destroyed_.find(it->wish.group);
+    survey.may_begin_again = it->may_begin_again;
+    survey.calling_etcd = callers.etcd;
+    survey.uptime = loop_.now() - started_at_;
+    survey.new_id = client::draw_group_id(host_.random_);
+    decide(it, survey);
+  };
+  survey_nodes(loop_, current_client(), {wish.group}, addresses, while_formed(formation, then), host_.options_.cluster);
+}
+
+void Host::Formations::decide(const Shared& formation, const Survey& survey) {
+  const Wish& wish = formation->wish;
+  for (const net::PeerStatus& row : survey.others) {
+    if (const auto leader = net::parse_peer(row.leader)) formation->learnt.insert(leader->address);
+    for (const raft::Member& member : row.leader.empty() ? row.membership.members : std::vector<raft::Member>()) {
+      const auto peer = net::parse_peer(member.peer);
+      if (peer && !wish.customs->is_own_member(row.membership, member, wish.node))
+        formation->learnt.insert(peer->address);
+    }
+  }
+  const Step step = next_step(wish, survey);
+  const auto* const wait = std::get_if<Wait>(&step);
+  const auto* const found = std::get_if<Found>(&step);
+  const auto* const join = std::get_if<Join>(&step);
+  const std::string words = wait != nullptr    ? wait->why + (wait->advice.empty() ? "" : ". " + wait->advice)
+                            : found != nullptr ? "it founds the group"
+                            : join != nullptr  ? "it joins the group"
+                                               : "";
+  if (std::exchange(formation->step, words) != words) {
+    formation->step_since = loop_.now();
+    formation->told_at.reset();
+  }
+  const bool is_hasty = (found != nullptr && found->is_hasty) || (join != nullptr && join->is_hasty);
+  if (is_hasty && loop_.now() - formation->step_since < forming_patience) return take(formation, Wait{});
+  if (found != nullptr) announced_[wish.group] = candidate_of(wish, /*is_founding=*/true);
+  if (const auto* why = std::get_if<Error>(&step)) return take(formation, *why);
+  auto go_on = while_formed(formation, [this, step](const Shared& it, const Result<>& prepared) {
+    if (!prepared) return take(it, prepared.error());
+    std::visit([&](const auto& any) { take(it, any); }, step);
+  });
+  formation->prepare ? formation->prepare(step, std::move(go_on)) : go_on(Result<>());
+}
+
+void Host::Formations::start(const Shared& formation, const net::StartPeer& peer) {
+  const bool is_started = formation->wish.last != raft::Position{} && peer.membership.find(peer.self) != nullptr;
+  if (is_started || is_held(peer.group)) return look_later(formation, {Code::timeout, formation->step});
+  host_.serve({.body = peer}, while_formed(formation, [this](const Shared& it, const net::Reply& reply) {
+                const Code code = reply.error.code;
+                if (code == Code::ok && !it->prepare) say(*it, LogLevel::info, "this node" + it->step.substr(2));
+                // Somebody else may have started this member, or may have undone its creation.
+                const bool goes_on = code == Code::ok || code == Code::already_present || code == Code::conflict;
+                if (!goes_on) return take(it, reply.error);
+                look_later(it, {Code::timeout, code == Code::ok ? it->step : reply.error.text});
+              }));
+}
+
+void Host::Formations::take(const Shared& formation, const GiveWay& step) {
+  const net::PeerStatus& member = step.member;
+  say(*formation, LogLevel::info, member.peer + " gives way, because its group cannot get its first leader");
+  if (!step.address.empty()) formation->learnt = {step.address};
+  host_.serve({.body = net::DestroyPeer{member.group, member.group_id, member.self, false, member.last}},
+              while_formed(formation, [this](const Shared& it, const net::Reply& /*reply*/) { take(it, Wait{}); }));
+}
+
+void Host::Formations::take(const Shared& formation, const Wait& step) {
+  using For = Wait::For;
+  // Only a leader is sure to know the members.
+  const bool is_sure = step.about.is(net::MemberRole::leader);
+  const bool is_on_purpose =
+      step.what == For::removed || step.what == For::destroyed || (step.what == For::second_addition && is_sure);
+  // The caller asks in rounds. A new formation would have to find the leader again, so this one lasts until it is
+  // heard.
+  const bool needs_no_member = !formation->prepare && step.what == For::addition && is_sure;
+  if (needs_no_member && !formation->answers.empty()) return end(formation, {});
+  const bool is_settled = needs_no_member || (!formation->prepare && is_on_purpose);
+  if (is_settled && !formation->until) formation->until = loop_.now() + life_of_foreign_wish;
+  const auto announced = announced_.find(formation->wish.group);
+  if (announced != announced_.end()) {
+    announced->second = candidate_of(formation->wish);
+    announced->second.problem =
+        "it waits to join its cluster" + (formation->step.empty() ? "" : ": " + formation->step);
+  }
+  // A front end tells at once, because its operator watches the log. Most waits of a program end within a moment.
+  const bool is_early = (!formation->prepare && !is_on_purpose) || step.what == For::leader;
+  const bool is_due = formation->told_at ? !is_on_purpose && loop_.now() - *formation->told_at >= wait_reminder
+                                         : !is_early || loop_.now() - formation->step_since >= forming_patience * 3;
+  if (step.what != For::moment && is_due) {
+    const bool warns = formation->told_at || !step.advice.empty();
+    say(*formation, warns ? LogLevel::warning : LogLevel::info, "this node waits: " + formation->step);
+    formation->told_at = loop_.now();
+  }
+  look_later(formation, {is_on_purpose ? Code::not_found : Code::timeout, formation->step});
+}
+
+void Host::Formations::take(const Shared& formation, const Error& why) {
+  if (client::may_pass(why)) return look_later(formation, {Code::timeout, why.text});
+  if (formation->prepare) formation->prepare(why, [](const Result<>& /*prepared*/) {});
+  const bool is_unheard = !formation->prepare && !formation->until && formation->answers.empty();
+  if (is_unheard) say(*formation, LogLevel::error, "this node gets no member: " + why.text);
+  if (!is_unheard || !Quarantine::may_pass(why.code)) return end(formation, why);
+  loop_.wake_at(loop_.now() + pause_after_disk_error, while_formed(formation, [this](const Shared& it) { look(it); }));
+}
+
+void Host::Formations::say(const Formation& formation, LogLevel level, const std::string& text) const {
+  host_.say(level, "group " + formation.wish.group + ": " + text);
+}
+
+}  // namespace zraft::host

@@ -1,0 +1,315 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See forming.h.
+#include "zraft/host/forming/forming.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "zraft/client/advice.h"
+#include "zraft/client/first_ids.h"
+#include "zraft/net/peer_name.h"
+#include "zraft/raft/lineage.h"
+
+namespace zraft::host {
+namespace {
+
+using For = Wait::For;
+using client::forming_role;
+using client::founding_role;
+using net::address_in;
+using net::MemberRole;
+using net::name_in;
+
+bool is_unready(const net::PeerStatus& row) { return row.is(MemberRole::loading, MemberRole::damaged); }
+
+// Only the founder can begin the first election, so there has been none.
+bool is_unelected_founder(const Wish& wish, const net::PeerStatus& row) {
+  return row.last != raft::Index{} && wish.customs->first_term(row) == row.term;
+}
+
+// True if `holds` for the member of each other voter, or if `lacks_member` for the voter.
+bool do_all_show(const Survey& survey, const net::PeerStatus& member, raft::NodeId self, const auto& holds,
+                 const auto& lacks_member) {
+  return std::ranges::all_of(member.membership.members, [&](const raft::Member& voter) {
+    if (voter.id == self || !member.membership.is_voter(voter.id)) return true;
+    const auto row = std::ranges::find_if(survey.others, [&](const net::PeerStatus& one) {
+      return one.group_id == member.group_id && one.self == voter.id;
+    });
+    return row == survey.others.end() ? lacks_member(voter) : !is_unready(*row) && holds(*row);
+  });
+}
+
+// --- without a member ---
+
+Step step_into(const Wish& wish, const Survey& survey, const net::PeerStatus& row) {
+  const raft::Member* self = wish.customs->own_member(row, wish.node);
+  if (self == nullptr) {
+    const bool was_member =
+        raft::was_removed(row.membership, client::first_id_of(row.group_id, wish.node)) ||
+        raft::was_removed(row.membership, client::founder_id_of(row.group_id, wish.node, first_entries.term));
+    return Wait{was_member ? For::second_addition : For::addition,
+                was_member ? "its member was removed from the group " + wish.group
+                           : "the group " + wish.group + " of " + row.peer + " has no member for this node",
+                "To add one, run: " + client::shell_line(client::command_of(
+                                          address_in(row.peer), "add", {wish.group, wish.node + "@" + wish.address})),
+                row};
+  }
+  const raft::NodeId id = self->id;
+  // Without a group id, the node was destroyed while it had no member yet.
+  if (is_among_destroyed(survey.destroyed, {row.group_id, id}) || survey.destroyed == directories::PeerKey{}) {
+    return Wait{For::destroyed, "its member of " + wish.group + " was destroyed on purpose",
+                "To get a new one, run: " +
+                    client::shell_line(client::renewal_of(address_in(row.peer), wish.group, self->peer)),
+                row};
+  }
+  for (const net::PeerStatus& other : survey.others) {
+    if (other.group_id != row.group_id || other.self != id) continue;
+    return Wait{For::answer, "another node runs its member " + self->peer, "Stop that node, or rename this one"};
+  }
+  // A group whose members all began with a log may have elected without the one that answers.
+  const auto is_unelected = [&wish](const net::PeerStatus& one) { return !has_seen_election(*wish.customs, one); };
+  const bool is_incomplete = !is_unelected(row);
+  const bool has_founder = is_unelected_founder(wish, row);
+  // The name counts, because the address may lead to another node.
+  const auto is_empty = [&survey](const raft::Member& voter) {
+    return std::ranges::any_of(survey.others, [&voter](const net::PeerStatus& one) {
+      return is_candidate(one) && name_in(one.peer) == name_in(voter.peer);
+    });
+  };
+  if (!is_incomplete && !has_founder && !do_all_show(survey, row, id, is_unelected, is_empty)) {
+    return Wait{For::nodes, row.peer + " has not heard of a leader yet, and some members do not answer"};
+  }
+  net::StartPeer start = start_of_joiner(row, id, wish.node + "@" + address_in(self->peer));
+  start.is_incomplete = is_incomplete;
+  if (start.membership.voters.empty()) {
+    return Error{Code::conflict, "this node was the only voter of " + wish.group +
+                                     ", and has lost its data. Recover the group from a learner, or restore a backup"};
+  }
+  return Join{.start = std::move(start), .through = row, .is_hasty = row.leader.empty() && !has_founder};
+}
+
+// Chooses the member through which to join: preferably a leader, then one whose group lists this node, then the longest
+// log. Waits if even that member has an empty log, because it has only just joined.
+Step join_one_of(const Wish& wish, const Survey& survey, const Statuses& members) {
+  const net::PeerStatus& best = *std::ranges::max_element(members, {}, [&](const net::PeerStatus& row) {
+    const auto is_its_leader = [&row](const net::PeerStatus& any) {
+      return any.group_id == row.group_id && any.is(MemberRole::leader) && row.term <= any.term;
+    };
+    const bool is_outdated = !row.is(MemberRole::leader) && std::ranges::any_of(members, is_its_leader);
+    return std::tuple(!is_outdated, wish.customs->own_member(row, wish.node) != nullptr, !row.leader.empty(),
+                      has_seen_election(*wish.customs, row), row.is(MemberRole::leader) ? row.term : raft::Term{},
+                      row.last, ~row.group_id.value);
+  });
+  if (best.last != raft::Index{}) return step_into(wish, survey, best);
+  return Wait{For::answer, best.peer + " has joined the cluster, but has not received its data yet"};
+}
+
+raft::Membership with_new_ids(const raft::Membership& first, raft::NodeId founder, raft::GroupId group) {
+  std::vector<raft::Member> members = first.members;
+  std::map<raft::NodeId, std::string> notes;
+  for (raft::Member& member : members) {
+    const BytesView note = raft::note_of(first, member.id);
+    member.id = member.id == founder ? client::founder_id_of(group, member.peer, first_entries.term)
+                                     : client::first_id_of(group, member.peer);
+    if (!note.empty()) notes[member.id] = note;
+  }
+  raft::Membership renamed = raft::membership_of(std::move(members));
+  renamed.notes = std::move(notes);
+  return renamed;
+}
+
+Step found_with(const Wish& wish, const Survey& survey, const Statuses& candidates, bool has_all) {
+  const bool has_data = wish.last != raft::Position{};
+  if (!has_data && !survey.silent_caller.empty()) {
+    return Wait{For::answer,
+                "the node at " + survey.silent_caller + " takes this one for a member, but does not answer",
+                "Add it to the first members, or stop it"};
+  }
+  if (!has_data && wish.first.members.size() == 1 && survey.uptime < forming_patience) return Wait{};
+  net::StartPeer start{wish.group, survey.new_id, wish.backend, wish.self, {}, wish.first, wish.version};
+  for (raft::Member& member : start.membership.members) {
+    const auto row = std::ranges::find(candidates, member.id, &net::PeerStatus::self);
+    if (row != candidates.end()) start.version = std::min(start.version, row->version_newest);
+    if (row != candidates.end()) member.peer = name_in(row->peer) + "@" + address_in(member.peer);
+    if (member.id == wish.self) start.peer = member.peer;
+  }
+  if (!wish.keeps_ids) {
+    start.membership = with_new_ids(start.membership, wish.self, start.group_id);
+    start.self = client::founder_id_of(start.group_id, wish.node, first_entries.term);
+  }
+  return Found{.start = std::move(start), .is_hasty = !has_all};
+}
+
+// Decides which node founds the group. `candidates`: the other candidates of the same cluster.
+Step elect_founder(const Wish& wish, const Survey& survey, const Statuses& candidates) {
+  const bool has_data = wish.last != raft::Position{};
+  for (const net::PeerStatus& row : candidates) {
+    if (row.role == founding_role) return Wait{For::founder, row.peer + " founds the cluster"};
+    if (!has_data && row.last != raft::Index{}) return Wait{For::answer, row.peer + " has data to found it with"};
+  }
+  const auto rank = [&wish](raft::Position last, raft::NodeId id) {
+    return std::tuple(wish.first.is_voter(id), last, wish.first.find(id)->priority, ~id.value);
+  };
+  std::size_t present = 0;
+  std::string missing;
+  std::string better;
+  for (const raft::NodeId id : wish.first.voters) {
+    const auto row = std::ranges::find(candidates, id, &net::PeerStatus::self);
+    const bool is_there = row != candidates.end() && (row->last != raft::Index{}) == has_data;
+    if (is_there && rank(wish.last, wish.self) < rank({row->term, row->last}, id)) better = row->peer;
+    if (is_there || id == wish.self) {
+      ++present;
+    } else {
+      missing += (missing.empty() ? "" : ", ") + wish.first.find(id)->peer;
+    }
+  }
+  if (wish.needs_all && !missing.empty()) return Wait{For::nodes, "all first members must run. Missing: " + missing};
+  if (present <= wish.first.voters.size() / 2) {
+    return Wait{For::nodes, "a majority of the first members must run. Missing: " + missing};
+  }
+  if (!better.empty()) return Wait{For::founder, better + " is to found the cluster"};
+  return found_with(wish, survey, candidates, missing.empty());
+}
+
+Step step_of_candidate(const Wish& wish, const Survey& survey) {
+  Statuses members;
+  Statuses candidates;
+  for (const net::PeerStatus& row : survey.others) {
+    if (is_candidate(row) && row.group_id.value == wish.cluster_id) candidates.push_back(row);
+    if (!row.membership.members.empty() && wish.customs->is_own_group(row)) members.push_back(row);
+  }
+  // A member that cannot show its log may have seen more than the others.
+  const auto unready = std::ranges::find_if(survey.others, is_unready);
+  const auto is_led = [](const net::PeerStatus& row) { return !row.leader.empty(); };
+  if (unready != survey.others.end() && std::ranges::none_of(members, is_led)) {
+    return Wait{For::answer, unready->peer + " has a member that is " + unready->role};
+  }
+  if (!members.empty()) return join_one_of(wish, survey, members);
+  if (survey.destroyed && !survey.may_begin_again) {
+    return Wait{For::destroyed, "the group " + wish.group + " was destroyed here on purpose",
+                "Restore it with `zraft restore`, or begin an empty one with `zraft create`"};
+  }
+  if (wish.cluster_id == 0) return Wait{For::group, "no node that it knows has a member of " + wish.group};
+  return elect_founder(wish, survey, candidates);
+}
+
+// --- with a member ---
+
+// True if the row shows that the group goes on without `member`, which may never hear of it. A voter of a group that
+// was continued does not count: it campaigns, and then its host marks it on the disk (raft/lineage.h).
+bool is_left_out(const net::PeerStatus& member, const net::PeerStatus& row) {
+  const bool campaigns = member.membership.is_voter(member.self) && !member.is(MemberRole::incomplete);
+  return client::was_left_out(member, row) && (row.group_id == member.group_id || !campaigns);
+}
+
+Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatus& member) {
+  const auto any = [&survey](const auto& holds) { return std::ranges::any_of(survey.others, holds); };
+  if (member.is(MemberRole::removed) || any([&](const auto& row) { return is_left_out(member, row); })) {
+    if (client::is_beyond_recovery(member, survey.others)) {
+      return Wait{For::removed, "the group " + wish.group + " was recovered from an older copy than " + member.peer,
+                  "To save this copy, or to give it up, see zraft health"};
+    }
+    return Wait{For::removed, member.peer + " was removed from the group " + wish.group,
+                "To delete its data and join again, run: " +
+                    client::shell_line(client::renewal_of(wish.address, wish.group, member.peer))};
+  }
+  if (!member.leader.empty()) return Formed{};
+  if (is_unready(member)) return Wait{};
+  const auto is_in_use = [&](const net::PeerStatus& row) {
+    return row.group_id == member.group_id && (is_unready(row) || has_seen_election(*wish.customs, row));
+  };
+  const bool is_unused = !is_in_use(member) && !any(is_in_use);
+  for (const net::PeerStatus& rival : survey.others) {
+    if (rival.group_id == member.group_id || raft::continues(rival.membership, member.group_id)) continue;
+    const bool may_yield = is_unused && wish.customs->may_yield(member, rival);
+    // Two founders may each have too few of the others.
+    const bool is_preferred = is_blank(member) && is_unelected_founder(wish, member) &&
+                              is_unelected_founder(wish, rival) && rival.group_id < member.group_id;
+    if (may_yield && (!rival.leader.empty() || is_preferred)) return GiveWay{member, address_in(rival.peer)};
+    if (rival.leader.empty()) continue;
+    return Wait{For::choice, rival.peer + " has begun the cluster again, without the data of this node",
+                "See zraft health", rival};
+  }
+  // The founder has lost its disk, or has given way. After an election, a learner may still have the data.
+  const auto is_empty = [](const net::PeerStatus& row) { return row.last == raft::Index{}; };
+  const auto is_gone = [&survey](const raft::Member& voter) {
+    return std::ranges::count(survey.without, voter.peer) != 0 ||
+           std::ranges::any_of(survey.others, [&voter](const auto& row) { return row.peer == voter.peer; });
+  };
+  if (!member.is(MemberRole::incomplete)) {
+    const bool is_orphaned = is_empty(member) && do_all_show(survey, member, member.self, is_empty, is_gone);
+    return is_orphaned ? Step(GiveWay{member}) : Wait{};
+  }
+  return Wait{For::leader, "it may have lost data, so it does not vote until the other members have elected a leader",
+              "If that lasts, see zraft health"};
+}
+
+}  // namespace
+
+bool Customs::is_own_member(const raft::Membership& /*membership*/, const raft::Member& member,
+                            const std::string& node) const {
+  return name_in(member.peer) == node;
+}
+
+const raft::Member* Customs::own_member(const net::PeerStatus& row, const std::string& node) const {
+  const auto found = std::ranges::find_if(
+      row.membership.members, [&](const raft::Member& member) { return is_own_member(row.membership, member, node); });
+  return found == row.membership.members.end() ? nullptr : &*found;
+}
+
+std::optional<raft::Term> Customs::first_term(const net::PeerStatus& member) const {
+  const bool is_founder = member.self == client::founder_id_of(member.group_id, member.peer, member.term);
+  return is_founder ? std::optional(member.term) : std::nullopt;
+}
+
+bool Customs::may_yield(const net::PeerStatus& member, const net::PeerStatus& /*rival*/) const {
+  return is_blank(member);
+}
+
+Step next_step(const Wish& wish, const Survey& survey) {
+  Step step = survey.member ? step_of_member(wish, survey, *survey.member) : step_of_candidate(wish, survey);
+  if (const auto* const giving = std::get_if<GiveWay>(&step)) {
+    const net::PeerStatus& member = giving->member;
+    Statuses rows = survey.others;
+    rows.push_back(member);
+    const raft::Position first{wish.customs->first_term(member).value_or(first_entries.term), member.last};
+    if (!client::check_deletion(member, rows, first)) step = Wait{};
+  }
+  return wish.customs->amend(std::move(step), survey);
+}
+
+// The membership only tells the member whom to answer. It is valid only if some voter may lead.
+net::StartPeer start_of_joiner(const net::PeerStatus& through, raft::NodeId id, std::string peer) {
+  raft::Membership others = through.membership;
+  std::erase_if(others.members, [id](const raft::Member& member) { return member.id == id; });
+  for (auto* ids : {&others.voters, &others.outgoing, &others.promoting, &others.leaving}) std::erase(*ids, id);
+  others.notes.erase(id);
+  for (raft::Member& member : others.members) member.priority = std::max(member.priority, 1U);
+  return {through.group,   through.group_id,  through.backend, id,
+          std::move(peer), std::move(others), through.version, /*is_incomplete=*/true};
+}
+
+// The status has an empty membership, so that nobody mistakes a candidate for a member.
+net::PeerStatus candidate_of(const Wish& wish, bool is_founding) {
+  net::PeerStatus status;
+  status.group = wish.group;
+  status.group_id = {wish.cluster_id};
+  status.peer = wish.node + "@" + wish.address;
+  status.self = wish.self;
+  status.role = is_founding ? founding_role : forming_role;
+  status.term = wish.last.term;
+  status.last = wish.last.index;
+  status.version_newest = wish.version;
+  return status;
+}
+
+// A term above the first one proves an election, because the term rises only after a majority has granted a pre-vote.
+bool has_seen_election(const Customs& customs, const net::PeerStatus& member) {
+  return customs.first_term(member).value_or(first_entries.term) < member.term;
+}
+
+bool is_blank(const net::PeerStatus& member) { return member.last <= first_entries.index; }
+
+}  // namespace zraft::host

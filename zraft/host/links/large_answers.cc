@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See large_answers.h.
+#include "zraft/host/links/large_answers.h"
+
+#include <utility>
+#include <variant>
+
+#include "zraft/host/links/link_rules.h"
+#include "zraft/net/forwarder.h"
+
+namespace zraft::host {
+
+std::size_t bytes_of_answer(const net::Reply& reply) {
+  if (const auto* data = std::get_if<net::Data>(&reply.body)) return data->data.size();
+  const net::Results* const results = reply.results();
+  if (results == nullptr) return 0;
+  std::size_t bytes = 0;
+  for (const node::Settled& one : results->each) bytes += one.result.size();
+  return bytes;
+}
+
+net::Reply too_many_large_answers() {
+  return {.error = {Code::busy, "too many large answers wait on this connection; ask for fewer at a time"}};
+}
+
+LargeAnswers::Asked LargeAnswers::note(const net::Request& request, bool is_of_host) const {
+  Asked asked{.is_of_host = is_of_host, .is_query = std::holds_alternative<net::Query>(request.body)};
+  if (is_of_host && asked.is_query && request.timeout_ms != 0) {
+    asked.deadline = loop_.now() + Duration::milliseconds(request.timeout_ms);
+  }
+  return asked;
+}
+
+// The link of a host carries Raft too, so forwarded queries must never make it close. The answer to a write cannot be
+// refused: if too much waits, it goes to the link, which has a limit.
+void LargeAnswers::answer(const Asked& asked, net::Reply&& reply) {
+  const std::size_t bytes = asked.is_of_host || asked.is_query ? bytes_of_answer(reply) : 0;
+  if (bytes <= small_message_bytes) return connection_.end_request(std::move(reply));
+  const std::size_t waiting = connection_.queued_bytes() + held_bytes_;
+  const bool is_half_full = asked.is_of_host && waiting > 0 && waiting + bytes > options_.link_queue_bytes_max / 2;
+  const bool has_many = options_.query_queue_bytes_max != 0 && waiting > options_.query_queue_bytes_max;
+  if (asked.is_query && (is_half_full || has_many)) {
+    return connection_.end_request({.id = reply.id, .error = too_many_large_answers().error});
+  }
+  const bool is_behind = !held_.empty() || waiting > net::Forwarder::backlog_max;
+  if (!asked.is_of_host || !is_behind || is_half_full) return connection_.end_request(std::move(reply));
+  if (reply.is_early()) return;  // the last reply repeats it
+  held_bytes_ += bytes;
+  held_.push_back({.reply = std::move(reply), .bytes = bytes, .deadline = asked.deadline});
+  release();
+}
+
+void LargeAnswers::release() {
+  if (held_.empty()) return;
+  loop_.cancel(std::exchange(timer_, {}));
+  const auto life = lifetime_.watch();
+  while (!held_.empty()) {
+    const bool is_late = held_.front().deadline <= loop_.now();
+    if (!is_late && connection_.queued_bytes() > net::Forwarder::backlog_max) break;
+    net::Reply reply = std::move(held_.front().reply);
+    held_bytes_ -= held_.front().bytes;
+    held_.pop_front();
+    if (is_late) reply = {.id = reply.id, .error = {Code::timeout, "the connection is too slow for the answer"}};
+    connection_.end_request(std::move(reply));
+    if (life.is_over()) return;
+  }
+  if (held_.empty() || held_.front().deadline == Instant::never()) return;
+  timer_ = loop_.wake_at(held_.front().deadline, [this] { release(); });
+}
+
+}  // namespace zraft::host

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// An incoming connection that has moved to the shard of its groups, so their messages, reads, writes and events need no
+// other thread. All other frames go to the connection's Inbound at the host, which sends through a proxy link.
+//
+//   socket <--> MovedLink <--> Shard n     messages and requests for the members there, and their events
+//                   '--------> Inbound     new watches, snapshots, status, administration, other shards, refusals
+//
+// Only the host refuses requests. In any doubtful case, the MovedLink passes the frame to the host.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "zraft/base/move_only_function.h"
+#include "zraft/host/links/served_link.h"
+
+namespace zraft::host {
+
+class Host::MovedLink final : private ServedLink {
+ public:
+  // These three run on the host's loop. move() replaces `link` by a proxy, or returns false if the link cannot move.
+  [[nodiscard]] static bool move(Host& host, std::size_t shard, std::unique_ptr<node::Link>& link, Remote remote);
+  static void set_rights(Host& host, std::size_t shard, std::uint64_t id, roles::Rights rights);
+  static void with_watches(Host& host, std::size_t shard, std::uint64_t id, LinkWatches::Task task);
+
+  // Requires: `link` is suspended.
+  MovedLink(Host& host, std::size_t shard, std::unique_ptr<node::Link> link, Remote remote);
+  ~MovedLink() override;
+  MovedLink(const MovedLink&) = delete;
+  MovedLink& operator=(const MovedLink&) = delete;
+
+  [[nodiscard]] LinkWatches& watches() { return watches_; }
+
+ private:
+  class StandIn;
+  static void at_shard(Host& host, std::size_t shard, std::uint64_t id, MoveOnlyFunction<void(MovedLink&)> task);
+  void at_inbound(MoveOnlyFunction<void(Inbound&)> task);
+
+  void on_frame(node::FrameKind kind, const SharedBytes& body) override;
+  void on_sent() override;
+  void on_closed(const Error& why) override;
+
+  // receive() and serve() return false if the frame is for the host.
+  [[nodiscard]] bool receive(Result<net::PeerFrame> frame);
+  [[nodiscard]] bool serve(net::Request& request);  // takes the request only if it returns true
+  [[nodiscard]] bool may_serve(const net::RequestBody& request);
+  void pass_on(node::FrameKind kind, const SharedBytes& body);
+  void refuse(const std::string& why) override;
+
+  Shard& shard_;
+};
+
+}  // namespace zraft::host

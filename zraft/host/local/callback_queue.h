@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Runs the callbacks of one LocalMember in order and one at a time, on a pool of threads. A callback that blocks may be
+// waiting for a later one, so after two seconds the queue reports it, and goes on beside it. Events keep their order
+// even then. Thread-safe.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "zraft/node/worker.h"
+
+namespace zraft::host {
+
+class CallbackQueue : public std::enable_shared_from_this<CallbackQueue> {
+ public:
+  using Complain = std::function<void(const std::string&)>;
+  // Many callbacks that take one place in the queue, and run without its lock in between.
+  class Series {
+   public:
+    virtual ~Series() = default;
+    [[nodiscard]] virtual std::size_t size() const = 0;
+    virtual void run(std::size_t at) = 0;  // once for each, in rising order
+
+   private:
+    friend CallbackQueue;
+    std::atomic<std::size_t> next_ = 0;
+  };
+  struct Callback {
+    const char* name = "";  // for messages
+    node::Task task = nullptr;
+    bool is_event = false;                     // false: the result of a request
+    std::uint64_t asked_in = 0;                // current() at the time of that request
+    std::shared_ptr<Series> series = nullptr;  // instead of `task`
+  };
+
+  // Requires: the loop runs, and it and the pool outlive all calls.
+  CallbackQueue(node::Loop& loop, node::Worker& pool, Complain complain)
+      : loop_(loop), pool_(pool), complain_(std::move(complain)) {}
+
+  void add(Callback callback) { add_all({&callback, 1}); }
+  void add_all(std::span<Callback> callbacks);  // moves them
+  // Identifies the callback of this queue that runs on this thread. 0: none.
+  [[nodiscard]] std::uint64_t current() const;
+
+  enum class Until : std::uint8_t { earlier_have_run, is_empty };
+  // Waits for callbacks. Inside one of them, it runs the others itself.
+  void finish(Until until);
+
+ private:
+  struct Waiting {
+    std::uint64_t number = 0;
+    Callback callback;
+  };
+  struct Running {
+    std::uint64_t number = 0;
+    std::thread::id thread;
+    const char* name = "";
+    bool is_event = false;
+    const Series* series = nullptr;
+    bool is_reported = false;
+  };
+  using Place = std::deque<Waiting>::iterator;
+
+  void start_runner();
+  void run_all(std::uint64_t runner);
+  [[nodiscard]] Place next();
+  void run(const Place& place, std::unique_lock<std::mutex>& lock);
+  void run_series(const char* name, Series& series, bool runs_all);
+  void look(std::uint64_t started_before, int looks);
+
+  node::Loop& loop_;
+  node::Worker& pool_;
+  const Complain complain_;
+  std::mutex mutex_;  // guards the members below
+  std::condition_variable has_run_;
+  std::deque<Waiting> waiting_;
+  std::vector<Running> running_;
+  std::uint64_t added_ = 0;
+  std::uint64_t started_ = 0;
+  // The tasks that were given to the pool. Only the last one takes callbacks, also within a series.
+  std::atomic<std::uint64_t> runners_ = 0;
+  bool has_runner_ = false;  // that task has not ended
+  bool is_watched_ = false;  // look() will run
+};
+
+}  // namespace zraft::host

@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The view and the life of a handle; see handle.h.
+#include "zraft/host/local/handle.h"
+
+#include <algorithm>
+#include <chrono>
+
+namespace zraft::host {
+namespace {
+
+constexpr std::chrono::seconds shard_patience{1};  // see leave()
+
+}  // namespace
+
+Result<std::shared_ptr<LocalMember::State>> LocalMember::State::make(MemberHub& hub, const std::string& group,
+                                                                     MemberCallbacks callbacks) {
+  if (group.empty()) return fail(Code::bad_request, "the name of the group is empty");
+  std::shared_ptr<State> state;
+  const Result<> added =
+      hub.add(group, [&] { return state = std::make_shared<State>(hub, group, std::move(callbacks)); });
+  if (!added) return fail(added);
+  return state;
+}
+
+LocalMember::State::State(MemberHub& hub, std::string group, MemberCallbacks callbacks)
+    : hub_(hub),
+      group_(std::move(group)),
+      hears_failures_(callbacks.on_failed != nullptr || callbacks.on_change != nullptr),
+      queue_(std::make_shared<CallbackQueue>(
+          hub.loop(), hub.pool(),
+          [&hub, name = group_](const std::string& text) { hub.complain("group " + name + ": " + text); })),
+      callbacks_(std::make_shared<const MemberCallbacks>(std::move(callbacks))) {}
+
+// --- the view ---
+
+// In a group that was created again, the id of the session may be that of another one.
+void LocalMember::State::on_view(MemberHub::View view) {
+  const std::lock_guard lock(mutex_);
+  if (closed_) return;
+  set_view(std::move(view));
+  if (view_->state == GroupView::State::runs) {
+    const raft::GroupId before = std::exchange(group_id_, view_->group_id);
+    if (before != raft::GroupId{} && before != group_id_) retire_pipeline("the group was created again");
+  }
+  if (view_->state != GroupView::State::failed) return;
+  show_view_to_pipeline();
+  if (!has_others_) return;
+  hub_.loop().post([self = shared_from_this(), view = view_] {
+    if (self->others_ != nullptr) self->others_->on_view(*view);
+  });
+}
+
+MemberHub::View LocalMember::State::view() {
+  const std::lock_guard lock(mutex_);
+  return view_;
+}
+
+void LocalMember::State::set_view(MemberHub::View view) {
+  const MemberHub::View before = std::exchange(view_, std::move(view));
+  program_version_ = view_->program_version;
+  tell_older_forms(before == nullptr ? GroupView() : *before);
+  if (!callbacks_->on_change) return;
+  queue_->add(
+      {.name = "on_change", .task = [to = callbacks_, view = view_] { to->on_change(*view); }, .is_event = true});
+}
+
+// A member that starts again and again may fail for the same reason each time.
+void LocalMember::State::tell_older_forms(const GroupView& before) {
+  const auto tell = [this](const char* name, auto callback, const auto& argument) {
+    if (!(*callbacks_.*callback)) return;
+    queue_->add(
+        {.name = name, .task = [to = callbacks_, callback, argument] { (*to.*callback)(argument); }, .is_event = true});
+  };
+  const bool goes_on = before.leads && view_->leads && before.term == view_->term;
+  if (before.leads && !goes_on) tell("on_leadership_end", &MemberCallbacks::on_leadership_end, before.term);
+  if (view_->leads && !goes_on) tell("on_leadership_start", &MemberCallbacks::on_leadership_start, view_->term);
+  if (view_->group_id != before.group_id) told_failure_ = {};
+  if (view_->state == GroupView::State::failed && std::exchange(told_failure_, view_->failure) != view_->failure) {
+    tell("on_failed", &MemberCallbacks::on_failed, view_->failure);
+  }
+}
+
+// --- requests ---
+
+Instant LocalMember::State::deadline_of(Duration timeout) const { return hub_.loop().now() + within_limits(timeout); }
+
+bool LocalMember::State::take_room(std::size_t bytes) {
+  const std::size_t held = bytes_in_ - bytes_out_.load(std::memory_order_relaxed);
+  if (closed_ || requests_in_ - requests_out_.load(std::memory_order_relaxed) >= requests_max) return false;
+  if (held != 0 && bytes != 0 && held + bytes > bytes_max) return false;
+  ++requests_in_;
+  bytes_in_ += bytes;
+  return true;
+}
+
+// Runs before the callback of the request, so this object still exists: leave() waits for it.
+void LocalMember::State::count_out(std::size_t bytes, std::size_t requests) {
+  requests_out_.fetch_add(requests, std::memory_order_relaxed);
+  bytes_out_.fetch_add(bytes, std::memory_order_relaxed);
+}
+
+Error LocalMember::State::why_refused() const {
+  if (closed_) return *closed_;
+  return {Code::busy, "the handle has " + std::to_string(requests_in_ - requests_out_) + " requests with " +
+                          std::to_string(bytes_in_ - bytes_out_) +
+                          " bytes in flight: wait for their callbacks first; nothing was changed"};
+}
+
+void LocalMember::State::refuse(const char* name, node::Task tell) {
+  CallbackQueue::Callback refusal{.name = name, .task = std::move(tell), .asked_in = queue_->current()};
+  late_refusals_ ? late_refusals_->push_back(std::move(refusal)) : queue_->add(std::move(refusal));
+}
+
+MemberRequests& LocalMember::State::others() {
+  if (others_ == nullptr) {
+    others_ = std::make_unique<MemberRequests>(hub_, group_);
+    others_->on_view(*view());
+  }
+  return *others_;
+}
+
+// --- the end ---
+
+void LocalMember::State::refuse_proposals() {
+  const std::lock_guard lock(mutex_);
+  if (!drained_after_) drained_after_ = next_number_ - 1;
+}
+
+std::size_t LocalMember::State::await_proposals(MemberHub::Deadline deadline) {
+  std::unique_lock lock(mutex_);
+  const auto left = [this] {
+    const std::uint64_t last = drained_after_.value_or(0);
+    return last - std::min(last, started_);
+  };
+  changed_.wait_until(lock, deadline, [&left] { return left() == 0; });
+  return left();
+}
+
+void LocalMember::State::close(const std::string& why) {
+  const std::lock_guard lock(mutex_);
+  if (closed_) return;
+  closed_ = Error{Code::stopped, why + "; nothing was changed"};
+  late_refusals_.emplace();
+  GroupView last{.state = GroupView::State::stopped, .term = view_->term, .self = view_->self};
+  last.program_version = view_->program_version;
+  set_view(std::make_shared<const GroupView>(std::move(last)));
+  retire_pipeline(why);
+  if (!has_others_) return;
+  hub_.loop().post([self = shared_from_this(), why] {
+    if (const auto others = std::exchange(self->others_, nullptr)) others->end(why);
+    const std::lock_guard again(self->mutex_);
+    self->has_others_ = false;
+    self->finish_closing();
+  });
+}
+
+void LocalMember::State::finish_closing() {
+  if (!callers_.empty()) return;
+  if (late_refusals_ && !has_others_) {
+    queue_->add_all(*late_refusals_);
+    late_refusals_.reset();
+  }
+  changed_.notify_all();
+}
+
+// Only the loop of the shard knows which proposals have certainly had no effect. But this thread may be that loop, or
+// hold a lock for which a state machine or a callback of Options waits there.
+//
+// What the callbacks own is destroyed here, and not later on a thread of the node.
+void LocalMember::State::leave() {
+  close("the handle was destroyed");
+  std::unique_lock lock(mutex_);
+  const auto patience = hub_.is_shard_thread() ? std::chrono::seconds(0) : shard_patience;
+  if (!changed_.wait_for(lock, patience, [this] { return callers_.empty(); })) abandon_proposals();
+  changed_.wait(lock, [this] { return !late_refusals_; });
+  lock.unlock();
+  queue_->finish(CallbackQueue::Until::is_empty);
+  hub_.remove(group_, this);
+  std::shared_ptr<const MemberCallbacks> last;
+  const std::lock_guard again(mutex_);
+  last.swap(callbacks_);
+}
+
+}  // namespace zraft::host

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What is behind a LocalMember. A proposal changes its thread twice, each time together with the others that wait:
+//
+//   caller: limits --> loop of the group's shard: Proposer, shard, core --> thread of the hub: callback
+//
+// Other requests pass the loop of the hub (member_requests.h). Only leave() and the functions of MemberHub::Handle
+// block, so the simulator runs this class as it is. Thread-safe.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "zraft/host/local/callback_queue.h"
+#include "zraft/host/local/member_hub.h"
+#include "zraft/host/local/member_requests.h"
+#include "zraft/node/node.h"
+
+namespace zraft::host {
+
+class LocalMember::State final : public MemberHub::Handle, public std::enable_shared_from_this<State> {
+ public:
+  // Makes a handle, and registers it. Errors: bad_request (the name is empty), and those of MemberHub::add().
+  [[nodiscard]] static Result<std::shared_ptr<State>> make(MemberHub& hub, const std::string& group,
+                                                           MemberCallbacks callbacks);
+  State(MemberHub& hub, std::string group, MemberCallbacks callbacks);
+
+  void propose(Bytes&& command, Duration timeout, Done<Proposed>&& done,
+               std::unique_ptr<node::Binding> binding = nullptr);
+  // Calls this function of MemberRequests on the loop of the hub, and passes its result on to `done`. Or refuses.
+  template <class T, class Request, class... Arguments>
+  void accept(const char* name, std::size_t bytes, Done<T> done, Request request, Arguments... arguments);
+  [[nodiscard]] Instant deadline_of(Duration timeout) const;
+  [[nodiscard]] MemberHub::View view();
+  [[nodiscard]] std::uint32_t program_version() const { return program_version_; }
+  // Closes the handle, waits for its callbacks, and takes it from the hub.
+  void leave();
+
+  void on_view(MemberHub::View view) override;
+  [[nodiscard]] bool hears_failures() const override { return hears_failures_; }
+  void refuse_proposals() override;
+  std::size_t await_proposals(MemberHub::Deadline deadline) override;
+  void close(const std::string& why) override;
+  void wait_for_callbacks() override { queue_->finish(CallbackQueue::Until::earlier_have_run); }
+
+ private:
+  struct Pipeline;
+  class Results;
+  // Proposals have consecutive numbers. Small ones with nearly the same deadline form a batch, which has two halves:
+  // for the loop of the shard, and for the callbacks.
+  struct Batch {
+    std::uint64_t first = 0;
+    std::size_t count = 1;
+    Bytes data;                              // one command, or several as raft::Commands
+    Instant earliest;                        // of the deadlines
+    Instant deadline;                        // the latest one, which counts for all
+    std::unique_ptr<node::Binding> binding;  // null: it is for any leader
+  };
+  struct Callers {
+    std::uint64_t first = 0;
+    std::vector<Done<Proposed>> each;  // null: it was refused ahead of earlier ones, or is passed on
+    std::size_t bytes = 0;             // of the commands that are not passed on
+    std::uint64_t asked_in = 0;        // of the last one that has any; see CallbackQueue
+    Instant deadline;
+  };
+  // The outcome of the proposals from `first` to before `end`.
+  struct Ended {
+    std::uint64_t first = 0;
+    std::uint64_t end = 0;
+    std::shared_ptr<const Error> error;  // null: they have succeeded, and belong to one batch
+    std::vector<node::Settled> results = {};
+  };
+
+  // --- handle.cc; all but the last two require that the mutex is held ---
+  void set_view(MemberHub::View view);
+  void tell_older_forms(const GroupView& before);
+  [[nodiscard]] bool take_room(std::size_t bytes);
+  [[nodiscard]] Error why_refused() const;
+  void refuse(const char* name, node::Task tell);
+  void finish_closing();
+  [[nodiscard]] MemberRequests& others();
+  void count_out(std::size_t bytes, std::size_t requests = 1);
+
+  // --- proposals.cc ---
+  [[nodiscard]] bool join_last_batch(
+      BytesView command, Instant deadline);  // this function and the next seven require that the mutex is held
+  void post_inbox();
+  void show_view_to_pipeline();
+  void retire_pipeline(const std::string& why);
+  void pass_on(std::vector<Ended>& ended, Pipeline* from);
+  [[nodiscard]] CallbackQueue::Callback take_callers(Ended& ended, std::uint64_t end);
+  void abandon_proposals();
+  void drop_from_inbox(std::size_t count);
+  void begin_proposals(Pipeline& pipeline);  // this function and the next five run on the loop of the pipeline
+  void begin_one(Pipeline& pipeline, Batch& batch, std::uint64_t number, Bytes&& command);
+  void propose_in_term(Pipeline& pipeline, Batch& batch);
+  void on_ended(Pipeline& pipeline, std::uint64_t first, Error&& error, std::span<node::Settled> results = {},
+                std::size_t count = 1);
+  void pass_results(Pipeline& pipeline);
+  void end_pipeline(Pipeline& pipeline, const std::string& why);
+  void end_gathering(std::uint64_t number);
+  void watch_shard();  // on the loop of the hub, like the next one
+  void end_overdue();
+
+  MemberHub& hub_;
+  const std::string group_;
+  const bool hears_failures_;
+  const std::shared_ptr<CallbackQueue> queue_;
+  std::atomic<std::uint32_t> program_version_ = 0;  // of the view; a program may ask before each proposal
+  std::atomic<std::size_t> requests_out_ = 0;       // whose callbacks have started, and their bytes
+  std::atomic<std::size_t> bytes_out_ = 0;
+  std::unique_ptr<MemberRequests> others_;  // null until the first request. Only for the loop of the hub
+
+  std::mutex mutex_;                 // guards the members below
+  std::condition_variable changed_;  // `started_` during a drain, and `callers_` after close()
+  std::shared_ptr<const MemberCallbacks> callbacks_;
+  MemberHub::View view_;    // null before the first one
+  raft::GroupId group_id_;  // of the last member that has run
+  Error told_failure_;
+  std::optional<Error> closed_;
+  // After close(): refusals wait here until the earlier requests have ended.
+  std::optional<std::vector<CallbackQueue::Callback>> late_refusals_;
+  bool has_others_ = false;  // requests other than proposals were made, and are not ended by close() yet
+  std::size_t requests_in_ = 0;
+  std::size_t bytes_in_ = 0;
+  std::shared_ptr<Pipeline> pipeline_;  // null: there was no proposal in this group yet
+  std::vector<Batch> inbox_;            // the last batches, which the pipeline has not taken
+  bool is_inbox_posted_ = false;
+  bool is_shard_watched_ = false;
+  std::uint64_t gathering_ = 0;  // not 0: proposals wait in the inbox; see pass_on()
+  std::deque<Callers> callers_;
+  std::uint64_t first_number_ = 1;  // of the first proposal that is not passed on
+  std::uint64_t next_number_ = 1;
+  std::size_t batch_size_ = 0;                  // of the last batch that the pipeline has taken
+  std::multimap<std::uint64_t, Ended> early_;   // results that wait for those of earlier proposals
+  std::uint64_t started_ = 0;                   // the callbacks of the proposals up to here have started
+  std::optional<std::uint64_t> drained_after_;  // later proposals are refused
+};
+
+template <class T, class Request, class... Arguments>
+void LocalMember::State::accept(const char* name, std::size_t bytes, Done<T> done, Request request,
+                                Arguments... arguments) {
+  if (done == nullptr) done = [](const Result<T>&) {};
+  if (hub_.is_in_child()) return done(std::unexpected(MemberHub::forked()));
+  const std::lock_guard lock(mutex_);
+  if (!take_room(bytes)) {
+    return refuse(name, [done = std::move(done), why = why_refused()]() mutable { done(std::unexpected(why)); });
+  }
+  Done<T> pass_on = [this, name, bytes, asked_in = queue_->current(),
+                     done = std::move(done)](Result<T> result) mutable {
+    auto task = [this, bytes, done = std::move(done), result = std::move(result)]() mutable {
+      count_out(bytes);
+      done(std::move(result));
+    };
+    queue_->add({.name = name, .task = std::move(task), .asked_in = asked_in});
+  };
+  has_others_ = true;
+  hub_.loop().post([this, request, ... arguments = std::move(arguments), pass_on = std::move(pass_on)]() mutable {
+    (others().*request)(std::move(arguments)..., std::move(pass_on));
+  });
+}
+
+}  // namespace zraft::host

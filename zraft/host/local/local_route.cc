@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See local_route.h.
+#include "zraft/host/local/local_route.h"
+
+#include <mutex>
+#include <vector>
+
+#include "zraft/host/host.h"
+#include "zraft/host/links/large_answers.h"
+#include "zraft/host/links/link_rules.h"
+#include "zraft/net/frame.h"
+#include "zraft/roles/access.h"
+
+namespace zraft::host {
+namespace {
+
+net::Reply too_many_waiting() {
+  return {.error = {Code::busy, "too many requests wait for a thread of this node: send less; nothing was changed"}};
+}
+
+// A front end has the certificate of its node, if certificates name nodes.
+std::shared_ptr<const node::Principal> outsider_for(const LocalPort::Facts& node, std::optional<net::Origin> origin) {
+  if (!origin || (origin == net::Origin::node && !node.names_nodes)) return nullptr;
+  if (!node.names_nodes) return std::make_shared<node::Principal>();
+  return std::make_shared<node::Principal>(std::vector{node.hello.name}, origin == net::Origin::node);
+}
+
+}  // namespace
+
+// What the shards need to answer. It may outlive the route.
+struct LocalRoute::Mailbox {
+  // The mutex is held while a reply is posted, so no loop is used after its route has gone.
+  void post(const std::shared_ptr<Mailbox>& self, std::shared_ptr<Answer> answer, net::Reply&& reply, bool is_query) {
+    std::size_t bytes = is_of_front_end ? bytes_of_answer(reply) : 0;
+    if (bytes <= small_message_bytes) bytes = 0;
+    if (bytes >= net::frame_body_max) {
+      if (reply.is_early()) return;
+      reply = answer_is_too_large(std::exchange(bytes, 0));
+    }
+    const std::lock_guard lock(mutex);
+    if (loop == nullptr) return;
+    if (is_query && bytes > 0 && query_bytes_max != 0 && waiting_bytes > query_bytes_max) {
+      reply = too_many_large_answers();
+      bytes = 0;
+    }
+    waiting_bytes += bytes;
+    loop->post([self, bytes, answer = std::move(answer), reply = std::move(reply)]() mutable {
+      self->waiting_bytes -= bytes;
+      reply.newest = self->version;
+      if (self->loop != nullptr) (*answer)(std::move(reply));
+    });
+  }
+
+  const bool is_of_front_end;
+  const std::size_t query_bytes_max;
+  const raft::Version version;
+  node::Loop* loop;  // null: the route has gone. Its own loop reads it without the mutex
+  std::vector<std::atomic<std::size_t>> posted_bytes;  // of the requests that wait for each shard
+  std::mutex mutex = {};
+  std::atomic<std::size_t> waiting_bytes = 0;  // of large answers that are posted
+  bool is_calling = false;                     // the route is inside a call of the shard of its own loop
+};
+
+LocalRoute::LocalRoute(std::shared_ptr<LocalPort> port, node::Loop& loop, std::optional<net::Origin> front_end)
+    : port_(std::move(port)),
+      loop_(loop),
+      front_end_(front_end),
+      outsider_(outsider_for(port_->facts(), front_end)),
+      mailbox_(new Mailbox{front_end.has_value(), port_->facts().query_queue_bytes_max, hello().version, &loop,
+                           std::vector<std::atomic<std::size_t>>(port_->facts().shards.size())}),
+      at_host_(port_->facts().posted_bytes_max) {}
+
+LocalRoute::~LocalRoute() {
+  const std::lock_guard lock(mailbox_->mutex);
+  mailbox_->loop = nullptr;
+}
+
+bool LocalRoute::has_address(const std::string& address) const {
+  return address == port_->facts().address || (is_own_ && is_own_(address));
+}
+
+// An answer that is given within the call waits for a task of its own. So do the later ones of the same request.
+LocalRoute::Answer LocalRoute::way_back(std::size_t shard, Answer answer, bool is_query) {
+  return [mailbox = mailbox_, is_near = is_on(shard), is_query, answer = std::move(answer),
+          posted = std::shared_ptr<Answer>()](net::Reply&& reply) mutable {
+    if (is_near && !mailbox->is_calling && posted == nullptr) {
+      reply.newest = mailbox->version;
+      if (mailbox->loop != nullptr) answer(std::move(reply));
+      return;
+    }
+    if (posted == nullptr) posted = std::make_shared<Answer>(std::move(answer));
+    mailbox->post(mailbox, posted, std::move(reply), is_query);
+  };
+}
+
+// Small requests may fill twice the limit, so that uploads do not keep out the renewal of a lease.
+template <class Call>
+void LocalRoute::run_at(std::size_t shard, std::size_t bytes, Call call, Answer back) {
+  if (!is_on(shard)) {
+    const std::size_t most = port_->facts().posted_bytes_max * (bytes <= small_message_bytes ? 2 : 1);
+    if (mailbox_->posted_bytes[shard] > most) return back(too_many_waiting());
+    mailbox_->posted_bytes[shard] += bytes;
+    auto task = [mailbox = mailbox_, shard, bytes, call = std::move(call), back = std::move(back)](Host& host) mutable {
+      mailbox->posted_bytes[shard] -= bytes;
+      call(host, std::move(back));
+    };
+    port_->post(shard, std::move(task));
+  } else if (Host* const host = port_->host()) {
+    const bool was_calling = std::exchange(mailbox_->is_calling, true);
+    call(*host, std::move(back));
+    mailbox_->is_calling = was_calling;
+  }
+}
+
+void LocalRoute::call(std::size_t shard, MoveOnlyFunction<void(Host&, Answer)> call, Answer answer) {
+  run_at(shard, memory_of(net::GetStatus{}), std::move(call), way_back(shard, std::move(answer), /*is_query=*/false));
+}
+
+// A front end checks its own clients, and has the rights of its node. So the host has no reason to refuse its reads and
+// writes, and they pass it by. The host may post other requests to any shard, so these count until their answer.
+void LocalRoute::serve(net::Request&& request, Answer answer) {
+  const LocalPort::Facts& node = port_->facts();
+  const bool is_query = std::holds_alternative<net::Query>(request.body);
+  const bool may_be_refused =
+      front_end_ && (!is_for_member(request.body) || roles::group_of(request.body) == roles::roles_group ||
+                     (node.serves_only_peers && front_end_ != net::Origin::node));
+  const std::size_t bytes = memory_of(request.body);
+  request.outsider = outsider_;
+  if (may_be_refused) {
+    auto check = [request = std::move(request), share = at_host_.take(bytes)](Host& host, Answer back) mutable {
+      if (share == nullptr) return back(too_many_waiting());
+      host.serve_front_end(std::move(request), [share = std::move(share), back = std::move(back)](
+                                                   net::Reply reply) mutable { back(std::move(reply)); });
+    };
+    return run_at(0, bytes, std::move(check), way_back(0, std::move(answer), is_query));
+  }
+  if (auto* open = std::get_if<net::OpenSession>(&request.body); open && front_end_ && node.names_nodes) {
+    if (open->client.empty()) open->client = node.hello.name;  // as roles::sign() would
+  }
+  const std::size_t shard = port_->shard_for(request.body);
+  auto serve = [shard, request = std::move(request)](Host& host, Answer back) mutable {
+    LocalPort::serve(host, shard, std::move(request), std::move(back));
+  };
+  run_at(shard, bytes, std::move(serve), way_back(shard, std::move(answer), is_query));
+}
+
+}  // namespace zraft::host

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The requests of a LocalMember other than proposals: reads, the status, and the administration. They have a client of
+// their own, so that they outlast a group that is created again. local_member.h describes each.
+//
+// Runs on the loop of the hub. Each `done` is called once, at the latest by end().
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "zraft/client/async_client.h"
+#include "zraft/host/local/local_route.h"
+#include "zraft/host/local/member_hub.h"
+
+namespace zraft::host {
+
+// A timeout of the program is positive, and no sum with it overflows.
+[[nodiscard]] inline Duration within_limits(Duration timeout) {
+  return std::clamp(timeout, Duration::nanoseconds(1), Duration::seconds(std::int64_t{365} * 24 * 3600));
+}
+
+// For the clients behind a handle. They have the rights of their node, and use the network only while it runs no
+// member.
+[[nodiscard]] std::unique_ptr<client::AsyncClient> client_of_handle(node::Loop& loop, node::Network& network,
+                                                                    std::shared_ptr<LocalRoute> route,
+                                                                    const std::string& group, Random random);
+// A client asks its own member for the others. If that has failed, it must be told.
+void tell_hosts(const GroupView& view, client::AsyncClient& client);
+
+class MemberRequests {
+ public:
+  template <class T>
+  using Done = LocalMember::Done<T>;
+
+  // Requires: the hub outlives this object.
+  MemberRequests(MemberHub& hub, const std::string& group);
+
+  void on_view(const GroupView& view) { tell_hosts(view, *client_); }
+  // Ends all requests with `stopped`. Only the destructor may follow.
+  void end(const std::string& why);
+
+  void query(Bytes query, Instant deadline, Done<Bytes> done);
+  void read_barrier(Instant deadline, Done<raft::Index> done);
+  void status(Done<net::PeerStatus> done);
+  void metrics(Done<std::string> done);
+  void upgrade(Instant deadline, Done<void> done);  // ends when the view has the new version
+  void ensure_group(client::NewGroup group, Instant deadline, Done<void> done);
+  void change_members(client::MemberChange change, Instant deadline, Done<void> done);
+  void transfer_leadership(std::string peer, Instant deadline, Done<std::string> done);
+  void destroy_member(bool is_forced, Instant deadline, Done<void> done);
+  void take_snapshot(Instant deadline, Done<void> done);
+
+ private:
+  // The loop of the hub, but no task runs after this object has gone. The administration leaves timers behind.
+  class OwnLoop final : public node::Loop {
+   public:
+    explicit OwnLoop(node::Loop& loop) : loop_(loop) {}
+    [[nodiscard]] Instant now() const override { return loop_.now(); }
+    void post(node::Task task) override { loop_.post(while_alive(std::move(task))); }
+    node::TimerId wake_at(Instant when, node::Task task) override {
+      return loop_.wake_at(when, while_alive(std::move(task)));
+    }
+    void cancel(node::TimerId timer) override { loop_.cancel(timer); }
+
+   private:
+    [[nodiscard]] node::Task while_alive(node::Task task) const;
+
+    node::Loop& loop_;
+    node::Lifetime lifetime_;
+  };
+  struct Barrier;
+
+  // Returns a callback that calls `done`, unless end() has done so.
+  template <class T>
+  [[nodiscard]] Done<T> tracked(Done<T> done);
+  [[nodiscard]] Result<> take_name(std::string& name) const;
+  void try_barrier(const std::shared_ptr<Barrier>& barrier, Duration pause);
+
+  OwnLoop loop_;
+  const std::shared_ptr<LocalRoute> route_;
+  Random random_;
+  std::map<std::uint64_t, MoveOnlyFunction<void(const Error&)>> open_;
+  std::uint64_t last_number_ = 0;
+  const std::unique_ptr<client::AsyncClient> client_;
+};
+
+}  // namespace zraft::host

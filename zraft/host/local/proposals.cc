@@ -1,0 +1,413 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The proposals of a handle; see handle.h. The commands go to the loop of the group's shard. Their callbacks stay in
+// the handle, so it can end them without that loop, which the program may be holding up.
+#include <algorithm>
+#include <utility>
+
+#include "zraft/client/writes/proposer.h"
+#include "zraft/host/host.h"
+#include "zraft/host/local/handle.h"
+
+namespace zraft::host {
+namespace {
+
+// With 1,024 in flight, several batches of this size keep more threads busy than one of all.
+constexpr std::size_t batch_count_max = 256;
+constexpr std::size_t batch_bytes_max = std::size_t{32} << 10;
+constexpr Duration deadlines_apart_max = Duration::milliseconds(1);  // in a batch
+constexpr Duration gather_time_max = Duration::milliseconds(1);      // see pass_on()
+constexpr Duration shard_grace = Duration::milliseconds(250);        // see end_overdue()
+constexpr const char* proposal_callback = "the callback of propose()";
+
+template <class T>
+std::vector<T> take_part(std::vector<T>& all, std::size_t from, std::size_t count) {
+  if (count == all.size()) return std::move(all);
+  const std::span part = std::span(all).subspan(from, count);
+  return {std::move_iterator(part.begin()), std::move_iterator(part.end())};
+}
+
+std::shared_ptr<const Error> unanswered(const std::string& why) {
+  return std::make_shared<Error>(Code::timeout_unknown_outcome,
+                                 why + " before the answer: the write may have been applied");
+}
+
+}  // namespace
+
+// The part of a handle that belongs to the loop of one shard, and to one life of the group. If the group comes to
+// another shard later, only the route is longer.
+struct LocalMember::State::Pipeline : std::enable_shared_from_this<Pipeline> {
+  Pipeline(std::shared_ptr<State> its_handle, std::size_t its_shard, Random its_random)
+      : handle(std::move(its_handle)),
+        shard(its_shard),
+        loop(*handle->hub_.port().facts().shards[shard].loop),
+        random(its_random) {}
+
+  // Drops the task if the pipeline has ended by then.
+  template <class Task>
+  void post(Task task) {
+    loop.post([self = shared_from_this(), task = std::move(task)]() mutable {
+      if (self->handle != nullptr) task(*self->handle, *self);
+    });
+  }
+
+  std::shared_ptr<State> handle;  // null: the pipeline has ended
+  const std::size_t shard;
+  node::Loop& loop;
+  Random random;
+  std::shared_ptr<LocalRoute> route;  // null before the first proposal, like the next two
+  std::unique_ptr<client::AsyncClient> client;
+  std::unique_ptr<client::Proposer> proposer;
+  std::vector<Batch> taken;
+  std::uint64_t first = 0;  // the proposals from here to before `end` were taken, or have ended
+  std::uint64_t end = 0;
+  std::vector<Ended> ended;  // and not passed on yet
+  bool is_passing_posted = false;
+  node::TimerId gather_timer;
+};
+
+// The callbacks of consecutive proposals, as one item of the queue.
+class LocalMember::State::Results final : public CallbackQueue::Series {
+ public:
+  Results(State& handle, Ended&& ended, std::vector<Done<Proposed>>&& callbacks, std::size_t bytes,
+          std::size_t requests)
+      : handle_(handle),
+        ended_(std::move(ended)),
+        callbacks_(std::move(callbacks)),
+        bytes_(bytes),
+        requests_(requests) {}
+
+  [[nodiscard]] std::size_t size() const override { return callbacks_.size(); }
+
+ private:
+  // The handle exists until a callback destroys it, and then runs the remaining ones itself.
+  void run(std::size_t at) override {
+    if (at == 0) handle_.count_out(bytes_, requests_);
+    if (at + 1 == callbacks_.size()) {
+      const std::lock_guard lock(handle_.mutex_);
+      handle_.started_ = std::max(handle_.started_, ended_.first + at);
+      if (handle_.drained_after_) handle_.changed_.notify_all();
+    }
+    Done<Proposed> done = std::move(callbacks_[at]);
+    if (done == nullptr) return;
+    if (ended_.error != nullptr) return done(std::unexpected(*ended_.error));
+    done(Result<Proposed>(std::in_place, std::move(ended_.results[at].result), ended_.results[at].index));
+  }
+
+  State& handle_;
+  Ended ended_;
+  std::vector<Done<Proposed>> callbacks_;
+  std::size_t bytes_;
+  std::size_t requests_;
+};
+
+// --- on the thread of the caller ---
+
+void LocalMember::State::propose(Bytes&& command, Duration timeout, Done<Proposed>&& done,
+                                 std::unique_ptr<node::Binding> binding) {
+  if (done == nullptr) done = [](const Result<Proposed>&) {};
+  if (hub_.is_in_child()) return done(std::unexpected(MemberHub::forked()));
+  const std::size_t bytes = command.size();
+  const Instant deadline = deadline_of(timeout);
+  const std::lock_guard lock(mutex_);
+  if (!take_room(bytes)) {
+    return refuse(proposal_callback,
+                  [done = std::move(done), why = why_refused()]() mutable { done(std::unexpected(why)); });
+  }
+  if (binding != nullptr || !join_last_batch(command, deadline)) {
+    inbox_.emplace_back(next_number_, 1, std::move(command), deadline, deadline, std::move(binding));
+    callers_.push_back({.first = next_number_});
+  }
+  Callers& callers = callers_.back();
+  callers.each.push_back(std::move(done));
+  callers.bytes += bytes;
+  callers.deadline = inbox_.back().deadline;
+  if (const std::uint64_t asked_in = queue_->current(); asked_in != 0) callers.asked_in = asked_in;
+  ++next_number_;
+  if (!std::exchange(is_shard_watched_, true)) hub_.loop().post([self = shared_from_this()] { self->watch_shard(); });
+  if (!is_inbox_posted_ && (gathering_ == 0 || next_number_ - inbox_.front().first >= batch_count_max)) post_inbox();
+}
+
+// The command is copied, so its memory is freed by the thread that has allocated it, which is much faster.
+bool LocalMember::State::join_last_batch(BytesView command, Instant deadline) {
+  if (inbox_.empty() || command.size() > client::Proposer::batched_command_max) return false;
+  Batch& batch = inbox_.back();
+  const Instant earliest = std::min(batch.earliest, deadline);
+  const Instant latest = std::max(batch.deadline, deadline);
+  const std::size_t bytes_max = batch.count == 1 ? client::Proposer::batched_command_max : batch_bytes_max;
+  if (batch.binding != nullptr || batch.count == batch_count_max || batch.data.size() > bytes_max ||
+      earliest + deadlines_apart_max < latest) {
+    return false;
+  }
+  if (batch.count++ == 1) {
+    const Bytes first = std::exchange(batch.data, {});
+    batch.data.reserve(std::min(batch_size_ * (raft::Commands::length_size + first.size()), batch_bytes_max));
+    callers_.back().each.reserve(batch_size_);
+    Encoder(batch.data).bytes(first);
+  }
+  Encoder(batch.data).bytes(command);
+  batch.earliest = earliest;
+  batch.deadline = latest;
+  return true;
+}
+
+void LocalMember::State::post_inbox() {
+  if (inbox_.empty() || closed_ || std::exchange(is_inbox_posted_, true)) return;
+  if (pipeline_ == nullptr) {
+    pipeline_ = std::make_shared<Pipeline>(shared_from_this(), hub_.port().shard_of(group_), hub_.fork_random());
+  }
+  pipeline_->post([](State& handle, Pipeline& pipeline) { handle.begin_proposals(pipeline); });
+}
+
+void LocalMember::State::show_view_to_pipeline() {
+  if (pipeline_ == nullptr) return;
+  pipeline_->post([view = view_](State& /*handle*/, Pipeline& pipeline) {
+    if (pipeline.client != nullptr) tell_hosts(*view, *pipeline.client);
+  });
+}
+
+// Ends the proposals that the pipeline has taken. The others go to the next one.
+void LocalMember::State::retire_pipeline(const std::string& why) {
+  if (pipeline_ != nullptr) {
+    std::exchange(pipeline_, nullptr)->post([why](State& handle, Pipeline& old) { handle.end_pipeline(old, why); });
+  }
+  is_inbox_posted_ = false;
+  gathering_ = 0;
+  if (!closed_) return post_inbox();
+  std::vector<Ended> ended;
+  if (!inbox_.empty()) ended.emplace_back(inbox_.front().first, next_number_, std::make_shared<Error>(*closed_));
+  drop_from_inbox(inbox_.size());
+  pass_on(ended, nullptr);
+}
+
+// The destructor of a context is code of the program, which must not run under the mutex.
+void LocalMember::State::drop_from_inbox(std::size_t count) {
+  if (count == 0) return;
+  const auto end = inbox_.begin() + static_cast<std::ptrdiff_t>(count);
+  std::vector<Batch> dropped(std::move_iterator(inbox_.begin()), std::move_iterator(end));
+  inbox_.erase(inbox_.begin(), end);
+  queue_->add({.name = proposal_callback, .task = [dropped = std::move(dropped)]() mutable { dropped.clear(); }});
+}
+
+// After close(), if the loop of the shard does not get round to it. Then any proposal may still be applied.
+void LocalMember::State::abandon_proposals() {
+  std::vector<Ended> ended{{first_number_, next_number_, unanswered("the handle was destroyed")}};
+  pass_on(ended, nullptr);
+}
+
+// --- on the loop of the hub ---
+
+void LocalMember::State::watch_shard() {
+  hub_.loop().wake_at(hub_.loop().now() + shard_grace, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->end_overdue();
+  });
+}
+
+// The Proposer ends proposals at their deadline. But the program may hold up its loop, and wait for one of them.
+void LocalMember::State::end_overdue() {
+  const Instant late = hub_.loop().now() - shard_grace;
+  const std::lock_guard lock(mutex_);
+  const std::size_t taken = callers_.size() - inbox_.size();
+  std::size_t count = 0;
+  while (count < callers_.size() && callers_[count].deadline < late) ++count;
+  if (count > 0) {
+    const auto number_at = [this](std::size_t at) { return at == callers_.size() ? next_number_ : callers_[at].first; };
+    const std::uint64_t untaken = number_at(std::min(taken, count));
+    std::vector<Ended> ended{{first_number_, untaken, unanswered("this node was held up")},
+                             {untaken, number_at(count),
+                              std::make_shared<Error>(Code::timeout, "this node is held up; nothing was changed")}};
+    drop_from_inbox(count - std::min(taken, count));
+    pass_on(ended, nullptr);
+  }
+  is_shard_watched_ = !callers_.empty();
+  if (is_shard_watched_) watch_shard();
+}
+
+// --- on the loop of the shard ---
+
+void LocalMember::State::begin_proposals(Pipeline& pipeline) {
+  std::unique_lock lock(mutex_);
+  if (pipeline_.get() != &pipeline) return;
+  const std::uint64_t accepted_to = drained_after_.value_or(UINT64_MAX);
+  pipeline.taken.swap(inbox_);
+  is_inbox_posted_ = false;
+  if (gathering_ == 0) pipeline.loop.cancel(std::exchange(pipeline.gather_timer, {}));
+  if (pipeline.taken.empty()) return;
+  if (pipeline.first == 0) pipeline.first = pipeline.taken.front().first;
+  pipeline.end = next_number_;
+  batch_size_ = std::min<std::size_t>(pipeline.end - pipeline.taken.front().first, batch_count_max);
+  lock.unlock();
+  if (pipeline.proposer == nullptr) {
+    pipeline.route = std::make_shared<LocalRoute>(hub_.port().shared_from_this(), pipeline.loop);
+    pipeline.client = client_of_handle(pipeline.loop, *hub_.port().facts().shards[pipeline.shard].network,
+                                       pipeline.route, group_, pipeline.random.fork());
+    pipeline.proposer = std::make_unique<client::Proposer>(pipeline.loop, *pipeline.client, pipeline.random.fork(),
+                                                           client::ProposerOptions{.keeps_order = true, .rests = true});
+    tell_hosts(*view(), *pipeline.client);
+  }
+  for (Batch& batch : pipeline.taken) {
+    const auto begin = [&](std::uint64_t number, Bytes&& command) {
+      if (number <= accepted_to) return begin_one(pipeline, batch, number, std::move(command));
+      on_ended(pipeline, number, {Code::stopped, "the node is about to stop; nothing was changed"});
+    };
+    if (batch.count == 1) {
+      begin(batch.first, std::move(batch.data));
+      continue;
+    }
+    const raft::Commands commands(piece_of(std::move(batch.data)), batch.count);
+    const auto done = [&pipeline, first = batch.first](std::size_t at, std::size_t count, Error error,
+                                                       std::span<node::Settled> results) {
+      pipeline.handle->on_ended(pipeline, first + at, std::move(error), results, count);
+    };
+    if (batch.first + batch.count - 1 <= accepted_to && pipeline.proposer->write_all(commands, batch.deadline, done))
+      continue;
+    for (std::uint64_t number = batch.first; const BytesView command : commands) begin(number++, Bytes(command));
+  }
+  pipeline.taken.clear();
+  if (pipeline.taken.capacity() > batch_count_max) pipeline.taken = std::vector<Batch>();
+  pipeline.proposer->flush();
+}
+
+// In an overload, the refusal does not wait for the results of earlier proposals.
+void LocalMember::State::begin_one(Pipeline& pipeline, Batch& batch, std::uint64_t number, Bytes&& command) {
+  if (batch.binding != nullptr) return propose_in_term(pipeline, batch);
+  Result<> admitted = pipeline.proposer->admit(batch.deadline);
+  if (admitted) {
+    pipeline.proposer->write(std::move(command), batch.deadline, [this, &pipeline, number](client::Outcome&& told) {
+      node::Settled result{std::move(told.data), {told.index}};
+      on_ended(pipeline, number, std::move(told.error), {&result, 1});
+    });
+    return;
+  }
+  const std::lock_guard lock(mutex_);
+  if (number < first_number_) return;
+  Callers& callers = *std::ranges::lower_bound(callers_, batch.first, {}, &Callers::first);
+  const std::size_t bytes = std::min(command.size(), callers.bytes);
+  callers.bytes -= bytes;
+  refuse(proposal_callback, [this, bytes, done = std::exchange(callers.each[number - batch.first], nullptr),
+                             why = admitted.error()]() mutable {
+    count_out(bytes);
+    done(std::unexpected(why));
+  });
+  on_ended(pipeline, number, std::move(admitted.error()));
+}
+
+// It takes the same route as the batches of the Proposer, so none of a later proposal overtakes it.
+void LocalMember::State::propose_in_term(Pipeline& pipeline, Batch& batch) {
+  const std::size_t shard = hub_.port().shard_of(group_);
+  const std::uint64_t number = batch.first;
+  auto propose = [shard, group = group_, batch = std::move(batch)](Host& host, LocalRoute::Answer answer) mutable {
+    host.shard(shard).propose_in_term(group, std::move(batch.data), std::move(*batch.binding),
+                                      batch.deadline - host.shard(shard).loop().now(), std::move(answer));
+  };
+  pipeline.route->call(shard, std::move(propose), [this, &pipeline, number](net::Reply reply) {
+    node::Settled result;
+    if (auto* data = std::get_if<net::Data>(&reply.body)) result = {std::move(data->data), data->index};
+    on_ended(pipeline, number, std::move(reply.error), {&result, 1});
+  });
+}
+
+void LocalMember::State::on_ended(Pipeline& pipeline, std::uint64_t first, Error&& error,
+                                  std::span<node::Settled> results, std::size_t count) {
+  std::vector<Ended>& ended = pipeline.ended;
+  if (error.code == Code::ok) {
+    ended.emplace_back(first, first + count)
+        .results.assign(std::move_iterator(results.begin()), std::move_iterator(results.end()));
+  } else if (!ended.empty() && ended.back().end == first && ended.back().error != nullptr &&
+             *ended.back().error == error) {
+    ended.back().end += count;
+  } else {
+    ended.emplace_back(first, first + count, std::make_shared<Error>(std::move(error)));
+  }
+  if (std::exchange(pipeline.is_passing_posted, true)) return;
+  pipeline.post([](State& handle, Pipeline& own) { handle.pass_results(own); });
+}
+
+void LocalMember::State::pass_results(Pipeline& pipeline) {
+  pipeline.is_passing_posted = false;
+  const std::lock_guard lock(mutex_);
+  pass_on(pipeline.ended, pipeline_.get() == &pipeline ? &pipeline : nullptr);
+}
+
+void LocalMember::State::end_pipeline(Pipeline& pipeline, const std::string& why) {
+  if (pipeline.proposer != nullptr) pipeline.proposer->abandon(why);
+  const std::shared_ptr<State> self = std::exchange(pipeline.handle, nullptr);
+  pipeline.loop.cancel(pipeline.gather_timer);
+  std::unique_lock lock(mutex_);
+  pipeline.ended.emplace_back(pipeline.first, pipeline.end, unanswered(why));  // for those of propose_in_term()
+  pass_on(pipeline.ended, nullptr);
+  lock.unlock();
+  pipeline.proposer.reset();
+  pipeline.client.reset();
+  pipeline.route.reset();
+}
+
+// --- on any thread ---
+
+// Gives results to their callbacks, in the order of the proposals. Only the first result of a proposal counts.
+//
+// Callbacks often propose again. If the loop woke up for the first of these proposals, the batches would become smaller
+// in each round. So they wait until the last callback has run, but only for a moment: a callback may be slow.
+void LocalMember::State::pass_on(std::vector<Ended>& ended, Pipeline* from) {
+  std::vector<CallbackQueue::Callback> callbacks;
+  const std::uint64_t before = first_number_;
+  const auto take = [&](Ended& one, std::uint64_t end) {
+    while (first_number_ < end) callbacks.push_back(take_callers(one, end));
+  };
+  for (Ended& one : ended) {
+    if (first_number_ < one.first) {
+      early_.emplace(one.first, std::move(one));
+      continue;
+    }
+    while (first_number_ < one.end) {
+      take(one, early_.empty() ? one.end : std::min(one.end, early_.begin()->first));
+      while (!early_.empty() && early_.begin()->first <= first_number_) {
+        const auto next = early_.extract(early_.begin());
+        take(next.mapped(), next.mapped().end);
+      }
+    }
+  }
+  ended.clear();
+  if (ended.capacity() > batch_count_max) ended = std::vector<Ended>();
+  if (first_number_ - before > 1 && from != nullptr) {
+    gathering_ = first_number_;
+    callbacks.push_back({.name = proposal_callback, .task = [this, number = gathering_] { end_gathering(number); }});
+    if (from->gather_timer == node::TimerId{}) {
+      from->gather_timer = from->loop.wake_at(from->loop.now() + gather_time_max, [this, from] {
+        from->gather_timer = {};
+        end_gathering(UINT64_MAX);
+      });
+    }
+  }
+  queue_->add_all(callbacks);
+  if (drained_after_) changed_.notify_all();
+  if (closed_) finish_closing();
+}
+
+// Takes the next proposals before `end` that are of one batch. They free their share of its bytes.
+CallbackQueue::Callback LocalMember::State::take_callers(Ended& ended, std::uint64_t end) {
+  Callers& callers = callers_.front();
+  const std::span rest = std::span(callers.each).subspan(first_number_ - callers.first);
+  const std::size_t count = std::min<std::size_t>(end - first_number_, rest.size());
+  const std::size_t bytes = callers.bytes * count / rest.size();
+  Ended own{first_number_, first_number_ + count, ended.error};
+  if (own.error == nullptr) own.results = take_part(ended.results, first_number_ - ended.first, count);
+  std::vector<Done<Proposed>> callbacks = take_part(callers.each, first_number_ - callers.first, count);
+  const auto refused = own.error == nullptr ? 0 : std::count(callbacks.begin(), callbacks.end(), nullptr);
+  CallbackQueue::Callback series{.name = proposal_callback, .asked_in = callers.asked_in};
+  series.series = std::make_shared<Results>(*this, std::move(own), std::move(callbacks), bytes,
+                                            count - static_cast<std::size_t>(refused));
+  first_number_ += count;
+  callers.bytes -= bytes;
+  if (count == rest.size()) callers_.pop_front();
+  return series;
+}
+
+// Unless a later one has begun.
+void LocalMember::State::end_gathering(std::uint64_t number) {
+  const std::lock_guard lock(mutex_);
+  if (gathering_ <= number) gathering_ = 0;
+  post_inbox();
+}
+
+}  // namespace zraft::host

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a member does beyond the log because of the kind of its state machine: who may send which request, what a leader
+// proposes by itself, and how writes are forwarded. This class does nothing, which is right for the state machines of
+// programs. The built-in store has rules of its own, in the folder store/.
+//
+// It runs on the loop of its member.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "zraft/base/log_sink.h"
+#include "zraft/base/move_only_function.h"
+#include "zraft/kv/store.h"
+#include "zraft/net/wire.h"
+#include "zraft/node/room_history.h"
+#include "zraft/node/write_queue.h"
+
+namespace zraft::host {
+
+struct SharedRoom;
+
+class MachineRules {
+ public:
+  // The referenced objects outlive the rules.
+  struct Member {
+    node::Loop& loop;
+    node::Node& node;
+    node::WriteQueue& writes;
+    const node::Transport& transport;
+    node::LargeState* state = nullptr;  // of the state machine
+    std::string host_name;
+    std::shared_ptr<SharedRoom> room;  // null: no limit
+    node::RoomHistory& own_room;
+    std::function<void(LogLevel, const std::string&)> say;
+    std::function<void(std::vector<Bytes>)> tell_admins;  // the clients who may do everything with this group
+    std::function<void()> status_may_differ;
+  };
+  using Checked = MoveOnlyFunction<void(Result<>)>;
+  // Asks the state machine. The member calls `then`, which therefore must not destroy it.
+  using Check = MoveOnlyFunction<void(Instant deadline, Checked then)>;
+
+  [[nodiscard]] static std::unique_ptr<MachineRules> of(Member member);
+  MachineRules() = default;
+  virtual ~MachineRules() = default;
+  MachineRules(const MachineRules&) = delete;
+  MachineRules& operator=(const MachineRules&) = delete;
+  MachineRules(MachineRules&&) = delete;
+  MachineRules& operator=(MachineRules&&) = delete;
+
+  // --- the life of the member ---
+
+  virtual void begin_leadership() {}  // it leads, and has applied an entry of its term
+  virtual void end_leadership() {}
+  virtual void on_state_changed() {}  // see node::Observer, like the next one
+  virtual void on_answering(raft::Index /*first*/) {}
+  virtual void on_applied() {}  // entries or a snapshot
+  virtual void on_saved() {}    // a snapshot
+  virtual void add_to(net::PeerStatus& /*status*/) const {}
+  [[nodiscard]] const kv::StoreUsage& usage() const { return usage_; }  // after the last batch of entries
+
+  // --- rights. `outsider`: see net::Request ---
+
+  // May change the request. Returns the check that it must still pass, or null. Errors: denied, loading.
+  [[nodiscard]] virtual Result<Check> admit(const node::Principal* /*outsider*/, net::RequestBody& /*request*/) {
+    return nullptr;
+  }
+  // The same for a client who wants all data of the group, or to replace it.
+  [[nodiscard]] virtual Result<Check> admit_admin(const node::Principal& /*outsider*/) { return nullptr; }
+  // Whether the member may answer a read without asking a leader. Errors: loading.
+  [[nodiscard]] virtual Result<> check_local_read() const { return {}; }
+  // Changes whenever a client may have lost a right. 0: everybody may do everything.
+  [[nodiscard]] virtual std::uint64_t rights_version() const { return 0; }
+
+  // --- requests that the member forwards to its leader ---
+
+  [[nodiscard]] virtual bool is_urgent(const net::RequestBody& /*request*/) const { return false; }
+  // Whether the limits of the node at which a write arrives count, and not those of the leader.
+  [[nodiscard]] virtual bool admits_at_home() const { return false; }
+  // If so, on_restricted() gets the replies.
+  [[nodiscard]] virtual bool may_restrict(const net::RequestBody& /*request*/) const { return false; }
+  virtual void on_restricted(const net::Reply& /*reply*/) {}
+
+ protected:
+  kv::StoreUsage usage_;
+};
+
+}  // namespace zraft::host

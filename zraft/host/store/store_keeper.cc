@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See store_keeper.h.
+#include "zraft/host/store/store_keeper.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "zraft/client/member_problem.h"
+
+namespace zraft::host {
+namespace {
+
+constexpr auto share = static_cast<std::int64_t>(kv::history_share);
+constexpr std::uint64_t empty_node_bytes = std::uint64_t{48} << 20;  // the program, and its least headroom
+constexpr std::uint64_t small_store_bytes = std::uint64_t{16} << 20;
+constexpr std::uint64_t nearly_full_tenths = 8;
+constexpr std::uint64_t relieved_tenths = 7;
+constexpr Duration time_to_hear_of_shrinking = Duration::seconds(5);
+constexpr Duration time_for_first_reports = Duration::seconds(5);
+constexpr Duration look_for_room = Duration::seconds(1);
+constexpr Duration proposal_timeout = Duration::seconds(5);
+constexpr Duration pause_after_failure = Duration::seconds(1);
+
+}  // namespace
+
+Bytes from_node(const kv::StoreUsage& store, Bytes command) {
+  if (store.account_changes == 0) return command;
+  return kv::signed_by({kv::Caller::Kind::node}, command);
+}
+
+SharedRoom::SharedRoom(std::uint64_t quota_bytes, std::shared_ptr<const node::MemoryAccount> its_account)
+    : account(std::move(its_account)),
+      first_limit(account == nullptr ? 0 : account->limit()),
+      first_total(static_cast<std::int64_t>(std::min<std::uint64_t>(quota_bytes, room_max)) / share * (share + 1)) {}
+
+// A store with a chosen quota takes twice the sum of its size and the room that it is told.
+node::Room SharedRoom::now() const {
+  const std::int64_t taken = used.load(std::memory_order_relaxed);
+  if (account == nullptr) return {.total = first_total, .left = first_total - taken};
+  const double growth = static_cast<double>(account->limit()) / static_cast<double>(first_limit);
+  const auto total = static_cast<std::int64_t>(static_cast<double>(first_total) * growth);
+  const std::int64_t twice = doubled.load(std::memory_order_relaxed);
+  const auto left_of = [&](std::int64_t free) {
+    return std::min(total - taken, twice == 0 ? free : (free - twice) / 2);
+  };
+  const std::int64_t free = account->free_for_stores();
+  const std::int64_t unaccounted = account->unaccounted();
+  return {.total = total,
+          .left = left_of(free),
+          .unaccounted = static_cast<std::uint64_t>(unaccounted),
+          .lost = static_cast<std::uint64_t>(left_of(free + unaccounted) - left_of(free))};
+}
+
+std::uint64_t SharedRoom::memory_needed() const {
+  if (account == nullptr || first_total == 0) return 0;
+  const std::int64_t total = quota_with_margin(std::max<std::int64_t>(used - (doubled / 2), 0)) / share * (share + 1);
+  const double factor = static_cast<double>(first_limit) / static_cast<double>(first_total);
+  return empty_node_bytes + static_cast<std::uint64_t>(static_cast<double>(total) * factor);
+}
+
+StoreKeeper::StoreKeeper(node::Loop& loop, node::Node& node, const kv::StoreUsage& usage,
+                         const node::Transport& transport, StoreRoom room, node::RoomHistory& own_room, Say say)
+    : loop_(loop),
+      node_(node),
+      usage_(usage),
+      transport_(transport),
+      room_(std::move(room)),
+      own_room_(own_room),
+      say_(std::move(say)) {
+  on_applied();
+}
+
+StoreKeeper::~StoreKeeper() {
+  loop_.cancel(timer_);
+  count(0, false);
+}
+
+void StoreKeeper::on_applied() {
+  const kv::StoreUsage& usage = usage_;
+  const std::uint64_t bytes = usage.memory_bytes;
+  if (bytes < bytes_ || !reports_.empty()) note_reports(bytes < bytes_);
+  if (bytes < bytes_ && (bytes_ >= peak_bytes_ || peak_until_ <= loop_.now())) {
+    peak_bytes_ = bytes_;
+    peak_until_ = loop_.now() + time_to_hear_of_shrinking;
+  }
+  count(bytes, usage.has_chosen_quota);
+  warn(usage);
+  tend();
+}
+
+// The other members' reports of their room may predate a shrinking of the store.
+std::uint64_t StoreKeeper::recent_bytes() const {
+  return std::max(bytes_, loop_.now() < peak_until_ ? peak_bytes_ : 0);
+}
+
+// The report of a member that is down never changes. Yet it will have more room when it has applied the deletions.
+void StoreKeeper::note_reports(bool shrinks) {
+  std::erase_if(reports_, [this](const auto& one) {
+    return transport_.room_of(one.first).value_or(node::Room{}).left != one.second.left;
+  });
+  if (!shrinks) return;
+  for (const raft::Member& member : node_.core().membership().members) {
+    const std::int64_t left = transport_.room_of(member.id).value_or(node::Room{}).left;
+    if (left != node::Room::unlimited) reports_.try_emplace(member.id, Report{left, recent_bytes()});
+  }
+}
+
+void StoreKeeper::count(std::uint64_t bytes, bool is_doubled) {
+  const auto set = [](std::uint64_t& own, std::uint64_t now, std::atomic<std::int64_t>* all) {
+    const auto added = static_cast<std::int64_t>(now - std::exchange(own, now));
+    if (all != nullptr && added != 0) all->fetch_add(added, std::memory_order_relaxed);
+  };
+  set(bytes_, bytes, room_ == nullptr ? nullptr : &room_->used);
+  set(doubled_, is_doubled ? bytes : 0, room_ == nullptr ? nullptr : &room_->doubled);
+}
+
+// Returns the report of a member as if this store had recent_bytes() there.
+std::optional<node::Room> StoreKeeper::room_of(raft::NodeId member) const {
+  const auto recent = static_cast<std::int64_t>(recent_bytes());
+  if (member == node_.core().config().self) {
+    node::Room own = room_ == nullptr ? node::Room{} : room_->now();
+    own.left -= recent - static_cast<std::int64_t>(bytes_);  // it is never out of date
+    own.age = own_room_.note(own.total, 0, loop_.now());
+    return own;
+  }
+  std::optional<node::Room> there = transport_.room_of(member);
+  if (const auto old = reports_.find(member); there && old != reports_.end() && old->second.left == there->left) {
+    there->left = std::min(there->left, room_max) +
+                  std::max<std::int64_t>(static_cast<std::int64_t>(old->second.bytes) - recent, 0);
+  }
+  return there;
+}
+
+DefaultQuota StoreKeeper::default_quota() const {
+  if (!usage_.default_quota) return {};
+  const StoreSize size{.bytes = static_cast<std::int64_t>(recent_bytes()),
+                       .needed = static_cast<std::int64_t>(bytes_ - (doubled_ / 2)),
+                       .quota = *usage_.default_quota};
+  return default_quota_for(size, node_.core().membership(), [this](raft::NodeId member) { return room_of(member); });
+}
+
+std::uint64_t StoreKeeper::quota() const {
+  const std::uint64_t quota = usage_.quota_bytes;
+  return quota != 0 ? quota : default_quota().bytes.value_or(0);
+}
+
+void StoreKeeper::warn(const kv::StoreUsage& usage) {
+  const std::uint64_t tenths = has_warned_ ? relieved_tenths : nearly_full_tenths;
+  const bool is_nearly_full = usage.quota_bytes != 0 && usage.counted_bytes * 10 >= usage.quota_bytes * tenths;
+  if (std::exchange(has_warned_, is_nearly_full) == is_nearly_full) return;
+  const std::string used = "the store uses " +
+                           std::to_string(usage.counted_bytes * 100 / std::max<std::uint64_t>(usage.quota_bytes, 1)) +
+                           " % of its quota of " + std::to_string(usage.quota_bytes >> 20) + " MiB";
+  if (!is_nearly_full) return say_(LogLevel::info, "the store has room again");
+  say_(LogLevel::warning, used +
+                              ". At 100 % it refuses writes that add data: delete keys and compact the history, or "
+                              "raise the quota, or give each node more memory if the quota is the default");
+}
+
+void StoreKeeper::warn_of(std::vector<raft::NodeId> too_small) {
+  for (const raft::NodeId id : too_small) {
+    if (std::ranges::count(told_small_, id) != 0) continue;
+    say_(LogLevel::warning, client::problem_of_small(node_.core().membership().find(id)->peer, memory_needed()));
+  }
+  told_small_ = std::move(too_small);
+}
+
+void StoreKeeper::tend() {
+  const std::optional<ClusterTime> now = node_.core().cluster_time(loop_.now());
+  if (!now || is_proposing_) return;
+  const kv::StoreUsage& usage = usage_;
+  auto [wanted, too_small, is_complete] = default_quota();
+  warn_of(std::move(too_small));
+  bool awaits_reports = false;
+  if (wanted) {
+    const std::uint64_t named = usage.default_quota.value_or(0);
+    const std::uint64_t bytes = usage.data_bytes + usage.history_bytes;
+    // The quota also limits results, which can be many times as large as the store. And it shows later leaders how
+    // much memory the members have had, so the first one waits for their reports.
+    const bool is_always_named = room_ != nullptr && room_->account != nullptr && usage.has_history;
+    awaits_reports = is_always_named && named == 0 && !is_complete && loop_.now() - began_ < time_for_first_reports;
+    const bool matters = named != 0 || (is_always_named && !awaits_reports) ||
+                         bytes > std::min(*wanted / quota_steps, small_store_bytes);
+    const bool differs = std::max(*wanted, named) - std::min(*wanted, named) > named / quota_steps;
+    if (matters && differs) return propose(kv::Configure{.default_quota = wanted});
+  }
+  // KeepHistory would begin a history, which changes the revisions that can be read.
+  if (usage.upkeep_at && *usage.upkeep_at <= *now) {
+    return usage.has_history ? propose(kv::KeepHistory{}) : propose(kv::Configure{});
+  }
+  // Room may return without any entry, and the first write after that should not be refused.
+  std::optional<Duration> pause = has_warned_ || awaits_reports ? std::optional(look_for_room) : std::nullopt;
+  if (usage.upkeep_at) {
+    const Duration upkeep = Duration::nanoseconds(usage.upkeep_at->ns - now->ns);
+    pause = std::min(pause.value_or(upkeep), upkeep);
+  }
+  if (!pause) return;
+  const Instant due = loop_.now() + *pause;
+  if (timer_ != node::TimerId{} && timer_due_ <= due + pause_after_failure) return;
+  loop_.cancel(timer_);
+  timer_due_ = due;
+  timer_ = loop_.wake_at(due, [this] {
+    timer_ = {};
+    tend();
+  });
+}
+
+// The proposal is posted, because this function may run inside a callback of the node.
+void StoreKeeper::propose(const kv::RevisionCommand& command) {
+  is_proposing_ = true;
+  loop_.post([this, life = lifetime_.watch(), data = from_node(usage_, encode(command))]() mutable {
+    if (life.is_over()) return;
+    node_.propose(std::move(data), loop_.now() + proposal_timeout, [this, life](const node::Reply& reply) {
+      if (life.is_over()) return;
+      loop_.wake_at(loop_.now() + (reply.error.code == Code::ok ? Duration{} : pause_after_failure), [this, life] {
+        if (life.is_over()) return;
+        is_proposing_ = false;
+        tend();
+      });
+    });
+  });
+}
+
+}  // namespace zraft::host

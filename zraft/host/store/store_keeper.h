@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Keeps the store of one member within the memory of all members (kv/store.h).
+//
+// All stores of a host share Options::quota_bytes, plus a quarter for their histories. A host's beats tell the other
+// hosts how much room it has left. The leader writes the resulting default quota (default_quota.h) to the log, so that
+// all members refuse the same writes. It writes no quota for a small store that has no history.
+//
+// A store drops old history only when it applies a command. So the leader of an idle group proposes a command when a
+// compaction is due. Every member logs a warning when its store is nearly full.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "zraft/base/log_sink.h"
+#include "zraft/host/store/default_quota.h"
+#include "zraft/kv/revisions.h"
+#include "zraft/kv/store.h"
+#include "zraft/node/memory_account.h"
+#include "zraft/node/node.h"
+#include "zraft/node/room_history.h"
+
+namespace zraft::host {
+
+// The memory for the stores of a host, shared by its shards. A null StoreRoom means that there is no limit.
+struct SharedRoom {
+  // With an account, the room follows its limit, and is less while the reserve needs the memory.
+  explicit SharedRoom(std::uint64_t quota_bytes, std::shared_ptr<const node::MemoryAccount> its_account = nullptr);
+  [[nodiscard]] node::Room now() const;
+  // The limit of memory with which a node holds these stores well. 0 without an account.
+  [[nodiscard]] std::uint64_t memory_needed() const;
+
+  const std::shared_ptr<const node::MemoryAccount> account;
+  const std::int64_t first_limit;  // of the account
+  const std::int64_t first_total;
+  std::atomic<std::int64_t> used = 0;
+  std::atomic<std::int64_t> doubled = 0;  // the part of it in stores with a chosen quota
+};
+using StoreRoom = std::shared_ptr<SharedRoom>;
+
+// Returns a command that the node itself proposes to its store: signed, if the store checks users.
+[[nodiscard]] Bytes from_node(const kv::StoreUsage& store, Bytes command);
+
+class StoreKeeper {
+ public:
+  using Say = std::function<void(LogLevel, const std::string&)>;
+
+  // The referenced objects must outlive this one. `usage` follows the store, and `own_room` the totals of `room`.
+  StoreKeeper(node::Loop& loop, node::Node& node, const kv::StoreUsage& usage, const node::Transport& transport,
+              StoreRoom room, node::RoomHistory& own_room, Say say);
+  ~StoreKeeper();
+  StoreKeeper(const StoreKeeper&) = delete;
+  StoreKeeper& operator=(const StoreKeeper&) = delete;
+
+  // Call when the member has applied entries or a snapshot.
+  void on_applied();
+  // The quota of the store, or the default that the leader would set. 0: none.
+  [[nodiscard]] std::uint64_t quota() const;
+  [[nodiscard]] std::vector<raft::NodeId> too_small() const { return default_quota().too_small; }
+  [[nodiscard]] std::uint64_t memory_needed() const { return room_ == nullptr ? 0 : room_->memory_needed(); }
+
+ private:
+  struct Report {
+    std::int64_t left = 0;
+    std::uint64_t bytes = 0;  // of this store, at that time
+  };
+
+  [[nodiscard]] DefaultQuota default_quota() const;
+  [[nodiscard]] std::optional<node::Room> room_of(raft::NodeId member) const;
+  [[nodiscard]] std::uint64_t recent_bytes() const;
+  void note_reports(bool shrinks);
+  void count(std::uint64_t bytes, bool is_doubled);
+  void warn(const kv::StoreUsage& usage);
+  void warn_of(std::vector<raft::NodeId> too_small);
+  void tend();
+  void propose(const kv::RevisionCommand& command);
+
+  node::Loop& loop_;
+  node::Node& node_;
+  const kv::StoreUsage& usage_;
+  const node::Transport& transport_;
+  const StoreRoom room_;
+  node::RoomHistory& own_room_;
+  const Say say_;
+  std::uint64_t bytes_ = 0;       // the bytes that this store has taken from `room_`
+  std::uint64_t doubled_ = 0;     // the same, if it has a chosen quota
+  std::uint64_t peak_bytes_ = 0;  // the size before the store shrank; counts until `peak_until_`
+  Instant peak_until_;
+  std::map<raft::NodeId, Report> reports_;  // those that have not changed since the store shrank
+  std::vector<raft::NodeId> told_small_;
+  const Instant began_ = loop_.now();
+  bool has_warned_ = false;
+  bool is_proposing_ = false;
+  node::TimerId timer_;
+  Instant timer_due_;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::host

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The rules (machine_rules.h) for the built-in store: its quota, its leases and its users.
+#include <optional>
+#include <utility>
+
+#include "zraft/host/machine_rules.h"
+#include "zraft/host/store/lease_keeper.h"
+#include "zraft/host/store/store_keeper.h"
+#include "zraft/host/store/store_users.h"
+#include "zraft/node/large_state.h"
+
+namespace zraft::host {
+namespace {
+
+constexpr std::size_t signature_room = std::size_t{16} << 10;
+constexpr std::size_t renewals_bytes_max = (kv::RenewLeases::at_once * sizeof(kv::LeaseUse)) + signature_room;
+
+class StoreRules final : public MachineRules {
+ public:
+  StoreRules(Member member, kv::Store& store)
+      : member_(std::move(member)),
+        store_(store),
+        keeper_(member_.loop, member_.node, usage_ = store.usage(), member_.transport, member_.room, member_.own_room,
+                member_.say),
+        leases_(member_.loop, member_.node, member_.writes, store, usage_),
+        users_(member_.node, usage_, member_.host_name) {
+    on_state_changed();
+    tell_roots();
+  }
+
+  void begin_leadership() override { leases_.begin_leadership(); }
+  void end_leadership() override { leases_.end_leadership(); }
+  void on_answering(raft::Index first) override { leases_.on_answering(first); }
+  void on_saved() override { keeper_.on_applied(); }  // it may want another one
+
+  // A store with a history has clients of etcd. They read and watch at any member without asking the leader, and
+  // expect it to know of a write as soon as the writer does.
+  void on_state_changed() override {
+    usage_ = store_.usage();
+    if (usage_.has_revisions && std::exchange(roots_read_at_, usage_.account_changes) != usage_.account_changes) {
+      untold_roots_ = store_.root_users();
+    }
+    member_.node.set_announces_commits(usage_.has_history);
+  }
+
+  void on_applied() override {
+    keeper_.on_applied();
+    leases_.on_applied();
+    tell_roots();
+    const std::pair now(usage_.has_alarm, usage_.account_changes != 0);
+    if (std::exchange(status_, now) != now) member_.status_may_differ();
+  }
+
+  void add_to(net::PeerStatus& status) const override {
+    status.data_bytes = usage_.counted_bytes;
+    status.history_bytes = usage_.history_bytes;
+    status.quota_bytes = keeper_.quota();
+    status.has_revisions = usage_.has_revisions;
+    status.has_alarm = usage_.has_alarm;
+    if (member_.node.core().is_leader()) status.too_small = keeper_.too_small();
+  }
+
+  Result<Check> admit(const node::Principal* outsider, net::RequestBody& request) override {
+    return users_.admit(outsider, request);
+  }
+  Result<Check> admit_admin(const node::Principal& outsider) override { return users_.admit_root(outsider); }
+  [[nodiscard]] Result<> check_local_read() const override { return users_.check_restrictions(); }
+  [[nodiscard]] std::uint64_t rights_version() const override { return usage_.account_changes; }
+
+  // Otherwise a lease would expire while a step of its renewal waits behind large writes.
+  [[nodiscard]] bool is_urgent(const net::RequestBody& request) const override {
+    const auto is_for_lease = [](const auto* body) {
+      return body != nullptr && body->data.size() <= renewals_bytes_max &&
+             kv::is_urgent(kv::split_signed(body->data).message);
+    };
+    return usage_.has_revisions &&
+           (is_for_lease(std::get_if<net::Query>(&request)) || is_for_lease(std::get_if<net::Propose>(&request)));
+  }
+  [[nodiscard]] bool admits_at_home() const override { return usage_.has_revisions; }
+  [[nodiscard]] bool may_restrict(const net::RequestBody& request) const override {
+    return usage_.has_revisions && may_restrict_users(request);
+  }
+  void on_restricted(const net::Reply& reply) override { users_.note_restriction(reply); }
+
+ private:
+  // After a restart, the store is at first older than what the host has noted.
+  void tell_roots() {
+    if (untold_roots_ && users_.are_known()) member_.tell_admins(*std::exchange(untold_roots_, {}));
+  }
+
+  const Member member_;
+  kv::Store& store_;
+  StoreKeeper keeper_;
+  LeaseKeeper leases_;
+  StoreUsers users_;
+  std::optional<std::uint64_t> roots_read_at_;  // kv::StoreUsage::account_changes
+  std::optional<std::vector<Bytes>> untold_roots_;
+  std::pair<bool, bool> status_;  // the alarm, and authentication
+};
+
+}  // namespace
+
+std::unique_ptr<MachineRules> MachineRules::of(Member member) {
+  kv::Store* const store = member.state == nullptr ? nullptr : member.state->store();
+  if (store == nullptr) return std::make_unique<MachineRules>();
+  return std::make_unique<StoreRules>(std::move(member), *store);
+}
+
+}  // namespace zraft::host

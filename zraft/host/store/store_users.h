@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// How a host admits requests that do not come from a node, for a store with etcd's users (kv/accounts.h). While
+// authentication is on, the common name of the client's certificate is the user. The store decides:
+//
+//   reads and writes                  the host signs them, and the store checks them as it runs them
+//   sessions, resumed watches         the host first asks the store whether this user may
+//   snapshots, changes of members     the same, and they need the role `root`
+//   the status, an upgrade            are open to everybody
+//
+// With TLS, only the nodes of the group's members count as nodes, because many client certificates also suit servers.
+#pragma once
+
+#include <string>
+
+#include "zraft/host/machine_rules.h"
+
+namespace zraft::host {
+
+// True if a command in this request may take a right away from a client.
+[[nodiscard]] bool may_restrict_users(const net::RequestBody& request);
+
+class StoreUsers {
+ public:
+  // Requires: the member and `usage`, which follows the store, outlive this object.
+  StoreUsers(node::Node& member, const kv::StoreUsage& usage, std::string host_name);
+
+  // See MachineRules.
+  [[nodiscard]] Result<MachineRules::Check> admit(const node::Principal* outsider, net::RequestBody& request);
+  [[nodiscard]] Result<MachineRules::Check> admit_root(const node::Principal& outsider);
+  // False until the store has applied the changes of the users that were in the log at the start.
+  [[nodiscard]] bool are_known() const;
+  // The leader has answered a write of this node that may take rights away. Until this member has applied that entry,
+  // it must not judge a read by its own state, and check_restrictions() gives `loading`.
+  void note_restriction(const net::Reply& reply);
+  [[nodiscard]] Result<> check_restrictions() const;
+
+ private:
+  // True if the store accepts the caller that this client names in a message.
+  [[nodiscard]] bool trusts(const node::Principal& client) const;
+  // True if the store has only the first part of its group's log, which may be from the time before the users.
+  [[nodiscard]] bool is_joining() const;
+
+  node::Node& member_;
+  const kv::StoreUsage& usage_;
+  const std::string host_name_;
+  raft::Index last_change_;  // see are_known()
+  raft::Index restricted_at_;
+};
+
+}  // namespace zraft::host

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the entries of the log cause when they are applied. Most entries only give a result. So a job keeps a list of
+// results, and a whole Outcome only for the entries that do more.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "zraft/node/large_state.h"
+#include "zraft/node/loop.h"
+#include "zraft/node/settled.h"
+#include "zraft/node/state_machine.h"
+#include "zraft/raft/record.h"
+
+namespace zraft::node {
+
+struct OpenSession {
+  SessionId session;
+  Duration timeout;
+};
+
+// The result of applying one entry.
+struct Outcome {
+  Bytes result;  // for the client that proposed the entry
+  // If the code is not ok, the entry had no effect at any member, and the client gets this error.
+  Error refusal = {};
+  std::vector<Change> changes = {};  // for watches
+  SessionId ended = {};              // the session that this entry has ended; 0: none
+  // Set at some entries: a digest of the state of this member. Members compare it at the same entry to detect
+  // differences.
+  std::optional<std::uint64_t> digest = {};
+  OpenSession opened = {};             // the session that this entry has begun; its id is 0 if there is none
+  raft::Index repeats = {};            // the earlier entry that has applied the same write, if it is known
+  LongChanges long_changes = nullptr;  // if it is set, `changes` is empty
+  Cause cause = Cause::none;           // of the refusal
+
+  [[nodiscard]] bool has_only_result() const {
+    return (ended.value | opened.session.value | repeats.value) == 0 && refusal.code == Code::ok && changes.empty() &&
+           !digest && !long_changes;
+  }
+};
+
+// The outcome of an entry that has done more than give a result, without that result.
+struct Effects : Outcome {
+  raft::Index index;
+};
+
+// Consecutive entries of one record that were applied. The receiver may take the results and the changes.
+struct AppliedEntries {
+  const raft::Record& record;
+  raft::Index first;
+  std::span<Settled> results;  // one for each entry
+  std::span<Effects> effects;
+
+  [[nodiscard]] raft::Index last() const { return first + (results.size() - 1); }
+  // Shows each entry as a record of its own, with a copy of its whole outcome. It is slow, and meant for checkers.
+  void show_each(const std::function<void(const raft::Record&, const Outcome&)>& show) const;
+};
+
+// Collects the outcomes of one job of the state machine, and says when the job ends.
+class Outcomes {
+ public:
+  struct Limits {
+    raft::Index first;
+    raft::Index last;
+    Instant begun;
+    Duration time;            // the job ends with the first entry after this
+    bool is_on_loop = false;  // it ends before a long entry (large_state.h)
+  };
+
+  // Requires: the loop outlives the calls of add().
+  Outcomes(const Loop& clock, const Limits& limits)
+      : clock_(&clock), limits_(limits), next_(limits.first), read_(limits.begun) {
+    results.reserve(limits.last - limits.first + 1);
+  }
+
+  [[nodiscard]] const raft::Index& next() const { return next_; }  // the entry to apply
+  [[nodiscard]] bool is_complete() const { return limits_.last < next_; }
+  [[nodiscard]] bool is_on_loop() const { return limits_.is_on_loop; }
+  [[nodiscard]] bool is_next_long() const { return is_next_long_; }
+
+  // Takes the outcome of next(), and leaves an empty one. `is_large`: see raft::record_large.
+  [[gnu::always_inline]] void add(Outcome& outcome, bool is_large = false) {
+    Settled& settled = results.emplace_back();
+    settled.index = next_;
+    if (!outcome.result.empty()) {  // even moving an empty string calls memcpy
+      bytes_ += outcome.result.size();
+      settled.result.swap(outcome.result);
+    }
+    if (!outcome.has_only_result()) add_effects(outcome);
+    if (--untimed_ < 0 || is_large || bytes_ >= bytes_max) check_limits();
+    ++next_.value;
+  }
+  void end_before_long_entry() {
+    is_next_long_ = true;
+    limits_.last = next_ - 1;
+  }
+
+  std::vector<Settled> results;
+  std::vector<Effects> effects;
+
+ private:
+  // The outcomes of a job wait for its end, and a small entry may have a large one.
+  static constexpr std::size_t bytes_max = std::size_t{4} << 20;
+
+  void add_effects(Outcome& outcome);
+  void check_limits();
+
+  const Loop* clock_;
+  Limits limits_;
+  raft::Index next_;
+  Instant read_;     // from the clock
+  int untimed_ = 0;  // entries until it is read again
+  std::size_t bytes_ = 0;
+  bool is_next_long_ = false;
+};
+
+}  // namespace zraft::node
