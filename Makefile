@@ -158,7 +158,7 @@ bench-build:
 	@tools/install_deps.sh build bench
 	@$(CONFIGURE)
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli embedded counter_load core_load slow_link \
-		example_sqlite
+		floor_load example_sqlite
 
 bench-all: bench-build
 	@$(WITH_GO) bench/run_all.py

@@ -24,6 +24,8 @@ zraft_use_tcmalloc(embedded)  # like zraftd
 # With the default allocator, like the program of a user.
 add_executable(counter_load drivers/counter_load.cc)
 target_link_libraries(counter_load PRIVATE zraft_host)
+add_executable(floor_load drivers/floor_load.cc)
+target_link_libraries(floor_load PRIVATE zraft_base Threads::Threads)
 add_executable(core_load drivers/core_load.cc)
 target_link_libraries(core_load PRIVATE zraft_core)
 

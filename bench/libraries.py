@@ -3,7 +3,7 @@
 #
 # Compares the library with other Raft libraries (rivals/), in interleaved rounds: on this disk, without disk and
 # network, and on a disk with slow syncs. There it also compares zraftd with etcd. Without cargo, openraft and
-# raft-rs are left out, and without FUSE the slow disk.
+# raft-rs are left out, without Maven Aeron, and without FUSE the slow disk.
 #
 #   make bench-build && bench/libraries.py [--rounds N] [--seconds S] [--parts LIST] [--data DIR] [--write]
 #
@@ -14,6 +14,7 @@ import os
 import pathlib
 import shutil
 import sys
+import tempfile
 from collections import defaultdict
 from typing import Any
 
@@ -30,19 +31,24 @@ PARTS = ["disk", "core", "slow"]
 HANDLE, CLIENT, DRAGONBOAT = "LocalMember", "Client", "dragonboat 3.3.8"
 HASHICORP, CORE, OPENRAFT = "hashicorp/raft 1.7.3", "zraft::core", "openraft 0.10.2"
 ETCD_RAFT, RAFT_RS = "etcd-io/raft 3.6.0", "raft-rs 0.7.0"
+AERON, FLOOR = "Aeron Cluster 1.51.0", "floor"
+AERON_BUILT = clusters.BUILT / "aeron"
+# Of ten ways to share two cores, this was the fastest: see AeronCounter.java.
+AERON_SETTINGS = ["-Dpollers=1", "-Didle=park"]
 PROGRAMS: dict[str, list[Any]] = {
     HANDLE: [clusters.BIN / "counter_load", "handle"],
     CLIENT: [clusters.BIN / "counter_load", "client"],
+    FLOOR: [clusters.BIN / "floor_load"],
     DRAGONBOAT: [clusters.BUILT / "dragonboat"],
     HASHICORP: [clusters.BUILT / "hashicorp"],
     OPENRAFT: [clusters.BUILT / "openraft"],
     ETCD_RAFT: [clusters.BUILT / "etcd_raft"],
     RAFT_RS: [clusters.BUILT / "raft_rs"],
 }
-ON_ONE_GROUP = [HANDLE, CLIENT, DRAGONBOAT, HASHICORP]
+ON_ONE_GROUP = [HANDLE, CLIENT, AERON, DRAGONBOAT, HASHICORP, FLOOR]
 # Groups, commands in flight, and the systems.
 LOADS = [(1, 1, ON_ONE_GROUP), (1, 64, ON_ONE_GROUP), (1, 1024, ON_ONE_GROUP),
-         (1, 16384, [HANDLE, CLIENT, DRAGONBOAT]), (48, 1024, [HANDLE, DRAGONBOAT])]
+         (1, 16384, [HANDLE, CLIENT, AERON, DRAGONBOAT, FLOOR]), (48, 1024, [HANDLE, DRAGONBOAT])]
 SLOW_LOADS = [(1, in_flight, [HANDLE, DRAGONBOAT]) for in_flight in (1, 1024, 16384)]
 SERVERS = {"zraftd": clusters.ZraftByEtcd, "etcd": clusters.Etcd}
 
@@ -53,6 +59,10 @@ Rounds = dict[str, dict[str, list[Figures]]]  # by row and system
 def build(parts: list[str]) -> None:
     clusters.BUILT.mkdir(parents=True, exist_ok=True)
     clusters.output_of(["go", "build", "-C", RIVALS, "-o", f"{clusters.BUILT}/", "./..."])
+    if "disk" in parts and shutil.which("mvn"):
+        clusters.output_of(["mvn", "-B", "-q", "-f", RIVALS / "aeron/pom.xml", "dependency:copy-dependencies",
+                            f"-DoutputDirectory={AERON_BUILT}"])
+        clusters.output_of(["javac", "-cp", AERON_BUILT / "*", "-d", AERON_BUILT, RIVALS / "aeron/AeronCounter.java"])
     if "core" in parts and shutil.which("cargo"):
         target = clusters.BUILT / "cargo"
         for system, folder in ((OPENRAFT, "openraft"), (RAFT_RS, "raft_rs")):
@@ -74,11 +84,23 @@ def row_of(groups: int, in_flight: int) -> str:
     return f"{in_flight:,}" + (f" on {groups} groups" if groups > 1 else "")
 
 
+def run_aeron(place: pathlib.Path, in_flight: int, seconds: float) -> str:
+    packages = ("jdk.internal.misc", "sun.nio.ch", "java.util.zip")
+    opened = [f"--add-opens=java.base/{name}=ALL-UNNAMED" for name in packages]
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as memory:
+        return str(clusters.output_of(
+            ["java", "-cp", f"{AERON_BUILT}:{AERON_BUILT}/*", *opened, "-XX:+UseParallelGC", "-Xms512m", "-Xmx512m",
+             "-Djava.net.preferIPv4Stack=true", "-Dagrona.disable.bounds.checks=true", f"-Dmemory={memory}",
+             *AERON_SETTINGS, "AeronCounter", in_flight, COMMAND_BYTES, seconds], cwd=place))
+
+
 def run_library(system: str, data: pathlib.Path, groups: int, in_flight: int, seconds: float) -> Figures:
     place = data / "library"
     place.mkdir(parents=True)
-    command = [*PROGRAMS[system], place, groups, in_flight, COMMAND_BYTES, seconds]
     try:
+        if system == AERON:
+            return dict(json.loads(run_aeron(place, in_flight, seconds)))
+        command = [*PROGRAMS[system], place, groups, in_flight, COMMAND_BYTES, seconds]
         return dict(json.loads(clusters.output_of(command)))
     finally:
         shutil.rmtree(place)
@@ -88,6 +110,8 @@ def run_library(system: str, data: pathlib.Path, groups: int, in_flight: int, se
 def run_loads(rounds: Rounds, loads: list[tuple[int, int, list[str]]], data: pathlib.Path, seconds: float) -> None:
     for groups, in_flight, systems in loads:
         for system in systems:
+            if system == AERON and not AERON_BUILT.exists():
+                continue
             found = run_library(system, data, groups, in_flight, seconds if in_flight > 64 else seconds / 3)
             note(rounds, row_of(groups, in_flight), system, found)
 
@@ -135,7 +159,7 @@ def column(rounds: list[Figures], field: str) -> list[float]:
 
 def table(rounds: Rounds, field: str, form: str = "{:,.0f}") -> str:
     """The rates also show the elections and errors of all rounds, if there were any."""
-    systems = list(dict.fromkeys(system for row in rounds.values() for system in row))
+    systems = list(dict.fromkeys(system for row in rounds.values() for system in row if field in row[system][0]))
 
     def cell(found: list[Figures]) -> str:
         sums = {name: sum(one.get(name, 0) for one in found) for name in ("elections", "errors")}
@@ -153,7 +177,9 @@ def page(arguments: argparse.Namespace, found: dict[str, Rounds]) -> str:
 Three members of a counter and their callers run in one process. They talk over TCP on loopback, and sync their logs
 before they answer. A command has {COMMAND_BYTES} bytes. zraft runs with its default options and the default allocator,
 and applies each command exactly once. It is called through the handle `LocalMember`, or through a `Client`. [Each
-rival](rivals) is tuned for throughput, and proposes in its fastest way, which does not filter out retries.
+rival](rivals) is tuned for throughput, and proposes in its fastest way, which does not filter out retries. Aeron
+computes no checksums either. The [floor](drivers/floor_load.cc) does only the work that no design can avoid, without
+consensus.
 """
     if "disk" in found:
         text += f"""
@@ -191,10 +217,11 @@ Puts a second on that disk, through the API of etcd, with three servers and valu
 
 
 def headlines(found: dict[str, Rounds]) -> list[results.Headline]:
-    if "disk" not in found:
+    row = found.get("disk", {}).get(row_of(1, 1024), {})
+    if AERON not in row:
         return []
-    ours, theirs = (column(found["disk"][row_of(1, 1024)][system], "per_second") for system in (HANDLE, DRAGONBOAT))
-    return [results.Headline("Library: commands a second, 1,024 in flight", "dragonboat", ours, theirs)]
+    return [results.Headline("Library: commands a second, 1,024 in flight", "Aeron", column(row[HANDLE], "per_second"),
+                             column(row[AERON], "per_second"))]
 
 
 def main() -> None:
