@@ -196,6 +196,7 @@ void Cluster::check_frozen_leader() {
   expect_fault_until(world_.now());
   if (!broken_.empty()) return;
   expect(is_served, "I50", "a client is not served while the host of the old leader is frozen or its log hangs");
+  world_.narrate((*frozen)->id(), "goes on");
   world_.resume((*frozen)->id());
   (*frozen)->disk().gate().open();
   const bool is_led = run_until(scenario_.host.longest_timeout() * 10 + links_mend, [this] {
@@ -224,6 +225,15 @@ void Cluster::end_calm(Instant healed) {
   });
   if (!broken_.empty()) return;
   for (const auto& group : groups_) expect(is_alike, "I50", "the members do not converge\n" + state_of(*group));
+
+  // A disk may still stall in a write from the time of the faults. If it is the leader's, an election is right.
+  if (world_.now() < slow_writes_end_) {
+    const bool is_led = run_until(timeout * 10 + links_mend, [this] {
+      return slow_writes_end_ <= world_.now() && all_groups([this](const Group& one) { return has_one_leader(one); });
+    });
+    if (broken_.empty()) expect(is_led, "I50", "no unique leader after the last slow write");
+    if (!broken_.empty()) return;
+  }
 
   // A request that was delayed for long may still arrive. It must not cause an election.
   const auto terms = [this] {
