@@ -75,6 +75,14 @@ class GuardedHosts : public FiveHosts {
   net::PeerStatus member_of_roles(std::size_t n) {
     return std::get<net::Status>(hosts_[n].told(net::GetStatus{roles::roles_group}).body).peers.at(0);
   }
+  bool is_loading_roles(std::size_t n) {
+    bool is_loading = false;
+    hosts_[n].host().serve({.body = net::GetStatus{roles::roles_group}}, [&is_loading](const net::Reply& reply) {
+      const auto* status = std::get_if<net::Status>(&reply.body);
+      is_loading = status != nullptr && !status->peers.empty() && status->peers[0].is(net::MemberRole::loading);
+    });
+    return is_loading;
+  }
   bool has_roles(std::size_t n) { return hosts_[n].told(net::GetStatus{roles::roles_group}).error.code == Code::ok; }
 };
 
@@ -91,6 +99,23 @@ TEST_F(GuardedHosts, AClientCreatesTheRolesHoweverLateItsRequestsArrive) {
     for (std::size_t n = 0; n < 3; ++n) hosts_[n].end();
     for (std::size_t n = 0; n < 3; ++n) wipe(n);
   }
+}
+
+TEST_F(GuardedHosts, ANodeThatHasSeenTheFirstMemberLoadStillLetsAClientCreateTheRoles) {
+  const raft::Membership members = raft::membership_of({{{1}, peer(0)}, {{2}, peer(1)}, {{3}, peer(2)}});
+  const auto start_of = [&](std::size_t n) {
+    return net::StartPeer{roles::roles_group, {9}, "memory", {n + 1}, peer(n), members, versions::newest};
+  };
+  hosts_[0].host().serve({.body = start_of(0)}, [](const net::Reply& /*reply*/) {});
+  for (int step = 0; step < 10'000 && !is_loading_roles(0); ++step) hosts_[0].run(Duration::microseconds(1));
+  hosts_[0].worker_gate().close();
+  for (const std::size_t n : {1U, 2U}) hosts_[n].restart();  // they look at the others
+  run_seconds(1);
+  ASSERT_TRUE(is_loading_roles(0));
+  EXPECT_EQ(at_front_end(1, "ops"), Code::loading) << "the member may have roles";
+  hosts_[0].worker_gate().open();
+  run_seconds(1);
+  EXPECT_EQ(over_link(1, "ops", start_of(1)), Code::ok);
 }
 
 TEST_F(GuardedHosts, ANodeThatHasLostItsDiskFetchesTheRolesByItself) {

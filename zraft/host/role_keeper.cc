@@ -267,6 +267,14 @@ void Host::RoleKeeper::take(const Rows& rows) {
   roles::KnownRoles found = roles::unknown_roles_of(group.group_id, group.membership);
   if (found.addresses.empty()) found.addresses.insert(best->address);
   if (!is_new) set_guarded(found.addresses);
+  // A member that is loading looks like an old one. If this node stayed closed after it has turned out to be new, it
+  // would refuse the creator, and the group would never have a leader.
+  const auto is_silent_keeper = [this](const client::MemberStatus& row) {
+    return keepers_.contains(row.address) && row.error.code != Code::ok && row.error.code != Code::not_found;
+  };
+  if (is_new && own_.state == State::off && !had_member_ && std::ranges::none_of(rows, is_silent_keeper)) {
+    set_guarded({});
+  }
   if (group.is(net::MemberRole::leader)) {
     if (own_.state == State::off) join(copies);
     return read_at(*best);
