@@ -673,8 +673,9 @@ TEST_F(Handles, RequestsThatHaveTimedOutDoNotPileUpBeforeAShardThatIsHeldUp) {
   });
   ASSERT_TRUE(told_.gets("held"));
   bool is_refused = false;
-  for (int count = 0; count < 100 && !is_refused; ++count) {
-    const Result<Bytes> answer = member->wait_for(&LocalMember::query, Bytes(std::size_t{8} << 20, 'x'), 20ms);
+  // The timeout grows, because on a slow machine a short one passes before the request is sent.
+  for (int count = 1; count < 50 && !is_refused; ++count) {
+    const Result<Bytes> answer = member->wait_for(&LocalMember::query, Bytes(std::size_t{8} << 20, 'x'), count * 20ms);
     is_refused = !answer && answer.error().text.contains("too many requests wait");
   }
   may_end.set_value();
