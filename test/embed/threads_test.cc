@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <array>
 #include <atomic>
 #include <csignal>
 #include <filesystem>
@@ -105,6 +106,58 @@ TEST_F(ThreadsOfAHost, SeveralThreadsMayStopItAtTheSameTime) {
     EXPECT_EQ(host_->call(net::GetStatus{}, soon).error.code, Code::stopped) << "it has stopped completely";
     other.join();
   }
+}
+
+TEST_F(ThreadsOfAHost, ANewThreadWithTheIdOfAnEndedLoopIsNotOneOfItsOwn) {
+  std::promise<void> applies;
+  std::promise<void> may_return;
+  const auto hang = [&] {
+    host_->stop();  // here, it only lets wait() return
+    applies.set_value();
+    may_return.get_future().wait();
+    return "done";
+  };
+  start(options(), {{"calling", [&] { return std::make_unique<Calling>(hang); }}});
+  EXPECT_EQ(create("calling", 1), Error{});
+  std::promise<std::thread::id> id_of_loop;
+  host_->post([&](Host&) { id_of_loop.set_value(std::this_thread::get_id()); });
+  const std::thread::id loop = id_of_loop.get_future().get();
+  std::thread proposer([this] { static_cast<void>(propose("calling")); });
+  applies.get_future().wait();
+  std::thread stopper([this] { host_->stop(); });  // it ends the loop, and then waits for the state machine
+
+  std::atomic<bool> is_reused = false;  // the C library decides that
+  for (int round = 0; round < 1'000 && !is_reused; ++round) {
+    std::array<std::jthread, 8> callers;
+    for (std::jthread& caller : callers) {
+      caller = std::jthread([&] {
+        if (std::this_thread::get_id() == loop) is_reused = true;
+        EXPECT_TRUE(host_->wait()) << "only the threads of the host may not wait";
+      });
+    }
+  }
+  may_return.set_value();
+  stopper.join();
+  proposer.join();
+}
+
+TEST_F(ThreadsOfAHost, ItKeepsItsDirectoriesIfTheProgramChangesItsWorkingDirectory) {
+  const std::filesystem::path before = std::filesystem::current_path();
+  std::filesystem::create_directories(place_ / "elsewhere");
+  std::filesystem::current_path(place_);
+  EmbedOptions wanted = options();
+  wanted.data_dir = "data";
+  wanted.log_dir = "log";
+  wanted.snapshot_dir = "snapshots";
+  std::promise<void> never;
+  start(wanted, {{"slow", [&never] { return std::make_unique<SlowToRestore>(never); }}});
+  std::filesystem::current_path("elsewhere");
+  EXPECT_EQ(create("slow", 1), Error{});
+  EXPECT_EQ(propose("slow"), "done");
+  EXPECT_EQ(host_->call(net::SaveSnapshot{"slow"}, soon).error, Error{});
+  host_.reset();
+  std::filesystem::current_path(before);
+  EXPECT_TRUE(std::filesystem::is_empty(place_ / "elsewhere"));
 }
 
 TEST_F(ThreadsOfAHost, AFactoryThatFailsStopsOnlyItsOwnMember) {

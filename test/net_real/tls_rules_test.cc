@@ -5,6 +5,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include <filesystem>
 #include <memory>
 #include <string>
 #include <vector>
@@ -208,6 +209,18 @@ TEST_F(TlsRulesTest, RevokedCertificatesAreRefusedWithoutARestart) {
   context->look_at_files(loop_.on_loop([this] { return loop_->now(); }) + Duration::seconds(2));
   EXPECT_EQ(outcome(context, first), "accepted");
   expect_begins(outcome(context, second), "has a certificate that is revoked");
+}
+
+TEST_F(TlsRulesTest, FilesAreFoundAfterTheWorkingDirectoryHasChanged) {
+  const std::filesystem::path before = std::filesystem::current_path();
+  TlsParty server = party("a");
+  const std::filesystem::path list = revoke(party("b"), false);
+  std::filesystem::current_path(list.parent_path());
+  server.rules.crl = list.filename();
+  const auto context = context_of(server);
+  std::filesystem::current_path(before);
+  context->look_at_files(loop_.on_loop([this] { return loop_->now(); }) + Duration::seconds(2));
+  EXPECT_EQ(outcome(context, party("c")), "accepted");
 }
 
 TEST_F(TlsRulesTest, ARevocationWaitsForNoOtherFileAndADamagedListRefusesAll) {

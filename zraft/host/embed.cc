@@ -33,6 +33,7 @@
 #include "zraft/net/system_seed.h"
 #include "zraft/net/tcp_network.h"
 #include "zraft/net/worker_pool.h"
+#include "zraft/node/absolute_path.h"
 #include "zraft/node/guarded.h"
 #include "zraft/roles/access.h"
 #include "zraft/storage/real_files.h"
@@ -48,7 +49,7 @@ constexpr std::size_t memory_for_thread = std::size_t{64} << 20;  // its task ta
 // Snapshots always take a while, and more of them at a time only compete for the disk.
 constexpr Duration snapshot_pool_patience = Duration::milliseconds(500);
 
-thread_local const void* world_of_thread = nullptr;  // for which this thread works, unless it is one of its loops
+thread_local const void* world_of_thread = nullptr;  // for which this thread works
 
 // Supplies one reply to a waiting thread: the error `stopped`, if it is destroyed without a reply.
 class Waiter {
@@ -171,14 +172,14 @@ Result<> ShardWorld::open(const EmbedOptions& options, std::size_t number, std::
 struct HostInside::World {
   ~World() { stop(); }
   [[nodiscard]] bool is_in_child() const { return process != ::getpid(); }
-  void adopt_thread() const {
+  void adopt_thread(bool runs_shard = false) const {
     world_of_thread = this;
-    hub->adopt_thread();
+    hub->adopt_thread(runs_shard);
   }
   // Whether the caller is on a loop or a worker, which stop() joins, or inside stop().
-  [[nodiscard]] bool is_host_thread();
+  [[nodiscard]] bool is_host_thread() const { return world_of_thread == this && !is_in_child(); }
   // Whether the caller is a callback or a state machine. These must not wait for the host.
-  [[nodiscard]] bool is_own_thread() { return hub->is_callback_thread() || is_host_thread(); }
+  [[nodiscard]] bool is_own_thread() const { return hub->is_callback_thread() || is_host_thread(); }
   // The reason why a call that waits for the host would never return, or nothing.
   [[nodiscard]] Result<> check_wait(bool is_possible) const;
   [[nodiscard]] Result<> start(const EmbedOptions& options, const Backends& backends, const LogSink& sink);
@@ -200,10 +201,9 @@ struct HostInside::World {
   const std::shared_ptr<MemberHub> hub = MemberHub::make();
   std::shared_ptr<LocalPort> port;
 
-  std::mutex stopping;  // held by the call that stops the host; others wait for it
-  std::mutex mutex;     // guards the next five members
-  std::vector<std::thread::id> threads;  // of the loops
-  std::condition_variable has_news;      // about `loading` or `ending`
+  std::mutex stopping;               // held by the call that stops the host; others wait for it
+  std::mutex mutex;                  // guards the next four members
+  std::condition_variable has_news;  // about `loading` or `ending`
   bool has_loop = false;
   std::optional<Result<>> loading;  // how it went
   std::optional<Result<>> ending;
@@ -233,7 +233,6 @@ Result<> HostInside::World::start(const EmbedOptions& options, const Backends& b
     if (Result<> opened = shards[number].open(options, number, tls, [this] { adopt_thread(); }); !opened) {
       return opened;
     }
-    shards[number].loop->post([this] { hub->adopt_thread(/*runs_shard=*/true); });
   }
   {
     const std::lock_guard lock(mutex);
@@ -336,20 +335,13 @@ Result<> HostInside::World::listen_also(const std::vector<std::string>& addresse
 // that write snapshots gains 2 to 4 % with 400,000 keys.
 Result<> HostInside::World::run_loops() {
   const std::lock_guard lock(mutex);
-  for (ShardWorld& shard : shards) {
-    auto begun = net::LoopThread::start(*shard.loop, "shard-" + std::to_string(threads.size()));
+  for (std::size_t number = 0; number < shards.size(); ++number) {
+    auto begun = net::LoopThread::start(*shards[number].loop, "shard-" + std::to_string(number),
+                                        [this] { adopt_thread(/*runs_shard=*/true); });
     if (!begun) return fail(begun);
-    threads.push_back(begun->id());
-    shard.thread.emplace(std::move(*begun));
+    shards[number].thread.emplace(std::move(*begun));
   }
   return {};
-}
-
-bool HostInside::World::is_host_thread() {
-  if (is_in_child()) return false;  // the mutex may be locked there for ever
-  if (world_of_thread == this) return true;
-  const std::lock_guard lock(mutex);
-  return std::ranges::find(threads, std::this_thread::get_id()) != threads.end();
 }
 
 Result<> HostInside::World::check_wait(bool is_possible) const {
@@ -425,10 +417,6 @@ void HostInside::World::stop() {
     shard.files.reset();
   }
   last.clear();
-  {
-    const std::lock_guard lock(mutex);  // new threads can get the ids of those that have ended
-    threads.clear();
-  }
   world_of_thread = before;
   end({});
 }
@@ -465,6 +453,7 @@ Result<std::unique_ptr<EmbeddedHost>> EmbeddedHost::start(EmbedOptions options, 
                                        std::to_string(directories::shards_max));
   }
   if (options.worker_threads == 0) return fail(Code::bad_request, "worker_threads is 0; it must be at least 1");
+  node::make_absolute({&options.data_dir, &options.log_dir, &options.snapshot_dir});
   const auto begun = Clock::now();
   const std::chrono::nanoseconds patience(options.busy_patience.ns);
   for (;;) {

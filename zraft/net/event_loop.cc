@@ -399,9 +399,10 @@ Result<> EventLoop::on_signal(std::function<void(int signal)> callback) {
   return {};
 }
 
-Result<LoopThread> LoopThread::start(EventLoop& loop, const std::string& job) {
-  const auto run = [&loop, job] {
+Result<LoopThread> LoopThread::start(EventLoop& loop, const std::string& job, const std::function<void()>& on_start) {
+  const auto run = [&loop, job, on_start] {
     node::name_thread(job);
+    if (on_start) on_start();
     loop.run();
   };
   try {

@@ -67,8 +67,10 @@ class EventLoop final : public node::Loop {
 // Runs a loop on its own thread. The destructor stops the loop and waits for the thread.
 class LoopThread {
  public:
-  // `job`: see node::name_thread(). Errors: io, if no thread can be started.
-  static Result<LoopThread> start(EventLoop& loop, const std::string& job = "loop");
+  // `job`: see node::name_thread(). `on_start` runs on the new thread, before the loop; it may be null. Errors: io, if
+  // no thread can be started.
+  static Result<LoopThread> start(EventLoop& loop, const std::string& job = "loop",
+                                  const std::function<void()>& on_start = nullptr);
   LoopThread(LoopThread&&) = default;
   LoopThread& operator=(LoopThread&&) = delete;
   ~LoopThread();

@@ -25,6 +25,7 @@
 #include "zraft/net/tls/go_certificate.h"
 #include "zraft/net/tls/loading.h"
 #include "zraft/net/tls_rules.h"
+#include "zraft/node/absolute_path.h"
 #include "zraft/node/loop.h"
 
 namespace zraft::net {
@@ -263,8 +264,8 @@ struct TlsContext::Impl {
     if (log_sink) log_sink(level, text);
   }
 
-  const TlsFiles files;
-  const TlsRules rules;
+  TlsFiles files;  // constant after load(), like the rules
+  TlsRules rules;
   const bool is_of_node;   // other nodes see the certificate
   const std::string name;  // empty: the certificate need not name a node
   const LogSink log_sink;
@@ -361,6 +362,7 @@ TlsContext::~TlsContext() = default;
 Result<std::shared_ptr<TlsContext>> TlsContext::load(TlsFiles files, std::string name, LogSink log_sink,
                                                      TlsRules rules) {
   if (!files.is_on()) return nullptr;
+  OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);  // a program may exit while the threads of its node use it
   auto impl = std::make_unique<Impl>(std::move(files), std::move(name), std::move(log_sink), std::move(rules));
   impl->digest = impl->digest_of_certificates();
   impl->digest_of_list = digest_of({impl->rules.crl});
@@ -369,6 +371,9 @@ Result<std::shared_ptr<TlsContext>> TlsContext::load(TlsFiles files, std::string
   impl->use(std::move(*loaded));
   const Result<> accepted = impl->name.empty() ? Result<>() : check_handshake(impl->in_use, impl->files, impl->rules);
   if (!accepted) impl->say(LogLevel::error, "other nodes will refuse this one: " + accepted.error().text);
+  node::make_absolute({&impl->files.cert, &impl->files.key});
+  node::make_absolute({&impl->rules.connect_cert, &impl->rules.connect_key, &impl->rules.crl});
+  if (impl->files.ca != "system") node::make_absolute({&impl->files.ca});
   return std::shared_ptr<TlsContext>(new TlsContext(std::move(impl)));
 }
 
