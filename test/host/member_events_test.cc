@@ -179,6 +179,24 @@ TEST_F(MemberEvents, AnIdleLeaderHandsOverIfAQueryHangs) {
   EXPECT_NE(world_.leader(), leader);
 }
 
+TEST_F(MemberEvents, ALeaderWaitsForItsStateMachineAsLongAsTheProgramSays) {
+  for (const std::uint64_t host : {1, 2, 3}) world_.host(host).options.machine_patience = Duration::seconds(20);
+  begin();
+  for (const net::RequestBody& request : {net::RequestBody(net::Query{.group = "kv"}), {net::Propose{"kv", "x"}}}) {
+    SCOPED_TRACE(request.index());
+    world_.run(Duration::seconds(5));  // until no other call is in progress
+    const std::uint64_t leader = world_.leader();
+    const raft::Term term = world_.peer(leader)->node().core().term();
+    world_.host(leader).worker_gate().close();
+    world_.host(leader).told(request, Duration::seconds(1));
+    world_.run(Duration::seconds(17));
+    EXPECT_EQ(world_.peer(leader)->node().core().term(), term);
+    world_.run(Duration::seconds(8));
+    EXPECT_NE(world_.leader(), leader);
+    world_.host(leader).worker_gate().open();
+  }
+}
+
 // The next leader would get the same query.
 TEST_F(MemberEvents, ALeaderKeepsLeadingWhileTheCallerOfALongQueryWaits) {
   const std::uint64_t leader = begin();

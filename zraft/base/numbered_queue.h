@@ -79,9 +79,8 @@ class NumberedQueue {
     ++size_;
     return chosen.item.emplace(std::forward<Arguments>(arguments)...);
   }
-  // Requires, for both: the item exists, and its destructor does not use this queue.
+  // Requires: the item exists, and its destructor does not use this queue.
   void erase(std::uint64_t number) { erase_at(place_of(number)); }
-  void pop_front() { erase_at(begin_); }
   // Shows each item up to this number to `last_look`, and erases it. Returns their number.
   std::size_t erase_up_to(std::uint64_t number, const auto& last_look) {
     Slot* const ring = slots_.data();

@@ -349,7 +349,8 @@ std::string Group::problem() const {
   if (const auto& why = node_.saver().unreplaced(); why && node_.saver().can_sync()) {
     return "it cannot write the snapshot that another member needs: " + why->text + way_out;
   }
-  return difference();
+  if (std::string differs = difference(); !differs.empty() || snapshot_fault_.empty()) return differs;
+  return "its log grows, because its state machine writes no snapshot: " + snapshot_fault_;
 }
 
 std::string Group::stall(Duration at_least) const {
@@ -457,6 +458,7 @@ void Group::on_event(const raft::Event& event) {
   if (!is_of_traces(event.kind)) on_members_may_differ();
   if (leads_ && event.kind == raft::Event::Kind::quiesces) on_tick();
   if (event.kind == raft::Event::Kind::saves_snapshot) {
+    snapshot_fault_.clear();
     on_log_resized();
     rules_->on_saved();
   }
@@ -563,6 +565,7 @@ void Group::on_installed(const raft::SnapshotMeta& snapshot) {
 }
 
 void Group::on_snapshot_failed(const Error& why, Duration again) {
+  if (why.code == Code::bad_request) snapshot_fault_ = why.text;
   if (!log_sink_) return;
   if (why.code == Code::unsupported) {
     return log_sink_(LogLevel::warning, "group " + entry_.group + ": " + entry_.peer + ": " + why.text +

@@ -203,6 +203,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
 
   directories::CatalogueEntry entry_;  // with the current address of the member
   const LogSink& log_sink_;
+  std::string snapshot_fault_;    // why the state machine has refused the last snapshot
   Code failure_told_ = Code::ok;  // why a snapshot could not be saved
   Instant failure_quiet_until_;
   Watcher* const watcher_;

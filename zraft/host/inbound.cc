@@ -150,9 +150,9 @@ Result<> Host::Inbound::greet(const SharedBytes& body) {
   link_->set_frame_bytes_max(std::numeric_limits<std::size_t>::max());
   if (theirs->role == net::Hello::Role::host) link_->set_of_host();
   remote_.sender = {.name = theirs->name,
-             .has_proved_name = link_->principal() != nullptr,
-             .address = reachable_at(theirs->address, remote_.address),
-             .bulk_address = reachable_at(theirs->bulk_address, remote_.address)};
+                    .has_proved_name = link_->principal() != nullptr,
+                    .address = reachable_at(theirs->address, remote_.address),
+                    .bulk_address = reachable_at(theirs->bulk_address, remote_.address)};
   has_greeted_ = true;
   remote_.is_host = theirs->role == net::Hello::Role::host;
   remote_.is_front_end = link_->principal() != nullptr && link_->principal()->may_be_host && is_of_node(*theirs);

@@ -205,6 +205,10 @@ struct Options {
   // The voter is then removed, and stays out if it returns. Empty: no member is replaced automatically.
   std::vector<std::string> spares = {};
   Duration spare_after = Duration::seconds(600);  // should be longer than any restart or maintenance of a node
+
+  // A leader hands over if its state machine falls behind those of the others, or hangs in a query. A call of the state
+  // machine counts for that only when it has run for this time. 0: at once.
+  Duration machine_patience{};
 };
 
 // Returns all problems of the options. A host with any of them does not start.

@@ -53,6 +53,7 @@ node::Node::Options Shard::node_options(const directories::CatalogueEntry& entry
   options.core.log_bytes_max = options_.log_bytes_max;
   options.core.log_bytes_retained = options_.log_bytes_retained;
   options.snapshots = options_.snapshots;
+  options.machine_patience = options_.machine_patience;
   fit_snapshots_to_log(options);
   options.core.replication = options_.replication;
   options.core.quiesce_after = std::max(options_.quiesce_after, Duration{});
@@ -401,5 +402,4 @@ void Shard::remember_left(const directories::CatalogueEntry& entry, const raft::
   if (!others.empty()) left_[entry.group] = std::move(others);
 }
 
-// Saves the changed catalogue file `file`. One save runs at a time; requests that arrive meanwhile share the next save.
 }  // namespace zraft::host

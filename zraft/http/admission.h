@@ -54,9 +54,8 @@ class Admission {
   [[nodiscard]] std::shared_ptr<Ticket> take(std::size_t request_bytes) const;
   // The memory that the kernel needs while a socket is not read. Null: there is none, so refuse the request.
   [[nodiscard]] node::Allowance::Share take_for_socket(std::size_t request_bytes) const;
-  // Calls `retry` in its turn, and again whenever memory is freed, until it returns true.
-  // `retry` may call admit(). `last_turn`: of the
-  // connection, 0 at first.
+  // Calls `retry` in its turn, and again whenever memory is freed, until it returns true. `retry` may call
+  // admit(). `last_turn`: of the connection, 0 at first.
   void await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry);
   [[nodiscard]] bool has_waiting() const { return !waiting_.empty(); }
 

@@ -20,7 +20,7 @@ std::vector<Stage> stages_of(const node::RequestTimes& times) {
   }
   return {{times.accepted, "waiting for the log"},
           {times.accepted == Instant{} ? Instant{} : times.committed, "waiting for a majority"},
-          {times.applying, "waiting for the disk of this node or for earlier entries"},
+          {times.applying, "waiting for earlier commands to be applied, or for the disk of this node"},
           {times.ended, "in the state machine"}};
 }
 

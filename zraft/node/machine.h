@@ -64,6 +64,7 @@ class Machine {
   virtual Result<> restore(SnapshotReader& reader) = 0;
   // Ends a batch of entries, or a restore. `applied`: the last entry that the state contains. Errors: like apply().
   virtual Result<> commit(raft::Index /*applied*/) { return {}; }
+  virtual void after_job() noexcept {}  // on the worker, whatever the job has called
   // True if sync() makes the state durable. The log is then dropped without a snapshot.
   [[nodiscard]] virtual bool can_sync() const { return false; }
   virtual Result<> sync() { return {}; }  // errors: like apply()

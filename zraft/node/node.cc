@@ -46,6 +46,7 @@ Node::Node(Seams seams, Options options, raft::Recovered recovered)
       sync_mode_(options.sync_mode),
       requests_max_(options.requests_max),
       snapshot_overhead_(options.snapshot_overhead),
+      machine_patience_(options.machine_patience),
       core_(options.core, std::move(recovered), seams.loop.now()),
       runner_({.loop = seams.loop, .worker = seams.worker, .snapshots = seams.snapshots, .machine = seams.machine},
               *this, options.snapshots, options.core.group, core_.applied(), core_.snapshot().last.index),
@@ -298,7 +299,7 @@ bool Node::finds_no_room(const raft::Input& input, std::size_t& taken) {
 // Any call counts here, because a query may follow it without a turn.
 Instant Node::next_look_at_call() const {
   if (!runner_.call() || !core_.is_leader()) return Instant::never();
-  return std::max(runner_.call()->since, looked_at_call_) + query_hangs_after;
+  return std::max(runner_.call()->since, looked_at_call_) + std::max(query_hangs_after, machine_patience_);
 }
 
 // Other calls take as long at the other members. And while nothing is written, nothing else shows that a query hangs.
@@ -308,9 +309,11 @@ void Node::look_at_call() {
     growth_.let_another_lead();
 }
 
-bool Node::runs_long_query() const {
-  return runner_.queries().runs_wanted_query() &&
-         core_.config().election_timeout <= turn_began_ - runner_.call()->since;
+bool Node::is_in_excused_call() const {
+  if (!runner_.call()) return false;
+  const Duration taken = turn_began_ - runner_.call()->since;
+  if (machine_patience_ > Duration{} && taken < machine_patience_) return true;
+  return runner_.queries().runs_wanted_query() && core_.config().election_timeout <= taken;
 }
 
 void Node::turn() {
@@ -326,7 +329,7 @@ void Node::turn() {
   inputs.clear();
   if (inputs_.empty() && inputs.capacity() <= spare_inputs_max) inputs_.swap(inputs);
   const bool ticks = next_tick() <= now && may_tick(now);
-  if (ticks) core_.step(now, raft::Tick{.runs_long_query = runs_long_query()});
+  if (ticks) core_.step(now, raft::Tick{.runs_long_query = is_in_excused_call()});
   if (has_accepted()) commits_.note(core_.commit(), now);
   if (core_.is_leader() && announces_commits_) announce_commit(has_proposals);
   perform(core_.take_output());

@@ -112,6 +112,7 @@ class Node final : private MachineRunner::Owner {
     std::size_t requests_max = 100'000;  // in progress; beyond: busy
     std::uint64_t snapshot_overhead = 0;  // what the transfer of a snapshot counts beside its bytes
     raft::Index half_fetched = {};        // the end of a snapshot that an earlier process began to fetch; 0: none
+    Duration machine_patience = {};       // see host::Options
   };
 
   Node(Seams seams, Options options, raft::Recovered recovered);
@@ -249,7 +250,7 @@ class Node final : private MachineRunner::Owner {
   [[nodiscard]] bool finds_no_room(const raft::Input& input, std::size_t& taken);
   [[nodiscard]] Instant next_look_at_call() const;
   void look_at_call();
-  [[nodiscard]] bool runs_long_query() const;
+  [[nodiscard]] bool is_in_excused_call() const;
   void want_turn();
   void turn();
   void perform(raft::Output output);
@@ -304,6 +305,7 @@ class Node final : private MachineRunner::Owner {
   const SyncMode sync_mode_;
   const std::size_t requests_max_;
   const std::uint64_t snapshot_overhead_;
+  const Duration machine_patience_;
   raft::Core core_;
   MachineRunner runner_;
   GrowthGuard growth_;

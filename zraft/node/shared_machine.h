@@ -131,7 +131,10 @@ void SharedMachine::run(const char* function, bool is_long, MoveOnlyFunction<T(M
   call_ = {.function = function, .since = loop().now()};
   auto result = std::make_shared<std::optional<T>>();
   worker().run(
-      [machine = seams_.machine, work = std::move(work), result]() mutable { result->emplace(work(*machine)); },
+      [machine = seams_.machine, work = std::move(work), result]() mutable {
+        result->emplace(work(*machine));
+        machine->after_job();
+      },
       [this, end, then = std::move(then), result, life = watch()]() mutable {
         if (life.is_over()) return;
         call_.reset();

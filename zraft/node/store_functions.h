@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Internal: the functions of StateMachine, SnapshotWriter and SnapshotReader (state_machine.h) that only the built-in
-// store needs.
+// store and the library for C need.
 #pragma once
 
 #include <cstddef>
@@ -44,6 +44,10 @@ class StoreFunctions {
     static_cast<void>(command);
     return 0;
   }
+
+  // If may_block(), this follows each batch of calls of apply(), expire() and query(), on their thread, also after an
+  // error. A machine can take a lock at the first of them, and release it here.
+  virtual void after_batch_of_calls() noexcept {}
 
   // Tells which of its tasks are long, and how much memory it uses. Null: none is long.
   [[nodiscard]] virtual LargeState* large_state() noexcept { return nullptr; }

@@ -19,7 +19,7 @@ namespace zraft::raft {
 // Time has passed. Needed when Core::deadline() is reached, harmless at other times.
 struct Tick {
   // The state machine has been in one query for an election timeout, and the caller still waits. It does not count as
-  // hanging: the next leader would get the same query.
+  // hanging: the next leader would get the same query. Also set for any call within the patience of the program.
   bool runs_long_query = false;
 };
 struct Receive {

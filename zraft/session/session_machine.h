@@ -55,6 +55,7 @@ class SessionMachine final : public node::Machine {
   Result<node::SnapshotTask> snapshot() override;
   Result<> restore(node::SnapshotReader& reader) override;
   Result<> commit(raft::Index applied) override { return storage_->end_batch(applied, table_); }
+  void after_job() noexcept override { machine_->after_batch_of_calls(); }
   [[nodiscard]] bool can_sync() const override { return storage_->can_sync(); }
   Result<> sync() override { return storage_->sync(); }
   [[nodiscard]] std::uint64_t disk_bytes() const override { return storage_->disk_bytes(); }
