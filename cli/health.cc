@@ -11,6 +11,7 @@
 #include <tuple>
 #include <utility>
 
+#include "zraft/base/printable.h"
 #include "zraft/client/advice.h"
 #include "zraft/client/change_plan.h"
 #include "zraft/client/copy_gate.h"
@@ -189,10 +190,17 @@ class GroupHealth {
     const bool is_any_silent =
         std::ranges::any_of(membership_.members, [this](const auto& member) { return silence_of(member) != nullptr; });
     const std::string start = "a majority of the voters must run and reach each other";
+    const auto has_failed = [this](raft::NodeId id) {
+      return find(id) != nullptr && find(id)->status.is(MemberRole::stopped);
+    };
+    if (!membership_.voters.empty() && can_elect([&](raft::NodeId id) { return will_vote(id) || has_failed(id); })) {
+      return tell(text + "members have failed, and keep their data. Mend the cause below, and restart their nodes");
+    }
     if (newest == nullptr) {
-      return tell(
-          text + (is_any_silent ? start : "no member has a usable copy. Mount their disks, or restore a backup"),
-          {is_any_silent ? Remedy::wait : Remedy::decide});
+      return tell(text + (is_any_silent ? start
+                                        : "no member has a usable copy. If the cause below is in your state machine, "
+                                          "mend it and restart the nodes. Else mount their disks, or restore a backup"),
+                  {is_any_silent ? Remedy::wait : Remedy::decide});
     }
     const auto damaged = std::ranges::find_if(members_, [this](const MemberStatus* row) {
       return row->status.group_id == id_ && row->status.is(MemberRole::damaged);
@@ -462,7 +470,7 @@ std::string health_text(const std::vector<HealthProblem>& problems) {
   if (problems.empty()) return "healthy\n";
   std::string text;
   for (const HealthProblem& problem : problems) {
-    text += (problem.group.empty() ? "" : "group " + problem.group + ": ") + problem.text + "\n";
+    text += (problem.group.empty() ? "" : "group " + problem.group + ": ") + printable(problem.text, "\n") + "\n";
   }
   return text;
 }

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "cli/transfers.h"
+#include "zraft/base/printable.h"
 #include "zraft/client/json.h"
 
 namespace zraft::cli {
@@ -31,6 +32,12 @@ std::string decimals(double value, int places) {
 // The problem of this member. Empty: none is known.
 std::string problem_of(const client::MemberStatus& row) {
   return row.error.code == Code::ok ? row.status.problem : row.error.text;
+}
+
+// A state machine may give any text, such as a traceback. `zraft health` shows all of it.
+std::string problem_cell(const client::MemberStatus& row) {
+  const std::string problem = problem_of(row);
+  return printable(problem.substr(0, problem.find('\n')));
 }
 
 // One line for each group that any node has.
@@ -118,7 +125,8 @@ std::string status_table(const std::vector<client::MemberStatus>& rows) {
                                                "WATCHES", "PROBLEM"}};
   for (const client::MemberStatus& row : rows) {
     if (row.error.code != Code::ok) {
-      lines.push_back({row.peer, "", "", row.role(), "", "", "", "", "", "", "", "", "", "", problem_of(row)});
+      lines.push_back({row.peer, "", "", row.role(), "", "", "", "", "", "", "", "", "", "",
+                       problem_cell(row)});
       continue;
     }
     const net::PeerStatus& peer = row.status;
@@ -127,7 +135,7 @@ std::string status_table(const std::vector<client::MemberStatus>& rows) {
                      number(peer.term.value), number(peer.first.value), number(peer.last.value),
                      number(peer.commit.value), number(peer.applied.value), number(peer.log_bytes),
                      number(peer.snapshot.value), number(peer.snapshot_bytes), leads ? number(peer.sessions) : "",
-                     leads ? number(peer.watches) : "", problem_of(row)});
+                     leads ? number(peer.watches) : "", problem_cell(row)});
   }
   const std::string transfers = transfers_table(rows);
   return table(lines) + (transfers.empty() ? "" : "\n" + transfers) + upgrade_hint(rows);
@@ -138,7 +146,7 @@ std::string taken_table(const std::vector<client::MemberStatus>& rows) {
   for (const client::MemberStatus& row : rows) {
     const bool is_taken = row.error.code == Code::ok;
     lines.push_back({row.peer, is_taken ? number(row.status.snapshot.value) : "",
-                     is_taken ? number(row.status.snapshot_bytes) : "", problem_of(row)});
+                     is_taken ? number(row.status.snapshot_bytes) : "", problem_cell(row)});
   }
   return table(lines);
 }
@@ -157,7 +165,7 @@ std::string members_table(const net::PeerStatus& leader, const std::vector<clien
     const auto row = std::ranges::find(rows, member.peer, &client::MemberStatus::peer);
     lines.push_back({member.peer, duty_of(leader.membership, member.id), number(member.priority),
                      row == rows.end() ? "unreachable" : row->role(), match_of(leader, member.id),
-                     row == rows.end() ? "" : problem_of(*row)});
+                     row == rows.end() ? "" : problem_cell(*row)});
   }
   return table(lines);
 }

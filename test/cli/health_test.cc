@@ -7,6 +7,7 @@
 
 #include <algorithm>
 
+#include "cli/output.h"
 #include "test/cli/three_voters.h"
 #include "zraft/client/advice.h"
 #include "zraft/node/recovery_point.h"
@@ -65,6 +66,18 @@ TEST(Health, NamesANodeThatRunsWithoutItsMember) {
   empty.error = {Code::not_found, "node n3 has no group kv; create it first"};
   EXPECT_EQ(health_text(health_problems({empty})),
             "n3@h:3: node n3 has no group kv; create it first; check --hosts and --group\n");
+}
+
+TEST(Health, AdvisesNoRecoveryIfStateMachinesHaveFailed) {
+  std::vector rows{without_leader(member(1)), without_leader(member(2)), without_leader(member(3))};
+  for (const std::size_t failed : {0U, 1U}) {
+    rows[failed].status.role = "stopped";
+    rows[failed].status.problem = "apply() threw: \x1b[31m\nin line 7";
+  }
+  EXPECT_EQ(commands_for(rows), "");
+  const std::string text = health_text(health_problems(rows));
+  EXPECT_TRUE(text.contains("keep their data. Mend the cause below") && !text.contains('\x1b')) << text;
+  EXPECT_FALSE(status_table(rows).contains('\x1b') || status_table(rows).contains("line 7"));
 }
 
 TEST(Health, SpeaksOfALostMajorityOnlyIfMembersAreSilent) {
