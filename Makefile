@@ -21,7 +21,7 @@ help:
 	@echo "make test          build a release and run its tests"
 	@echo "make build         build a release: build/release/bin/{zraftd,zraft,zraft-sim}"
 	@echo "make docs          build the API reference and all pages as HTML: build/docs/html/index.html"
-	@echo "make packages      build Debian packages, and an archive for other systems: build/packages/"
+	@echo "make packages      build Debian packages, an archive for other systems, and a wheel: build/packages/"
 	@echo "make test-packages install and use them in a new Debian; needs root"
 	@echo "make test-library  build the counter of README.md in a new Debian with few packages; needs root"
 	@echo "make test-systems  build and test on each system of docs/versions.md, or on SYSTEMS=NAMES; needs root"
@@ -48,6 +48,9 @@ CONFIGURE = if ! $(IS_CONFIGURED); then cmake --preset release --fresh -DZRAFT_T
 	elif grep -q '^ZRAFT_QUICK:BOOL=ON' build/release/CMakeCache.txt; then cmake --preset release; \
 	else $(RECONFIGURE); fi >/dev/null
 
+# The tools for the package for Python come from PyPI. Without them, the rest is still built and tested.
+WITH_PYTHON = -DZRAFT_PYTHON="$$(tools/python_env.sh || echo 'make: leaves out the package for Python' >&2)"
+
 # Without a release, the demo makes a quick build, which all other targets replace. zraft_c is built too, so that the
 # result can be installed.
 demo:
@@ -59,7 +62,7 @@ demo:
 
 build:
 	@tools/install_deps.sh build test
-	@cmake --preset release -DZRAFT_TESTS=ON
+	@cmake --preset release -DZRAFT_TESTS=ON $(WITH_PYTHON)
 	@cmake --build --preset release -j $(JOBS)
 
 test: build
@@ -76,6 +79,7 @@ packages:
 	@rm -rf build/packages && cd build/release && cpack
 	@tools/etcd_package.sh build/packages
 	@tools/archive.sh build/release build/packages
+	@tools/wheel.sh build/packages
 
 test-packages: packages
 	@tools/install_deps.sh package_test
@@ -157,8 +161,9 @@ fuzz:
 bench-build:
 	@tools/install_deps.sh build bench
 	@$(CONFIGURE)
+	@cmake $(WITH_PYTHON) build/release >/dev/null
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli embedded counter_load core_load slow_link \
-		floor_load example_sqlite
+		floor_load example_sqlite zraft_python
 
 bench-all: bench-build
 	@$(WITH_GO) bench/run_all.py

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # `cmake --install` installs the programs, the libraries, the public headers, and a CMake package. find_package(zraft)
-# defines the targets zraft::host, zraft::client, zraft::machines, zraft::testing and zraft::c; with COMPONENTS
-# rocksdb also zraft::rocksdb. With COMPONENTS core alone, it needs no other package.
+# defines the targets zraft::host, zraft::client, zraft::machines, zraft::testing, zraft::c and zraft::c_node; with
+# COMPONENTS rocksdb also zraft::rocksdb. With only the COMPONENTS core, c or c_node, it needs no other package.
 include(CMakePackageConfigHelpers)
 include(${CMAKE_CURRENT_LIST_DIR}/public_headers.cmake)
 
 set(package ${CMAKE_INSTALL_LIBDIR}/cmake/zraft)
-set(described zraft zraft_backup zraft_rocksdb zraft_c zraft_testing zraft_core)
+set(described zraft zraft_backup zraft_rocksdb zraft_c zraft_c_node zraft_testing zraft_core)
 if(ZRAFT_CORE_ONLY)
   set(ZRAFT_PUBLIC_HEADERS zraft/core/raft.h)
   set(described zraft_core)
@@ -30,11 +30,17 @@ configure_package_config_file(${PROJECT_SOURCE_DIR}/cmake/zraftConfig.cmake.in $
 write_basic_package_version_file(${CMAKE_BINARY_DIR}/zraftConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES ${CMAKE_BINARY_DIR}/zraftConfig.cmake ${CMAKE_BINARY_DIR}/zraftConfigVersion.cmake DESTINATION ${package})
 
+# Building zraftd, zraft-cli and zraft_c is enough to install, also when there are more libraries than these need.
+get_property(layers GLOBAL PROPERTY zraft_installed)
+if(TARGET zraft_c)
+  list(TRANSFORM layers PREPEND zraft_ OUTPUT_VARIABLE installed)
+  add_dependencies(zraft_c zraft_c_node ${installed})
+endif()
+
 # pkg-config, for programs that are built without CMake. `up` leads from the folder of these files to the prefix. Two
 # libraries need others that few programs have, so they have files of their own, like the simulator and the
 # core alone.
 string(REGEX REPLACE "[^/]+" ".." up ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
-get_property(layers GLOBAL PROPERTY zraft_installed)
 list(REMOVE_ITEM layers backup core rocksdb simworld testing)
 list(REVERSE layers)
 list(TRANSFORM layers PREPEND "-lzraft_")

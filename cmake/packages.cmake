@@ -60,8 +60,8 @@ zraft_package(cli zraft database "command line of the zraft key-value and coordi
 Reads and writes keys, manages groups and their members, makes backups, and
 repairs the data of stopped nodes.")
 
-zraft_package(library libzraft libs "client library of zraft for C
-The shared library for programs in C, and in languages that can call C.")
+zraft_package(library libzraft libs "client and node of zraft for C
+The shared libraries for programs in C, and in languages that can call C.")
 
 zraft_package(dev libzraft-dev libdevel "libraries and headers of zraft for C and C++
 For clients, and for programs that replicate their own state machine. The C++

@@ -151,7 +151,7 @@ function(zraft_compile_only_what_is_linked)
   endforeach()
 endfunction()
 
-zraft_part(host TARGETS storage net snapshots directories roles monitoring host client c simworld testing
+zraft_part(host TARGETS storage net snapshots directories roles monitoring host client c c_node simworld testing
   HEADERS openssl/ssl.h libssl-dev nlohmann/json.hpp nlohmann-json3-dev)
 zraft_part(backup NEEDS host TARGETS backup HEADERS zstd.h libzstd-dev)
 zraft_part(rocksdb TARGETS rocksdb HEADERS rocksdb/db.h librocksdb-dev)
@@ -182,6 +182,8 @@ if(ZRAFT_SERVER AND NOT zraft_has_server)
   zraft_refuse("The server of zraft needs" "${zraft_lacks_server}")
 elseif(ZRAFT_INSTALL AND NOT zraft_has_host)
   zraft_refuse("The installed libraries of zraft need" "${zraft_lacks_host}")
+elseif(ZRAFT_PYTHON AND NOT zraft_has_host)
+  zraft_refuse("The package of zraft for Python needs" "${zraft_lacks_host}")
 elseif(ZRAFT_TESTS AND NOT zraft_has_backup)
   zraft_refuse("The tests of zraft need" "${zraft_lacks_backup}")
 endif()

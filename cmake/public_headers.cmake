@@ -14,6 +14,7 @@ set(ZRAFT_PUBLIC_HEADERS
   zraft/base/result.h
   zraft/base/time.h
   zraft/c/zraft_c.h
+  zraft/c/zraft_c_node.h
   zraft/client/admin.h
   zraft/client/client.h
   zraft/client/client_inside.h

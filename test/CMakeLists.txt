@@ -92,6 +92,7 @@ if(NOT TARGET SQLite3::SQLite3)  # its name since CMake 4.3
 endif()
 zraft_tests(testing DEPENDS zraft_testing SQLite3::SQLite3)
 zraft_tests(embed DEPENDS zraft_host zraft_machines)
+zraft_tests(c DEPENDS zraft_c_node)
 zraft_tests(api DEPENDS zraft_host zraft_client zraft_machines)
 zraft_tests(backup DEPENDS zraft_backup zraft_host zraft_simworld)
 if(TARGET backup_tests)
@@ -120,6 +121,16 @@ endif()
 zraft_tests(server DEPENDS zraft_server zraft_etcd)
 zraft_tests(cli DEPENDS zraft_cli)
 add_subdirectory(system)
+if(ZRAFT_PYTHON)
+  add_executable(counter_member python/counter_member.cc)
+  target_link_libraries(counter_member PRIVATE zraft::host)
+  foreach(name member interpreter processes reports)
+    add_test(NAME python_${name}
+      COMMAND ${ZRAFT_PYTHON} -m pytest -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/python/${name}_test.py)
+    set_tests_properties(python_${name} PROPERTIES LABELS python TIMEOUT 300 ENVIRONMENT
+      "ZRAFT_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};PYTHONPATH=${PROJECT_BINARY_DIR}/python;PYTHONDONTWRITEBYTECODE=1")
+  endforeach()
+endif()
 
 # The clients of test/chaos/run.py, which is run by hand.
 add_executable(chaos_load chaos/load.cc)

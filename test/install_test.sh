@@ -24,6 +24,14 @@ cmake --install "$build_dir" --prefix "$prefix" >"$place/install.log"
 diff <(cd "$prefix/include" && find . -type f | sed 's|^./||' | sort) \
   <(sed -n 's|^  \(zraft/.*\.h\)$|\1|p' "$source_dir/cmake/public_headers.cmake" | sort)
 
+# The targets of `make demo` build every library that is installed.
+if [[ -f $build_dir/build.ninja ]]; then
+  built=$(ninja -C "$build_dir" -t commands zraftd zraft-cli zraft_c)
+  for library in $(find "$prefix" -type f -name 'libzraft_*' ! -name libzraft_uring.a -printf '%f\n'); do
+    [[ $built == *"/$library "* ]] || { echo "install_test: make demo does not build $library" >&2 && exit 1; }
+  done
+fi
+
 # build_against NAME ARGUMENT...: builds the project in $place/NAME into $place/build/NAME
 build_against() {
   local name=$1 log=$place/$1.log
@@ -217,6 +225,10 @@ export PKG_CONFIG_PATH=$library/pkgconfig
 cc -std=c99 -D_POSIX_C_SOURCE=200809L -Wall -Wextra -pedantic $werror "$place/c_client/c_client.c" \
   $(pkg-config --cflags --libs zraft_c) -Wl,-rpath,"$library" -o "$place/by_hand"
 expect_usage "$place/by_hand"
+build_against c_counter -DCMAKE_DISABLE_FIND_PACKAGE_OpenSSL=ON --no-warn-unused-cli
+# shellcheck disable=SC2046
+cc "$place/c_counter/main.c" $(pkg-config --cflags --libs zraft_c_node) -o "$place/by_hand"
+(($(wc -l <"$place/c_counter/main.c") <= 60))
 for example in lock counter; do
   # shellcheck disable=SC2046
   "$cxx" "$place/build/$example/CMakeFiles/$example.dir/main.cc.o" $(pkg-config --libs zraft) -o "$place/by_hand"

@@ -12,7 +12,7 @@ import textwrap
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-CODE_FOLDERS = ["zraft", "server", "cli", "sim", "test", "fuzz", "bench", "examples"]
+CODE_FOLDERS = ["zraft", "server", "cli", "sim", "test", "fuzz", "bench", "examples", "python"]
 CXX = {".h", ".cc", ".c"}
 SCRIPTS = {".py", ".sh", ".cmake"}
 FUNCTION_LINES_MAX = 70

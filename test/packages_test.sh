@@ -4,7 +4,8 @@
 # Checks the Debian packages with lintian, installs them into a new Debian of this machine's release, uses them as
 # docs/operations.md shows, and removes them. In copies of that system, installs etcd-server over Debian's and without
 # it, and runs the commands of deploy/Dockerfile that make and start the image. Uses the archive in Debian 11, which has
-# older libraries. Neither systemd nor a container engine runs: the test starts the commands of their files.
+# older libraries, and the wheel in Debian 12 and 13.
+# Neither systemd nor a container engine runs: the test starts the commands of their files.
 # Needs root and a network for apt. With a second argument, the new systems are kept in this directory, and the next run
 # uses copies of them.
 #
@@ -27,6 +28,7 @@ trap 'umount "$root/proc" 2>/dev/null || true; rm -rf --one-file-system "$place"
 # scripts instead of a trigger. etcd-server removes the links to an init script that it has only inherited.
 ignored=initial-upload-closes-no-bugs,package-name-doesnt-match-sonames,pkg-config-unavailable-for-cross-compilation
 ignored+=,lacks-ldconfig-trigger,maintscript-calls-ldconfig,postrm-contains-additional-updaterc.d-calls
+ignored+=,embedded-library  # libzraft_c_node must not meet the OpenSSL of a program
 lintian --fail-on error,warning --suppress-tags "$ignored" "$packages"/*.deb
 
 # Makes $root a new system of this release of Debian, with the packages in /packages.
@@ -71,6 +73,7 @@ cd /root
 g++ -std=c++23 examples/lock/main.cc $(pkgconf --cflags --libs zraft) -o lock
 gcc -D_POSIX_C_SOURCE=200809L c_client.c $(pkgconf --cflags --libs zraft_c) -o c_client
 ldd c_client | grep /libzraft_c.so.0
+gcc examples/c_counter/main.c $(pkgconf --cflags --libs zraft_c_node) -o c_counter
 END
 
 # A node with TLS, in a network of its own.
@@ -211,6 +214,29 @@ zraft put greeting hello
 test "$(zraft get greeting)" = hello
 END
 
+# The wheel, in an empty environment of each supported Python. pip fetches only what the wheel names.
+for system in bookworm trixie; do
+  new_system "$system"
+  inside env <<'END'
+apt-get -qq update
+apt-get -qq -y install --no-install-recommends python3-venv >/dev/null
+python3 -m venv /root/empty
+END
+  version=$(chroot "$root" python3 -c 'import sysconfig; print(sysconfig.get_python_version())')
+  "$source_dir/build/venv/bin/pip" --quiet download --only-binary :all: --python-version "$version" \
+    --dest "$root/root/wheels" "$packages"/zraft-*.whl
+  sed -n '/^```python/,/^```$/ { /^```/d; s/node.wait()/pass/; s/\["1@.*\]/["1@127.0.0.1:7101"]/; p }' \
+    "$source_dir/docs/python.md" >"$root/root/counter.py"
+  inside unshare --net <<'END'
+ip link set lo up
+cd /root
+! command -v cc || exit 1
+empty/bin/pip --quiet install --no-index wheels/*.whl
+test "$(empty/bin/python counter.py 1)" = 1
+test "$(empty/bin/python counter.py 1)" = 2
+END
+done
+
 # The last RUN of the Dockerfile, and the words of ENTRYPOINT and CMD in its last stage and in the stage etcd.
 new_system "$release"
 lines=$(sed -z 's/\\\n//g' "$source_dir/deploy/Dockerfile")
@@ -239,4 +265,4 @@ zraft put greeting hello
 kill $!
 wait $! || true
 END
-echo "packages_test: 5 passed, 0 failed"
+echo "packages_test: 6 passed, 0 failed"

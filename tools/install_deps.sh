@@ -14,17 +14,17 @@ build=("${library[@]}" ninja-build ccache libcli11-dev libbrotli-dev
   libtomlplusplus-dev librocksdb-dev libzstd-dev libgoogle-perftools-dev libnghttp2-dev
   libprotobuf-dev protobuf-compiler libyaml-dev libcrypt-dev)
 test=(libgtest-dev pkgconf python3 procps strace patch curl doxygen chromium prometheus etcd-client python3-grpcio
-  libsqlite3-dev libasio-dev)
+  libsqlite3-dev libasio-dev python3-dev python3-venv)
 clang=(clang-19 lld-19 libclang-rt-19-dev llvm-19)
 lint=(clang-format-19 python3-venv libfuse3-dev)
 chaos=(iproute2 python3)
-packages=(dpkg-dev file python3)
+packages=(dpkg-dev file python3 python3-dev python3-venv)
 package_test=(debootstrap lintian)
 systems=(debootstrap git)
 etcd_test=(iproute2 python3-yaml)
 # redis-tools contains the server too, and does not start a service.
 bench=(etcd-server iproute2 golang-go maven zookeeper libnghttp2-dev redis-tools python3 strace libsqlite3-dev
-  libfuse3-dev fuse3)
+  libfuse3-dev fuse3 python3-dev python3-venv)
 micro=(libbenchmark-dev)
 profile=(linux-perf python3)
 go=(golang-go ca-certificates)

@@ -14,7 +14,7 @@ tools/install_deps.sh build test clang lint
 added() { git diff --find-renames=40% --diff-filter=A --name-only "$base" -- "$@"; }
 
 python3 -m venv build/lint
-build/lint/bin/pip --quiet install clang-tidy==23.1.7 ruff==0.17.8 mypy==2.5.0
+build/lint/bin/pip --quiet install clang-tidy==23.1.7 ruff==0.17.8 mypy==2.5.0 nanobind==3.1.0
 
 # Reading the headers takes most of the time, so the files of a folder are checked as one. Each folder is one unit of
 # the build too, except for those whose files are programs.
@@ -29,12 +29,15 @@ tidy() {
     [[ $file != test/model/key.cc ]] || unit=$file  # it must be the first to include the core
     echo "#include \"$file\"" >>"$units/${unit//\//_}.cc"
   done
-  local lines
+  local lines python
+  python=$(build/lint/bin/python -c 'import nanobind, sysconfig
+print("-isystem", nanobind.include_dir(), "-isystem", sysconfig.get_path("include"))')
   lines=$(printf '{"name":"%s"},' "$@")
+  # shellcheck disable=SC2086  # several words
   find "$units" -maxdepth 1 -name '*.cc' -print0 |
     xargs -0 -P "$(nproc)" -I UNIT build/lint/bin/clang-tidy --quiet --header-filter='.*' \
       --line-filter="[${lines%,}]" --checks=-bugprone-suspicious-include UNIT \
-      -- -std=c++2b -I. "-I$units" "-DZRAFT_SOURCE_DIR=\"$PWD\"" '-DZRAFT_VERSION=""' -DFUSE_USE_VERSION=312 \
+      -- -std=c++2b -I. "-I$units" "-DZRAFT_SOURCE_DIR=\"$PWD\"" '-DZRAFT_VERSION=""' -DFUSE_USE_VERSION=312 $python \
       2> >(grep -v ' warnings\? generated' >&2)
 }
 
@@ -44,9 +47,9 @@ if ((${#files[@]})); then
   tidy "${files[@]}"
 fi
 
-mapfile -t files < <(added '*.py')
+mapfile -t files < <(added '*.py' '*.pyi')
 if ((${#files[@]})); then
   build/lint/bin/ruff check --line-length 120 "${files[@]}"
-  mapfile -t files < <(added '*.py' ':!test')
+  mapfile -t files < <(added '*.py' '*.pyi' ':!test')
   ((${#files[@]} == 0)) || build/lint/bin/mypy --strict --follow-imports=silent "${files[@]}"
 fi

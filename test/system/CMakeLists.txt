@@ -7,7 +7,7 @@ if(NOT TARGET zraft-cli)
   return()
 endif()
 set(names ports serving streams lock bad_input stopping stderr lost_disk log_damage read_only kill members moved
-  recover snapshot backup restore earlier_data session accounts examples sqlite jobs own_io c_client http
+  recover snapshot backup restore earlier_data session accounts examples sqlite jobs own_io c_client c_node http
   http_sessions dashboard monitoring prometheus tls etcd etcd_cluster etcd_flags etcd_users store demo operator)
 # Python loads the C library into its own process, and others measure memory: none of them goes with a sanitizer.
 if(NOT ZRAFT_SANITIZE)
@@ -55,3 +55,6 @@ add_executable(c_client ../c/c_client.c)
 set_target_properties(c_client PROPERTIES C_STANDARD 99 C_STANDARD_REQUIRED ON C_EXTENSIONS OFF)
 target_compile_definitions(c_client PRIVATE _POSIX_C_SOURCE=200809L)
 target_link_libraries(c_client PRIVATE zraft::c)
+add_executable(example_c_counter ${PROJECT_SOURCE_DIR}/examples/c_counter/main.c)
+set_target_properties(example_c_counter PROPERTIES C_STANDARD 99 C_STANDARD_REQUIRED ON C_EXTENSIONS OFF)
+target_link_libraries(example_c_counter PRIVATE zraft::c_node)

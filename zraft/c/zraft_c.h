@@ -41,11 +41,14 @@ zraft_bytes zraft_text(const char* text);
 // Result codes. The numbers never change; later versions may add others.
 typedef enum zraft_code {
   ZRAFT_OK = 0,
+  ZRAFT_NOT_LEADER = 1,               // not applied
   ZRAFT_TIMEOUT_UNKNOWN_OUTCOME = 2,  // a write was sent, but not answered: it may have been applied, or may still be
   ZRAFT_BUSY = 3,                     // not applied; retry later
   ZRAFT_TOO_LARGE = 4,
   ZRAFT_LOADING = 5,
   ZRAFT_SESSION_EXPIRED = 6,  // not applied; the session has ended, and its ephemeral keys are deleted
+  ZRAFT_PEERS_CHANGED = 10,   // the members are not those that a change expects
+  ZRAFT_ALREADY_PRESENT = 12,
   ZRAFT_ALL_FAILED = 13,      // not applied: no host answered
   ZRAFT_TIMEOUT = 15,         // not applied, or not read, before the timeout
   ZRAFT_NOT_FOUND = 16,       // the key or the group does not exist
@@ -56,7 +59,10 @@ typedef enum zraft_code {
   ZRAFT_CANCELLED = 21,  // cancelled by zraft_result_cancel; not applied, or not read
   ZRAFT_DENIED = 22,     // not applied, or not read; the roles of this client do not allow it
   ZRAFT_IO = 32,
-  ZRAFT_UNSUPPORTED = 35  // for example: the group is not a key-value store
+  ZRAFT_NO_SPACE = 33,
+  ZRAFT_CORRUPT = 34,
+  ZRAFT_UNSUPPORTED = 35,  // for example: the group is not a key-value store
+  ZRAFT_WRONG_OWNER = 36   // a directory or a peer belongs to another node or cluster
 } zraft_code;
 // Returns the name of a code, for example "timeout"; "unknown" for codes that this version does not define. The string
 // is static.

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See node_machine.h. A snapshot has the form of node::snapshot_of(), so members in C++ can share a group.
+#include "zraft/c/node_machine.h"
+
+#include <string>
+#include <utility>
+
+struct zraft_answer {
+  zraft::Bytes bytes;
+};
+
+void zraft_answer_append(zraft_answer* answer, zraft_bytes bytes) {
+  [&]() noexcept { answer->bytes.append(zraft::c::bytes_from_c(bytes)); }();
+}
+
+namespace zraft::c {
+namespace {
+
+constexpr std::size_t error_bytes_max = std::size_t{16} << 10;  // each status repeats the text
+
+// A program may return -1 or an errno. The peers would refuse a code that they do not know.
+template <class Function, class... Arguments>
+Result<Bytes> answer_of(const char* name, Function function, Arguments... arguments) {
+  zraft_answer answer;
+  const auto number = static_cast<int>(function(arguments..., &answer));
+  if (number == ZRAFT_OK) return std::move(answer.bytes);
+  const auto code = static_cast<Code>(number);
+  const bool is_known = static_cast<int>(code) == number && name_of(code) != "unknown";
+  if (answer.bytes.empty()) answer.bytes = std::string(name) + "() has returned the code " + std::to_string(number);
+  if (answer.bytes.size() > error_bytes_max) answer.bytes.replace(error_bytes_max, Bytes::npos, "...");
+  return fail(is_known ? code : Code::bad_request, std::move(answer.bytes));
+}
+
+class MachineInC final : public node::StateMachine {
+ public:
+  MachineInC(const zraft_backend& backend, void* machine) : backend_(backend), machine_(machine) {}
+  ~MachineInC() override {
+    if (backend_.destroy != nullptr) backend_.destroy(machine_);
+  }
+  MachineInC(const MachineInC&) = delete;
+  MachineInC& operator=(const MachineInC&) = delete;
+
+  node::Applied apply(const node::Command& command) override {
+    const zraft_command for_c{bytes_for_c(command.data), command.index.value, command.term.value, command.time.ns,
+                              command.program_version};
+    Result<Bytes> result = answer_of("apply", backend_.apply, machine_, &for_c);
+    return result ? node::Applied{std::move(*result)} : node::Applied{.result = {}, .failure = result.error()};
+  }
+
+  [[nodiscard]] Result<node::Queried> query(BytesView query) const override {
+    Result<Bytes> result = answer_of("query", backend_.query, machine_, bytes_for_c(query));
+    if (!result) return fail(Code::bad_request, std::move(result.error().text));  // other codes would be retried
+    return node::Queried{std::move(*result)};
+  }
+
+  Result<node::SnapshotTask> snapshot() override {
+    if (backend_.snapshot == nullptr) return StateMachine::snapshot();
+    Result<Bytes> state = answer_of("snapshot", backend_.snapshot, machine_);
+    if (!state) return fail(state);
+    return node::snapshot_of(std::move(*state));
+  }
+
+  Result<> restore(node::SnapshotReader& reader) override {
+    if (backend_.restore == nullptr) return StateMachine::restore(reader);
+    const Result<Bytes> state = node::state_of(reader);
+    if (!state) return fail(state);
+    const Result<Bytes> restored = answer_of("restore", backend_.restore, machine_, bytes_for_c(*state));
+    return restored ? Result<>() : fail(restored);
+  }
+
+  void after_batch_of_calls() noexcept override {
+    if (backend_.after_batch != nullptr) backend_.after_batch(machine_);
+  }
+
+ private:
+  const zraft_backend backend_;
+  void* const machine_;
+};
+
+// Why the backend cannot be used, or null.
+const char* flaw_of(const zraft_backend& backend) {
+  if (backend.size < sizeof backend) return "set its field size to sizeof(zraft_backend)";
+  if (backend.size > sizeof backend) return "the program was built for a later zraft: install that library";
+  if (backend.name == nullptr) return "give it a name";
+  if (!backend.create || !backend.apply || !backend.query) return "give it the functions create, apply and query";
+  if (!backend.snapshot != !backend.restore) return "give it both of the functions snapshot and restore, or neither";
+  return nullptr;
+}
+
+}  // namespace
+
+Result<host::Backends> backends_of(const zraft_backend* const* backends) {
+  host::Backends all;
+  for (; backends != nullptr && *backends != nullptr; ++backends) {
+    const char* flaw = flaw_of(**backends);
+    if (flaw == nullptr && all.contains((*backends)->name)) flaw = "give it a name that no other one has";
+    if (flaw != nullptr) {
+      return fail(Code::bad_request, "backends[" + std::to_string(all.size()) + "] is invalid: " + flaw);
+    }
+    all[(*backends)->name] = [backend = **backends](const node::MachinePlace& place) -> host::Factory::Made {
+      void* machine = nullptr;
+      const Result<Bytes> made = answer_of("create", backend.create, backend.user, place.group.c_str(), &machine);
+      if (!made) return fail(made);
+      return std::make_unique<MachineInC>(backend, machine);
+    };
+  }
+  return all;
+}
+
+}  // namespace zraft::c
