@@ -16,13 +16,14 @@ struct KeyAccess {
   bool is_write = false;  // false: the keys are only read
 };
 
-// The functions get bytes from clients, which may be invalid, and run on the loop of the node, so they must be quick.
-// If a function is missing or throws, the message needs the role for the whole group. An empty list means that the
-// message touches no key: then the role for any prefix is enough.
+// Functions that return the keys which a command or query touches. Their argument comes from a client and may be
+// invalid. They run on the node's event loop, so they must be quick. If a function is missing or throws, the client
+// needs the role for the whole group. An empty list means that no key is touched; a role for any prefix is then enough.
 struct KeyFinder {
   std::vector<KeyAccess> (*of_command)(BytesView command) = nullptr;  // for StateMachine::apply
   std::vector<KeyAccess> (*of_query)(BytesView query) = nullptr;      // for StateMachine::query
-  bool (*needs_admin)(BytesView command) = nullptr;  // true if the role `write` is not enough; missing: it always is
+  // Returns true if the command needs more than the role `write`. If null, `write` is always enough.
+  bool (*needs_admin)(BytesView command) = nullptr;
 };
 
 }  // namespace zraft

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The type of callbacks. It is std::move_only_function itself, so a program can use either name. libc++ lacks that
-// class, and gets a substitute with the part of its interface that callbacks need.
+// MoveOnlyFunction is the type of zraft's callbacks. It is an alias of std::move_only_function, so a program can use
+// either name. libc++ lacks that class, so there the name refers to a substitute with only the functions that callbacks
+// need.
 #pragma once
 
 #include <cstddef>

@@ -31,15 +31,16 @@ class ClientInside {
   ClientInside(ClientInside&&) = delete;
   ClientInside& operator=(ClientInside&&) = delete;
 
-  // Errors: a call that waits for the client's thread would never return. bad_request (this is that thread), stopped
-  // (this is a child of fork()).
+  // Checks that the caller may wait for the client's thread. Fails if the wait would never end.
+  // Errors: bad_request (the caller is the client's thread), stopped (this process is a child of fork()).
   [[nodiscard]] Result<> may_block() const;
-  [[nodiscard]] bool is_in_child() const;  // of fork()
-  // Wraps a Done that fulfils a future, so that a callback does not wait for ever for a request that it has begun.
+  [[nodiscard]] bool is_in_child() const;  // true if this process is a child of fork()
+  // Wraps a Done that fulfils a future. If a callback starts a request and waits for the future, it blocks the client's
+  // thread. The wrapper then ends the request at its timeout, so that the callback does not wait for ever.
   [[nodiscard]] Done for_future(Duration timeout, Done done);
-  // Runs `task` on the client's thread. Destroys it in a child of fork().
+  // Runs `task` on the client's thread. In a child of fork(), destroys the task without running it.
   void post(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task);
-  // The same, but waits until the task has run or was destroyed. On the client's thread, the task runs at once.
+  // Like post(), but waits until the task has run or was destroyed. On the client's thread, the task runs at once.
   void run(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task);
   // Sends a request to one host, without retries. Errors: timeout; all_failed (the host is unreachable, or the
   // connection broke).

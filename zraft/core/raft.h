@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // One member of a Raft group, without disk, network, clock or threads. Link zraft::core; this header needs C++17.
-// docs/core.md is the guide. After any calls, and when Output::deadline has come, do this:
+// docs/core.md is the guide. Run this step after one or more calls to a Raft, and whenever Output::deadline passes:
 //
 //   Output output = raft->take(now);
 //   for (const Message& message : output.messages) send(message.address, message.bytes);
 //   for (const Write& write : output.writes) store(write);   // and call raft->stored() when it is durable
 //   for (const Task& task : output.tasks) perform(task);
 //
-// The three parts may run in any order, on other threads, and while the next outputs are taken. Whatever depends on a
-// write is held back until stored() reports it. Only the tasks must keep their order. One thread at a time may call
-// a Raft. No function blocks, calls back or throws, apart from std::bad_alloc.
+// You may handle messages, writes and tasks in any order, on other threads, and while you take further outputs. Only
+// the tasks must keep their order. The Raft holds back everything that depends on a write until you call stored() for
+// that write. Only one thread at a time may call a Raft. No function blocks, calls back or throws, apart from
+// std::bad_alloc.
 #pragma once
 
 #include <chrono>
@@ -25,16 +26,17 @@
 
 namespace zraft::core {
 
-using Time = std::chrono::steady_clock::time_point;  // one before an earlier one counts as the same
-using MemberId = std::uint64_t;                      // you choose it; not 0, and never that of a removed member
-using Index = std::uint64_t;                         // the place of an entry in the log
-using Request = std::uint64_t;                       // the number of a request, from 1, for the life of a Raft object
+// If you pass a time that goes backwards, the Raft keeps the latest time that it was given.
+using Time = std::chrono::steady_clock::time_point;
+using MemberId = std::uint64_t;  // chosen by you; never 0, and never the id of a removed member
+using Index = std::uint64_t;     // the place of an entry in the log
+using Request = std::uint64_t;   // identifies a request within one Raft object; starts at 1
 
 // The kinds of errors. A request that has failed had no effect, except with unknown_outcome.
 enum class Code : std::uint8_t {
   ok = 0,
   not_leader = 1,       // ask Status::leader
-  unknown_outcome = 2,  // it may have taken effect, or still do so
+  unknown_outcome = 2,  // the request may have taken effect, or may still do so
   busy = 3,             // try again later
   too_large = 4,        // above a limit
   not_found = 16,       // nothing is stored yet
@@ -44,7 +46,7 @@ enum class Code : std::uint8_t {
   wrong_owner = 36,     // bytes of another member or group
 };
 
-// Why a call has failed. It has changed nothing then.
+// The reason why a call has failed. A failed call changes nothing.
 struct Error {
   Code code = Code::ok;   // for programs
   std::string text = {};  // what is wrong, and what to do
@@ -58,105 +60,125 @@ struct Member {
   enum class Role : std::uint8_t { voter, learner, future_voter };
   MemberId id = 0;           // not 0
   std::string address = {};  // up to 1,024 bytes that only your transport reads
-  Role role = Role::voter;   // in elections and majorities
+  Role role = Role::voter;   // decides whether the member counts in elections and majorities
 };
 
-// The settings of one member. All but the first two may differ between members, and between starts.
+// The settings of one member. All except `group` and `self` may differ between members, and between starts.
 struct Options {
-  std::uint64_t group = 0;   // not 0; the same at all members. Each group needs a new one, also if created again
-  MemberId self = 0;         // this member
-  std::string address = {};  // of this member, as in the list. The others also answer there if their list is older
-  // A follower that hears no leader for a random time between this and twice this starts an election.
+  // The group's id: not 0, and the same at all members. Use a new id for each group, even for one that is created
+  // again.
+  std::uint64_t group = 0;
+  MemberId self = 0;  // this member
+  // This member's address, as in the member list. Members with an outdated list also send their answers to this
+  // address.
+  std::string address = {};
+  // A follower starts an election if it hears from no leader for a random time of one to two election timeouts.
   std::chrono::milliseconds election_timeout{1000};
-  std::chrono::milliseconds heartbeat_interval{100};  // at most half of that
-  // A leader then serves read() without messages. The speeds of all clocks must agree within 10 %, also while a machine
-  // is suspended.
+  std::chrono::milliseconds heartbeat_interval{100};  // at most half of election_timeout
+  // If true, a leader serves read() without sending messages. The speeds of all clocks must then agree within 10 %,
+  // even while a machine is suspended.
   bool lease_reads = false;
-  std::size_t command_bytes_max = std::size_t{2} << 20;   // up to 64 MiB
-  std::size_t message_bytes = std::size_t{512} << 10;     // of the entries in one message; a single one may be larger
-  std::size_t log_bytes_max = std::size_t{1} << 30;       // the log is in memory; a full one needs a snapshot
-  std::size_t log_bytes_retained = std::size_t{8} << 20;  // kept before a snapshot, for members that lag a little
-  std::uint64_t seed = 0;                                 // give a random one if your Time begins anew with each start
+  std::size_t command_bytes_max = std::size_t{2} << 20;  // up to 64 MiB
+  // Limit for the entries in one message; a single entry may be larger.
+  std::size_t message_bytes = std::size_t{512} << 10;
+  // Limit for the log, which is in memory. A full log needs a snapshot.
+  std::size_t log_bytes_max = std::size_t{1} << 30;
+  // Size of the log that is kept before a snapshot, for members that lag a little.
+  std::size_t log_bytes_retained = std::size_t{8} << 20;
+  // Set a random seed if your clock restarts with each start of the program.
+  std::uint64_t seed = 0;
 };
 
-// For another member's receive(). It may be lost, delayed, repeated or overtaken.
+// A message to pass to another member's receive(). Your transport may lose, delay, duplicate or reorder messages.
 struct Message {
   MemberId to = 0;      // the receiver
-  std::string address;  // the same
+  std::string address;  // the receiver's address
   std::string bytes;    // with a version and checksums, but without protection against forgery
 };
 
-// Bytes to store. Keep each under its number, or append them to a file as they are. Stored writes are never changed:
-// a later one tells which entries are void. A number may come again after a crash, if that write was lost or torn.
+// Bytes to store. Store each write under its number, or append the writes to a file unchanged. A stored write is never
+// modified; instead, a later write marks entries as void. After a crash, the number of a lost or torn write may be used
+// again.
 struct Write {
-  std::uint64_t number = 0;  // rises; by one, except at a start
+  std::uint64_t number = 0;  // increases by one with each write, but may jump at a start
   std::string bytes;         // with their length, a version and checksums
-  // This write has all that the member needs. Begin a new file with it. When it is durable, and not before, delete all
-  // earlier writes. That happens at each start, and after each snapshot. No later write comes until it is reported.
+  // True if this write contains everything that the member needs. If you store writes in files, begin a new file with
+  // it. Delete all earlier writes once this write is durable, and not before. Such a write comes at each start and
+  // after each snapshot. No further write comes until you call stored() for this one.
   bool begins_anew = false;
-  Index snapshot = 0;  // if it begins anew: snapshots before this index may go too, once no given task needs them
+  // If begins_anew is set, you may also delete the snapshots before this index, once no task that you have taken needs
+  // them.
+  Index snapshot = 0;
 };
 
 // One step of your state machine, or the end of a request.
 struct Task {
   // What to do.
   enum class Kind : std::uint8_t {
-    apply,    // the committed command `data`
-    restore,  // replace the state by the snapshot `data`, as save_snapshot() has got it at some member
-    read,     // answer `request` from the state, which now has all that was committed before read() was called
+    apply,    // apply the committed command in `data`
+    restore,  // replace the state with `data`, a snapshot that some member has passed to save_snapshot()
+    read,     // answer `request` from the state, which now includes all commits from before the call of read()
     done,     // a change of members or a transfer is complete
     failed,   // `request` has failed with `code`, and `data` says why
   };
   Kind kind = Kind::apply;  // what to do
-  Code code = Code::ok;     // of `failed`
-  Request request = 0;      // that ends here. 0: a snapshot, or a command that this object has not proposed
-  Index index = 0;          // of the command or snapshot; it rises, with gaps. Otherwise: that of the state
-  std::uint64_t term = 0;   // of the command or snapshot
-  std::string_view data;    // valid as long as Output::memory
+  Code code = Code::ok;     // the error, if the kind is `failed`
+  // The request that this task ends. 0 for a snapshot, and for a command that this object has not proposed.
+  Request request = 0;
+  // The index of the command or snapshot; it increases, with gaps. For other kinds, the index that the state has
+  // reached.
+  Index index = 0;
+  std::uint64_t term = 0;  // of the command or snapshot
+  std::string_view data;   // valid as long as Output::memory
 };
 
-// The leader has dropped entries that this member lacks. Fetch what `state` names, if anything, under the same name,
-// and call install(). Offers repeat until then, so a failed attempt needs no report.
+// A snapshot that the leader offers because it has dropped entries that this member lacks. If `state` names files,
+// fetch them and store them under the same names. Then call install(). The leader repeats the offer until then, so you
+// need not report a failed attempt.
 struct Offer {
   MemberId from = 0;    // the leader
-  std::string address;  // the same
+  std::string address;  // the leader's address
   Index index = 0;      // the last entry that the snapshot covers
-  std::string state;    // as save_snapshot() has got it there
+  std::string state;    // the `state` that was passed to save_snapshot() at the leader
   std::string bytes;    // for install()
 };
 
-// All that is to be done since the last output.
+// The work that has accumulated since the previous take().
 struct Output {
-  std::vector<Message> messages;       // to send
-  std::vector<Write> writes;           // to store
-  std::vector<Task> tasks;             // to perform in this order, after those of earlier outputs
-  std::optional<Offer> offer;          // to fetch
-  std::vector<std::string> lines;      // for your log: elections, changes, and duties that you have missed
-  Time deadline;                       // for the next take(); it may be now
-  std::shared_ptr<const void> memory;  // of Task::data
+  std::vector<Message> messages;  // to send
+  std::vector<Write> writes;      // to store
+  std::vector<Task> tasks;        // to perform in this order, after those of earlier outputs
+  std::optional<Offer> offer;     // to fetch
+  // Lines for your program's log: elections, changes, and duties that your program has missed.
+  std::vector<std::string> lines;
+  Time deadline;                       // when to call take() again; may be now
+  std::shared_ptr<const void> memory;  // owns the bytes that Task::data refers to
 };
 
-// What a member knows. One that is cut off learns of changes late.
+// What a member knows. A member that is cut off from the others learns of changes late.
 struct Status {
   // What a leader knows of another member.
   struct Follower {
-    MemberId id = 0;              // as in the list
-    Index stored = 0;             // it has the leader's log up to here, durably. 0: it has not told this leader
+    MemberId id = 0;  // the follower's Member::id
+    // The follower has durably stored the leader's log up to this index. 0: it has not reported to this leader.
+    Index stored = 0;
     Index applied = 0;            // its Status::applied, as last reported
     bool votes = false;           // its Status::votes, as far as the leader knows
-    bool needs_snapshot = false;  // it was offered one, and has not installed it yet
-    std::optional<std::chrono::milliseconds> silence = {};  // since its last answer. Empty: this leader has got none
+    bool needs_snapshot = false;  // it was offered a snapshot, and has not installed it yet
+    // Time since the follower's last answer. Empty if it has not answered this leader.
+    std::optional<std::chrono::milliseconds> silence = {};
   };
 
-  std::uint64_t term = 0;     // the latest
-  MemberId leader = 0;        // 0: unknown
-  bool leads = false;         // it is the leader, and the commands of all earlier leaders have been given out as tasks
-  bool is_removed = false;    // from the group. It is silent then: stop it, and delete its writes
-  Index applied = 0;          // the tasks so far cover the log up to here
-  Index snapshot = 0;         // the end of the newest one
-  std::size_t log_bytes = 0;  // after that
-  bool votes = false;         // it is a voter, and has caught up after join() or a loss of writes
-  Index last = 0;             // the end of its log
+  std::uint64_t term = 0;  // the latest term that this member knows
+  MemberId leader = 0;     // 0: unknown
+  bool leads = false;      // this member leads, and take() has returned the commands of all earlier leaders as tasks
+  // This member was removed from the group and sends nothing more. Stop it, and delete its writes.
+  bool is_removed = false;
+  Index applied = 0;                     // the tasks so far cover the log up to here
+  Index snapshot = 0;                    // the last index that the newest snapshot covers
+  std::size_t log_bytes = 0;             // size of the log after the newest snapshot
+  bool votes = false;                    // this member is a voter, and has caught up after any join() or loss of writes
+  Index last = 0;                        // the last index in this member's log
   std::vector<Follower> followers = {};  // at the leader, all other members, sorted by id. Otherwise empty
 };
 
@@ -168,70 +190,77 @@ struct Started {
   Error error;                 // bad_request: invalid options or members
 };
 
-// Continues from all stored writes: one string for each file or each write, in any order. A write that a crash has torn
-// is ignored. The tasks begin with the newest snapshot, and repeat the commands after it. Errors: not_found (call one
-// of the next two functions), corrupt, unsupported, wrong_owner.
+// Restarts a member from all its stored writes. Pass one string for each file or each write, in any order. A write that
+// a crash has torn is ignored. The first task restores the newest snapshot, if there is one, and the following tasks
+// replay the later commands. Errors: not_found (call create() or join()), corrupt, unsupported, wrong_owner.
 [[nodiscard]] Started open(const Options& options, const std::vector<std::string>& stored, Time now);
-// Starts one of the first members of a new group, all of which get the same list. Never use it after a loss of data.
+// Starts one of the first members of a new group. Pass the same `members` to all of them. Never call create() for a
+// member that has lost its data; call join().
 [[nodiscard]] Started create(const Options& options, const std::vector<Member>& members, Time now);
-// Starts without data in a group that exists: a member that the leader adds, or one whose writes are lost. It votes
-// only when it has caught up.
+// Starts a member without data in an existing group: either a member that the leader adds, or one whose writes are
+// lost. The member votes only after it has caught up.
 [[nodiscard]] Started join(const Options& options, Time now);
 
 class Raft {
  public:
-  // It is as safe as a crash. Finish or drop the writes in progress before you open the member again.
+  // Destroying a Raft is safe at any time, just as a crash is. Finish or drop the writes in progress before you open
+  // the member again.
   virtual ~Raft() = default;
 
-  // Lets time pass, and returns what to do. Many calls may share one output, and so one write.
+  // Advances the time to `now`, and returns the work to do. You may make many calls before one take(); they then share
+  // one output and one write.
   [[nodiscard]] virtual Output take(Time now) = 0;
-  // Takes Message::bytes. Read the clock after they have arrived. Errors: corrupt, unsupported, wrong_owner.
+  // Processes the Message::bytes of another member. Read the clock for `now` after the bytes have arrived.
+  // Errors: corrupt, unsupported, wrong_owner.
   virtual Error receive(std::string_view bytes, Time now) = 0;
-  // Reports that this write survives a power failure. Writes may finish in any order. If one fails for good, destroy
-  // this object. Errors: bad_request (it was not given out).
+  // Reports that the write with this number is durable, so it survives a power failure. Writes may finish in any order.
+  // If a write fails permanently, destroy this object. Errors: bad_request (take() has not returned this write).
   virtual Error stored(std::uint64_t write) = 0;
 
-  // --- requests: each ends with exactly one Task. There are no timeouts, so it may wait for the next leader ---
+  // --- requests: each ends with exactly one Task. A request has no timeout, and may wait for the next leader ---
 
-  // Appends a command if this member is the leader. It is applied in this term, in the order of the calls, or never.
+  // Appends a command to the log if this member is the leader. The command is applied with the current term and in the
+  // order of the calls, or never.
   virtual Request propose(std::string_view command) = 0;
   // Asks for a linearizable read, at any member. Read the clock after the client's request has arrived.
   virtual Request read(Time now) = 0;
-  // Replaces the list of members, at the leader. Any number of voters may change at once (joint consensus). A new
-  // member begins as a learner or a future voter. A future voter that votes already stays a voter. It is done when a
-  // majority has confirmed the list, also if nothing has changed.
+  // Replaces the list of members; call it at the leader. Any number of voters may change at once (joint consensus). A
+  // new member must begin as a learner or a future voter. A voter that is listed as a future voter stays a voter. The
+  // request is done when a majority has confirmed the list, even if the list is unchanged.
   virtual Request change_members(const std::vector<Member>& wanted) = 0;
-  // Hands the leadership over to a voter. 0: to the most suitable one. It is done when that one was asked, and an
-  // election has begun. Another member may win that; see Status::leader.
+  // Transfers the leadership to the voter `to`. If `to` is 0, the leader chooses the voter. The request is done when
+  // that voter was asked to take over and an election has begun. Another member may win the election; see
+  // Status::leader.
   virtual Request transfer_leadership(MemberId to) = 0;
 
   // --- snapshots ---
 
-  static constexpr std::size_t state_bytes_max = std::size_t{32} << 10;  // of `state`
-  // Lets the log be dropped up to `index`. `state` is your state after exactly the tasks up to there. For a large one,
-  // it is the name of files that are durable already; see Write::snapshot for their end. One that is not after
-  // Status::snapshot is ignored. Errors: bad_request (the index is after Status::applied), too_large.
+  static constexpr std::size_t state_bytes_max = std::size_t{32} << 10;  // the maximum size of `state`
+  // Saves a snapshot, so that the log can be dropped up to `index`. `state` is your state after exactly the tasks up to
+  // `index`. If your state is large, write it to durable files first, and pass their name as `state`. Write::snapshot
+  // tells when you may delete the files. The call is ignored unless `index` is after Status::snapshot.
+  // Errors: bad_request (`index` is after Status::applied), too_large.
   virtual Error save_snapshot(Index index, std::string_view state) = 0;
-  // Takes the offered snapshot; files that it names must be durable here. A Task restores it later, unless the member
-  // has caught up meanwhile. Errors: those of receive().
+  // Installs the offered snapshot. Any files that Offer::state names must already be durable at this member. A later
+  // Task restores the snapshot, unless the member has caught up meanwhile. Errors: those of receive().
   virtual Error install(const Offer& offer) = 0;
 
   // Returns what this member knows.
   [[nodiscard]] virtual Status status() const = 0;
-  // Returns the newest list in its log, sorted by id. A change that is not committed may be undone.
+  // Returns the newest member list in this member's log, sorted by id. An uncommitted change may still be undone.
   [[nodiscard]] virtual std::vector<Member> members() const = 0;
 };
 
 // Your storage, for check_storage().
 struct Storage {
-  // Stores the write as your program does, and returns when it is durable. False: that has failed.
+  // Stores the write as your program does, and returns once it is durable. Returns false on failure.
   std::function<bool(const Write&)> store;
   // Closes and opens the storage, as after a restart, and returns what your program would pass to open().
   std::function<std::vector<std::string>()> reopen;
 };
-// Tests an empty storage: one member of a group runs on it through appends, truncations, snapshots, torn writes and
-// restarts. It cannot see a missing sync, or earlier writes that are deleted too early or never. Errors: corrupt (the
-// text names the step and the write), bad_request.
+// Tests your storage, which must be empty. Runs one member of a group on it through appends, truncations, snapshots,
+// torn writes and restarts. The test cannot detect a missing sync, or old writes that are deleted too early or never.
+// Errors: corrupt (the text names the step and the write), bad_request.
 [[nodiscard]] Error check_storage(const Storage& storage);
 
 }  // namespace zraft::core

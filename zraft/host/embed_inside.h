@@ -31,18 +31,19 @@ class HostInside {
 
   // The certificates of this host, for other servers and clients in the process. Null: no TLS.
   [[nodiscard]] const std::shared_ptr<net::TlsContext>& tls() const;
-  // For the clients in this process: they call the host through the port, and reach other hosts with these settings.
+  // Clients in this process call this host through port(), and connect to other hosts with network_settings().
   [[nodiscard]] const std::shared_ptr<LocalPort>& port() const;
   [[nodiscard]] net::NetworkSettings network_settings() const;
   // Runs `task` on the loop of the first shard. Discards it if the host stops first.
   void post(MoveOnlyFunction<void(Host&)> task);
-  void set_page(net::PlainPage page);  // on the port of this host; see net/tcp_network.h
+  void set_page(net::PlainPage page);  // sets the page that this host's port serves; see net/tcp_network.h
   // Serves a request as if it came from a client. `done` runs on the loop of any shard, or is discarded if the host
   // stops first. Requests may overtake each other. Requires: this is not a child of fork().
   void submit(net::RequestBody body, Duration timeout, MoveOnlyFunction<void(net::Reply)> done);
-  // The same, but blocks until it is answered. Error: stopped.
+  // Like submit(), but blocks until the request is answered. Errors: stopped.
   [[nodiscard]] net::Reply call(net::RequestBody body, Duration timeout);
-  // Lets any thread report the outcome of a request that Host::authorise has allowed. Null stays null.
+  // Wraps `audited` so that any thread may call it. `audited` reports the outcome of a request that Host::authorise has
+  // allowed. Returns null if `audited` is null.
   [[nodiscard]] MoveOnlyFunction<void(const Error&)> from_any_thread(MoveOnlyFunction<void(const Error&)> audited);
 
  protected:

@@ -14,13 +14,13 @@
 namespace zraft::host {
 
 struct GroupView {
-  // Of the member in this process.
+  // The state of the member in this process.
   enum class State : std::uint8_t {
     absent,     // this node has no member of the group yet
-    runs,       // as a leader, a follower or a learner
-    failed,     // it has stopped or cannot start: see `failure`. It may run again
-    removed,    // from the group. Its data remains until it is destroyed
-    destroyed,  // with its data, alone or as the end of the whole group
+    runs,       // the member runs as a leader, a follower or a learner
+    failed,     // the member has stopped or cannot start (see `failure`); it may run again later
+    removed,    // the member was removed from the group; its data remains until it is destroyed
+    destroyed,  // the member and its data were deleted, either alone or with the whole group
     stopped,    // the node or the handle has ended; no view follows
   };
   // A member of the group.
@@ -28,8 +28,8 @@ struct GroupView {
     std::string peer = {};  // "name@host:port"
     bool is_voter = false;  // false: a learner
     std::string note = {};  // see MemberChange::notes
-    // Only the leader knows this. The member has been silent for an election timeout, or takes longer than that to
-    // catch up with its log or its state machine.
+    // True if the member has been silent for an election timeout, or if its log or its state machine needs longer than
+    // an election timeout to catch up. Only the leader's view has this information.
     bool is_lagging = false;
     friend bool operator==(const Member&, const Member&) = default;
   };
@@ -37,12 +37,12 @@ struct GroupView {
   State state = State::absent;  // of the member in this process
   // This member is the leader of `term`, and has applied all commands of earlier leaders.
   bool leads = false;
-  raft::Term term = {};     // the latest that this member knows
+  raft::Term term = {};     // the latest term that this member knows
   std::string leader = {};  // "name@host:port"; empty: unknown
   std::string self = {};    // this member, in the same form
-  // As the newest entry of this member's log has them. A change that is not committed yet may be undone.
+  // The members according to the newest entry in this member's log. An uncommitted change may still be undone.
   std::vector<Member> members = {};
-  Error failure = {};                 // in the state `failed`
+  Error failure = {};                 // the reason, if the state is `failed`
   std::uint32_t program_version = 0;  // see LocalMember::program_version()
   raft::GroupId group_id = {};        // changes if the group is created again, restored or recovered
 

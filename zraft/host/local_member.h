@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A handle for the member of one group in this process. Get it from Node::member() (embed.h). docs/local_member.md is
-// the guide. It can be made before the group exists here, and stays valid when the member starts again. While the
-// member has failed, requests that do not need it go to the other members.
+// the guide. You can create the handle before the group exists on this node, and it stays valid when the member
+// restarts. While the member is in the state `failed`, requests that do not need the local member go to the other
+// members.
 //
-// All functions are thread-safe, and only wait_for() and the destructor block. Each `done` runs exactly once, and never
-// inside the call; it may be null. The callbacks of a handle run one at a time, on threads that the handles of a node
-// share. A callback may call the handle, and destroy the handle or the node. Blocking calls fail there with
-// bad_request, and Node::stop() only ends Node::wait(). If a callback throws, the log of the node has the error.
-// If it blocks for two seconds, the log has an error too, and the later `done` callbacks run beside it, in any order:
-// it may be waiting for one of them.
+// All functions are thread-safe, and only wait_for() and the destructor block. Each `done` callback runs exactly once,
+// and never inside the call that takes it. `done` may be null. The callbacks of a handle run one at a time, on threads
+// that all handles of the node share. A callback may call the handle, and may destroy the handle or the node. Inside a
+// callback, blocking calls fail with bad_request, and Node::stop() only makes Node::wait() return. If a callback
+// throws, the node logs the error. If a callback blocks for two seconds, the node also logs an error. Later `done`
+// callbacks then run concurrently with it, in any order, because it may be waiting for one of them.
 //
-// The handle and the node may be destroyed in either order. When the node stops, requests in progress end as in the
-// destructor, and later ones with `stopped`. In a child of fork(), `done` gets `stopped` inside the call.
+// The handle and the node may be destroyed in either order. When the node stops, requests in progress end as described
+// at ~LocalMember(), and later requests end with `stopped`. In a child of fork(), `done` gets `stopped` inside the
+// call.
 #pragma once
 
 #include <cstddef>
@@ -39,17 +41,20 @@ class MemberHub;
 
 // The result of a command.
 struct Proposed {
-  Bytes result;  // of the state machine
-  // Of the entry that has applied the command. In a group before version 11, a retry can make it that of a later entry.
+  Bytes result;  // what the state machine has returned
+  // The index of the log entry that applied the command. If the group's version is below 11 and the command was
+  // retried, this can be the index of a later entry.
   raft::Index index;
 };
 
-// Each may be null. Set `on_change`; the other three are older forms that follow from it (docs/older_forms.md).
+// Each callback may be null. New programs set only `on_change`. The other three are older forms, which report changes
+// of the same view (docs/older_forms.md).
 struct MemberCallbacks {
   std::function<void(raft::Term)> on_leadership_start = {};  // GroupView::leads has become true
-  std::function<void(raft::Term)> on_leadership_end = {};    // and false again
+  std::function<void(raft::Term)> on_leadership_end = {};    // GroupView::leads has become false again
   std::function<void(const Error&)> on_failed = {};          // a new GroupView::failure
-  // Gets the view when the handle is made, and then each later one, in order. The last one has the state `stopped`.
+  // Called with the current view when the handle is created, and then with each later view, in order. The last view has
+  // the state `stopped`.
   std::function<void(const GroupView&)> on_change = {};
 };
 
@@ -64,31 +69,35 @@ class LocalMember {
   static constexpr std::size_t requests_max = 100'000;
   static constexpr std::size_t bytes_max = std::size_t{64} << 20;  // of all commands
 
-  // Proposals that may have been applied end with timeout_unknown_outcome, and all other requests with `stopped`. Waits
-  // for the callbacks: none starts after this has returned.
+  // Ends the requests in progress: proposals that may have been applied end with timeout_unknown_outcome, and all other
+  // requests with `stopped`. Waits for the callbacks. No callback starts after the destructor has returned.
   ~LocalMember();
   LocalMember(const LocalMember&) = delete;
   LocalMember& operator=(const LocalMember&) = delete;
 
-  // Returns at once what this member knows of its group. It may be newer than the last call of `on_change`.
+  // Returns what this member knows of its group, without blocking. The view may be newer than the last one that
+  // `on_change` has received.
   [[nodiscard]] GroupView view() const;
 
   // --- writes and reads ---
 
   // Sends a command to the leader, wherever it is, and retries until the timeout. The group applies it at most once.
   // Commands take effect in the order of the calls or not at all, and their callbacks run in that order. So a timeout
-  // is told after earlier results. Later commands go on after an error; after a refusal they are sent again.
-  // This member may apply the command after `done` has run.
-  // Errors: timeout_unknown_outcome (it may have been applied, or still be, but not after a later one). All others mean
-  // that it is not applied: timeout, busy, too_large, not_found (no such group here), those of StateMachine::admit, ...
-  // One exception: a command whose answer has 64 MiB or more is applied, and gets too_large with a text that says so.
+  // is reported only after the results of earlier commands. An error of one command does not stop later commands. If
+  // the group refuses a command, the handle sends the later ones again. The local member may apply the command after
+  // `done` has run.
+  // Errors: timeout_unknown_outcome (the command may have been applied, or may still be, but never after a later
+  // command). All other errors mean that the command is not applied: timeout, busy, too_large, not_found (no such group
+  // here), the errors of StateMachine::admit, ...
+  // One exception: if the answer has 64 MiB or more, the command is applied but can get too_large. The text says so.
   void propose(Bytes command, Duration timeout, Done<Proposed> done);
 
-  // For a command that this member has decided on as the leader in the view `seen`. It enters the log only in that term
-  // of that group, and is never forwarded or retried. So it takes effect before any command of a later leader, or not
-  // at all. Such commands keep their order, but may overtake those of propose() that have no result yet. `context` may
-  // be null; apply() of this member gets it (Command::context), and any thread may release it. The callback runs in the
-  // order of all proposals. Errors: not_leader (not applied), and those of propose().
+  // Proposes a command that is valid only while this member is the leader that the view `seen` shows. The command
+  // enters the log only in that term of that group, and is never forwarded or retried. So it takes effect before any
+  // command of a later leader, or not at all. Such commands keep their order among themselves, but may overtake
+  // commands of propose() that have no result yet. This member's apply() gets `context` as Command::context. `context`
+  // may be null, and any thread may release it. The callbacks of propose() and propose_in_term() together run in the
+  // order of the calls. Errors: not_leader (the command is not applied), and the errors of propose().
   void propose_in_term(const GroupView& seen, Bytes command, std::shared_ptr<void> context, Duration timeout,
                        Done<Proposed> done);
 
@@ -96,31 +105,35 @@ class LocalMember {
   // before the call. Errors: timeout, not_found, those of the state machine, ...
   void query(Bytes query, Duration timeout, Done<Bytes> done);
 
-  // Gives an index when this member, leader or not, has applied every command that was acknowledged before the call.
-  // The program can then read its own state. Waits while there is no leader. Errors: timeout, not_found (the group has
-  // no member here), stopped (the member has failed).
+  // Waits until this member, leader or not, has applied every command that was acknowledged before the call. Then
+  // passes a log index to `done`, and the program can read its own state. Keeps waiting while there is no leader.
+  // Errors: timeout, not_found (the group has no member here), stopped (the member has failed).
   void read_barrier(Duration timeout, Done<raft::Index> done);
 
   // --- administration; after `timeout` or `stopped`, a change may still complete ---
 
-  // Says which group this program wants; call it at every start. The name may be left out. The nodes form the group, or
-  // this node joins it, also after it has lost its disk. Ends when the group has a leader, and this node has its member
-  // if the group lists one. After a timeout, the node goes on trying. Errors: those of Client::ensure_group(), and at
-  // the timeout not_found: an operator has removed or destroyed the member, or the group before this process started.
+  // Makes sure that the group exists; call it at every start. The group's name may be left empty. Either the nodes form
+  // the group, or this node joins the existing group, even after it has lost its disk. The request ends when the group
+  // has a leader and, if the group lists a member on this node, that member exists. After a timeout, the node keeps
+  // trying. Errors: the errors of Client::ensure_group(); not_found, at the timeout, if an operator has removed or
+  // destroyed the member, or had destroyed the group before this process started.
   void ensure_group(client::NewGroup group, Duration timeout, Done<void> done);
-  // See Client (client/client.h) for these two. The name of the group may be left out. A node without a member finds
-  // the group through MemberChange::present, so it can add itself.
-  void change_members(client::MemberChange change, Duration timeout, Done<void> done);   // and their notes
+  // Client (client/client.h) describes the next two functions. The group's name may be left empty. A node that has no
+  // member finds the group through MemberChange::present, so it can add itself.
+  void change_members(client::MemberChange change, Duration timeout, Done<void> done);   // also sets notes
   void transfer_leadership(std::string peer, Duration timeout, Done<std::string> done);  // gives the new leader
-  // Stops the member in this process and deletes its data. A node whose member was removed needs that before it can
-  // join again. Errors: not_found (it has none), conflict (the group has no majority without this member).
+  // Stops the member in this process and deletes its data. A node whose member was removed must call this before it can
+  // join again. Errors: not_found (this node has no member of the group), conflict (the group has no majority without
+  // this member).
   void destroy_member(Duration timeout, Done<void> done);
-  // The same, even if that loses acknowledged writes or the majority. Each node calls it to delete a whole group.
+  // Like destroy_member(), but proceeds even if the group loses acknowledged writes or its majority. To delete a whole
+  // group, call this on every node.
   void destroy_member_by_force(Duration timeout, Done<void> done);
-  // Lets this member write a snapshot, and ends when that is durable. Errors: those of the state machine and the disk.
+  // Makes this member write a snapshot, and ends when the snapshot is durable. Errors: those of the state machine and
+  // the disk.
   void take_snapshot(Duration timeout, Done<void> done);
 
-  // Gives all figures of this member, also if it has failed. Errors: not_found.
+  // Gives the status of this member, even if the member has failed. Errors: not_found.
   void status(Done<net::PeerStatus> done);
   // An older form of Node::metrics(), for a node with one group. Errors: not_found.
   void metrics(Done<std::string> done);
@@ -128,8 +141,9 @@ class LocalMember {
   // Returns the Options::program_version that the group has reached, as far as this member knows. All members
   // understand the commands of this version.
   [[nodiscard]] std::uint32_t program_version() const;
-  // Raises the versions of the group, zraft's and the program's, to the latest that all members support. Gives
-  // program_version() when this member has applied that. Errors: those of Client::upgrade_group() and read_barrier().
+  // Raises the group's zraft version and its program version to the latest that all members support. Gives
+  // program_version() once this member has applied the upgrade. Errors: those of Client::upgrade_group() and
+  // read_barrier().
   void upgrade(Duration timeout, Done<std::uint32_t> done);
 
   // Makes one of the requests above, and blocks until it has ended. Errors: those of the request; bad_request (the

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Lets a group go on whose majority is lost for good, from the data of one member. Writes that this member lacks are
-// lost, also acknowledged ones, and all sessions end. `zraft recover` does the same from the command line.
+// Recovers a group that has permanently lost its majority, from the data of one surviving member. Writes that this
+// member lacks are lost, even acknowledged ones, and all sessions end. `zraft recover` does the same from the command
+// line.
 //
 // 1. Stop all remaining nodes. Call inspect_member() at each, and choose the one with the latest last entry.
 // 2. Call recover_group() there, once, and start its node. It is the only member of the group.
 // 3. Add other members (LocalMember::change_members), on empty data directories.
 //
-// Both functions block, and need the directories of a node that does not run. Errors: busy (it runs), not_found (it has
-// no member of the group), bad_request (the member was removed, or has no data yet), corrupt, io.
+// The functions block, and work on the directories of a stopped node. Errors: busy (the node is running), not_found
+// (the node has no member of the group), bad_request (the member was removed, or has no data yet), corrupt, io.
 #pragma once
 
 #include <string>
@@ -23,19 +24,21 @@ namespace zraft::host {
 // The data of a member.
 struct MemberData {
   std::string peer = {};  // "name@host:port"
-  // Of the last entry of its log. The later one has the higher term, or with equal terms the higher index.
+  // The term and index of the last entry in the member's log. To find the later of two entries, compare the terms
+  // first, and then the indexes.
   raft::Term term = {};
   raft::Index index = {};
-  std::vector<std::string> members = {};  // of the group, as this member knew them
+  std::vector<std::string> members = {};  // the group's members, as this member last knew them
 };
 
-// Changes nothing.
+// Reads the data of this node's member of the group, without changing it.
 [[nodiscard]] Result<MemberData> inspect_member(const EmbedOptions& node, const std::string& group);
-// Returns the data as it was before. After an error nothing has changed, except after timeout_unknown_outcome. It asks
-// the other members first, with the certificates of the node. Errors: conflict (those that answer have a leader or a
-// newer copy, or are a majority together with this one).
+// Makes this node's member the only member of the group, and returns its data from before the recovery. First asks the
+// other members for their state, using the node's certificates. After an error nothing has changed, unless the error is
+// timeout_unknown_outcome. Errors: conflict (the members that answer have a leader or a newer copy, or form a majority
+// together with this member).
 [[nodiscard]] Result<MemberData> recover_group(const EmbedOptions& node, const std::string& group);
-// The same without asking.
+// Like recover_group(), but does not ask the other members first.
 [[nodiscard]] Result<MemberData> recover_group_by_force(const EmbedOptions& node, const std::string& group);
 
 }  // namespace zraft::host

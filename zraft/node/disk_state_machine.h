@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The interface of a replicated state machine that keeps its state on disk, such as a database. The functions that
-// keep data safe are pure virtual, and zraft checks what the machine stores for it. docs/disk_state_machine.md is the
-// guide.
+// The interface of a replicated state machine that keeps its state on disk, such as a database. The functions that keep
+// data safe are pure virtual. With its state, the machine stores a bookmark: bytes in which zraft records how far the
+// log is applied. zraft checks the stored bookmark. docs/disk_state_machine.md is the guide.
 //
 //   open, bookmark, then any of:   apply or expire ... commit   |   query   |   sync   |   snapshot   |   restore
 //
-// Only one function runs at a time, off the loop, and not always on the same thread; admit() may run beside them. Like
-// a StateMachine, the machine must be deterministic. An error or an exception of any function but admit(), query() and
-// snapshot() stops this member, as Applied::failure does.
+// Only one function runs at a time, except that admit() may run concurrently with the others. The calls run outside the
+// event loop, and not always on the same thread. Like a StateMachine, the machine must be deterministic. If any
+// function other than admit(), query() and snapshot() fails or throws, this member stops, as with Applied::failure.
 #pragma once
 
 #include "zraft/node/state_machine.h"
@@ -29,14 +29,14 @@ class DiskStateMachine {
   // Applies a command of a batch. Later commands of the batch see its effects. A crash before commit() loses them.
   virtual Applied apply(const Command& command) = 0;
 
-  // A session has ended: removes the data that belongs to it (Command::is_ephemeral). It is part of a batch, like a
-  // command. A machine without such data returns {}.
+  // Called when a session has ended. Removes the data that belongs to the session (Command::is_ephemeral). The call is
+  // part of a batch, like a command. A machine without such data returns {}.
   virtual Applied expire(raft::Index index, SessionId session) = 0;
 
-  // Ends a batch, which may have no commands. Stores its effects and `bookmark` atomically: after a crash or a power
-  // failure, the state is that after one of the commits, with the bookmark of that commit. No sync is needed, because
-  // zraft applies lost batches again. The bookmark is binary, and has the position in the log and what has lately
-  // changed of the sessions.
+  // Ends a batch, which may have no commands. Stores the batch's effects and `bookmark` atomically: after a crash or a
+  // power failure, the state and the bookmark must both come from the same commit. No sync is needed, because zraft
+  // applies lost batches again. The bookmark is binary. It contains the position in the log and the recent changes to
+  // the sessions.
   virtual Result<> commit(BytesView bookmark) = 0;
 
   // Makes all commits durable. Then zraft drops the log that they cover.
@@ -45,26 +45,26 @@ class DiskStateMachine {
   // Reads the state after the last commit, without changing it. Errors: bad_request (an invalid query).
   [[nodiscard]] virtual Result<Queried> query(BytesView query) const = 0;
 
-  // Captures the state after the last commit, with its bookmark, and returns a task that writes it. Further batches are
-  // applied while the task runs on another thread, and must not reach the snapshot. Called only if another member, a
-  // backup or an operator needs a snapshot. After an error, it is retried later. The machine outlives the task, also
-  // if its member is destroyed.
+  // Captures the state after the last commit, with its bookmark, and returns a task that writes the snapshot. The task
+  // runs on another thread while further batches are applied; their effects must not appear in the snapshot. Called
+  // only when a snapshot is needed, for example by another member, a backup or an operator. After an error, zraft calls
+  // it again later. The machine outlives the task, even if its member is destroyed.
   virtual Result<SnapshotTask> snapshot() = 0;
 
-  // Replaces the whole state, with its bookmark, by that of a snapshot. It need not be atomic or durable: after a
-  // crash, zraft calls open(), which must then succeed, and restores the snapshot again.
+  // Replaces the whole state and its bookmark with the contents of a snapshot. The replacement need not be atomic or
+  // durable. After a crash, zraft calls open(), which must succeed, and then restores the snapshot again.
   virtual Result<> restore(SnapshotReader& reader) = 0;
 
   // --- optional ---
 
-  // See StateMachine for all three.
+  // StateMachine describes the next three functions.
   [[nodiscard]] virtual Result<> admit(BytesView /*command*/) const { return {}; }
   [[nodiscard]] virtual KeyFinder key_finder() const noexcept { return {}; }
-  // Also called within a batch. It then includes the commands that are not committed yet.
+  // state_digest() is also called within a batch. The digest must then include the commands applied since commit().
   [[nodiscard]] virtual std::uint64_t state_digest() const { return 0; }
 };
 
-// For host::Factory: lets a DiskStateMachine take the place of a StateMachine. Null stays null.
+// Wraps a DiskStateMachine as a StateMachine, for host::Factory. Returns null if `machine` is null.
 [[nodiscard]] std::unique_ptr<StateMachine> as_state_machine(std::unique_ptr<DiskStateMachine> machine);
 
 }  // namespace zraft::node

@@ -16,7 +16,8 @@
 
 namespace zraft::node {
 
-// Data of the session layer that a state machine with its own storage must keep. No `value`: the `key` is deleted.
+// A record of the session layer, which a state machine with its own storage must keep. A record without a `value`
+// deletes the `key`.
 struct SessionRecord {
   Bytes key;
   std::optional<Bytes> value;
@@ -27,13 +28,13 @@ class OwnStorage : public StoreFunctions {
  public:
   // True if the machine keeps its state on disk, and so implements the functions below.
   [[nodiscard]] virtual bool is_on_disk() const { return false; }
-  // Returns the last entry up to which all effects are durable. These entries are not applied again. Called before
-  // anything is applied, and before and after each restore().
+  // Returns the index up to which the effects of all entries are durable. zraft does not apply those entries again.
+  // Called before anything is applied, and before and after each restore().
   [[nodiscard]] virtual raft::Index durable() const;
-  // Called at the end of every entry of the log, even if apply() and expire() were not called for it. Their effects,
-  // the records in `aside`, and the index must become durable atomically: after a crash, all of them are there or none.
-  // No query runs between apply() and this call. An error is a failure, like Applied::failure. If durable() is 0, the
-  // first call may have the index 0 and no records.
+  // Called at the end of every log entry, even if apply() and expire() were not called for it. The entry's effects, the
+  // records in `aside` and the index must become durable atomically: a crash keeps all of them or none. No query runs
+  // between apply() and this call. An error stops the member, like Applied::failure. If durable() is 0, the first call
+  // may have the index 0 and no records.
   virtual Result<> commit(raft::Index index, const std::vector<SessionRecord>& aside);
   // Calls `show` for each session record that was not deleted, sorted by key. Called once, after durable(). Snapshots
   // contain the session records, so restore() replaces them too. Errors: those of the disk.
