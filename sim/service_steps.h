@@ -5,8 +5,8 @@
 // would stop it. After each step the laws of service_cluster.h demand service. Some steps have a law of their own:
 //   I21 members can be replaced while a minority has faults
 //   I71 at ten times the capacity of the machines, 0.8 of it succeeds, and all is normal a second after the load
-//   I74 a leader whose disk pauses stays, if the other voters are no quorum
-//   I75 links that are long and slow cause no election, whatever is sent, and no write is sent twice
+//   I74 in a group of one or two voters, a leader whose disk pauses stays the leader
+//   I75 large writes that saturate long and slow links cause no election, and no write is sent twice
 #pragma once
 
 #include <cstdint>

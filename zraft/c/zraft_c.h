@@ -114,7 +114,8 @@ bool zraft_result_more(const zraft_result* result);
 // A client of one group.
 typedef struct zraft_client zraft_client;
 // Creates a client and returns at once. It connects when the first call needs a host.
-//   hosts    "host:port,host:port,..."; one running host is enough, the client learns the others from it
+//   hosts    "host:port,host:port,..."; one running host is enough if it has a member of the group; the client
+//            learns the others from it
 //   group    the name of the group
 // Returns NULL on failure: ZRAFT_BAD_REQUEST for invalid arguments, or ZRAFT_IO.
 zraft_client* zraft_client_connect(const char* hosts, const char* group, zraft_result* result);

@@ -46,7 +46,7 @@ struct KeyEvent {
   enum class What : std::uint8_t {
     begun,    // first event: every later change is reported. To know the initial state, read it now
     put,      // a key was written: `key`, `value`, `version`, `owner` (the session that owns the key, or 0)
-    deleted,  // a key was deleted: `key`, `version`; `expired`: because the session that owned it ended
+    deleted,  // a key was deleted: `key`, `version`; `expired`: because the session or lease that owned it ended
     ended,    // last event: `error` gives the reason. After `compacted`, changes may be missing: read, and watch again
   };
   What what = What::begun;

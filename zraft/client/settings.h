@@ -22,7 +22,8 @@ namespace zraft::client {
 class LocalNode;
 
 struct Settings {
-  std::vector<std::string> hosts = {};  // "host:port"; one running host is enough, the client learns the others from it
+  // One running host is enough if it has a member of the group; the client learns the others from it.
+  std::vector<std::string> hosts = {};  // "host:port"
   std::string group = "kv";             // name of the group
   std::string name = "client";          // appears in the logs of the hosts
   net::TlsFiles tls = {};               // needed if the hosts use TLS

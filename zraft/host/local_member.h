@@ -64,10 +64,11 @@ class LocalMember {
   template <class T>
   using Done = MoveOnlyFunction<void(Result<T>)>;
 
-  // Limits of the requests whose callback has not started. A request beyond them gets `busy`, ahead of earlier ones.
-  // So does a proposal while the group is overloaded (docs/sessions.md).
+  // Limits of the requests whose callback has not started yet. A request that exceeds them gets `busy`, ahead of the
+  // results of earlier requests. A proposal can also get `busy` while the group is overloaded (docs/sessions.md).
   static constexpr std::size_t requests_max = 100'000;
-  static constexpr std::size_t bytes_max = std::size_t{64} << 20;  // of all commands
+  // Of all commands and queries; a single one may be larger.
+  static constexpr std::size_t bytes_max = std::size_t{64} << 20;
 
   // Ends the requests in progress: proposals that may have been applied end with timeout_unknown_outcome, and all other
   // requests with `stopped`. Waits for the callbacks. No callback starts after the destructor has returned.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The options of a host, and the state machines that it can run. docs/zraftd.md explains most of them.
+// The options of a host, and the state machines that it can run. The comments in this header are the description of the
+// options. server/zraftd.toml has the settings of the server.
 #pragma once
 
 #include <atomic>
@@ -97,7 +98,8 @@ struct MemberEvent {
 struct Options {
   std::string name = {};    // name of this host in "name@host:port"; cannot be changed once the data directory exists
   std::string listen = {};  // "host:port", for connections from other hosts and clients
-  // Name of the cluster, 1 to 64 of the same characters. Hosts of different clusters refuse each other. Empty: any.
+  // Name of the cluster, 1 to 64 of the characters "a-z A-Z 0-9 . _ -". Hosts of different clusters refuse each other.
+  // Empty: any.
   std::string cluster = {};
   Duration election_timeout = Duration::milliseconds(300);  // the minimum; the timeouts are random, up to twice this
   Duration heartbeat_interval{};                            // 0: a fifth of election_timeout
@@ -142,8 +144,9 @@ struct Options {
   // Maximum size of the send queue of a connection. Above it, the connection of a client is closed, and messages to
   // another host are dropped and sent again later.
   std::size_t link_queue_bytes_max = std::size_t{64} << 20;
-  raft::ReplicationLimits replication = {};             // limits of the entries in flight to each member
-  Duration slow_request = Duration::milliseconds(500);  // requests that take longer are logged; 0: none
+  raft::ReplicationLimits replication = {};  // limits of the entries in flight to each member
+  // Requests that take longer are logged, but at most one a second for each shard. 0: none.
+  Duration slow_request = Duration::milliseconds(500);
   Audit audit = Audit::admin;  // requests that are logged with the name of the client; needs TLS
   // Idle time after which a group stops its heartbeats, until its next request. Hosts then monitor each other once for
   // all groups. 0: twice election_timeout; negative: never.
@@ -160,9 +163,10 @@ struct Options {
   // Number of entries after which members compare their states. Must be the same on all hosts. 0: 4,096. For tests.
   std::uint64_t entries_compared = 0;
   std::uint16_t version = 0;  // the latest version that this host supports. 0: that of this build. For tests
-  std::uint64_t seed = 1;     // of all random numbers
-  // Allows reads by lease while this host leads. They rely on clocks that run at nearly the same speed. The hosts of a
-  // group may differ.
+  std::uint64_t seed = 1;     // of all random numbers. A Node ignores it, and takes a seed from the system
+  // Allows reads by lease while this host leads, and grants leases while it follows. Leases rely on clocks that run at
+  // nearly the same speed. The hosts of a group may differ, but a leader has a lease only if this option is set on its
+  // own host and on enough others to form a majority.
   bool lease_reads = false;
   bool check_laws = false;  // checks the invariants of Raft after each step, for tests
 

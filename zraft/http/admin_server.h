@@ -6,7 +6,7 @@
 //
 //   /livez     200: the node answers                /metrics   Prometheus
 //   /readyz    200: it has groups, with leaders     /status    JSON
-//   /version                                        /cluster   all members of all groups, as JSON
+//   /version                                        /cluster   members on this node and its peers, as JSON
 //   /log       newest log lines, as JSON            /v1/...    key_value_api.h, session_api.h, member_api.h
 //   /why       changes of the leader, as JSON       /          the dashboard
 //

@@ -221,7 +221,7 @@ struct PutEvent {
   friend bool operator==(const PutEvent&, const PutEvent&) = default;
 };
 // A key was deleted. `version` is that of the deletion (see Done). `expired`: the key was deleted because the session
-// that owned it ended.
+// or lease that owned it ended.
 struct DeletedEvent {
   std::uint64_t version = 0;
   bool expired = false;

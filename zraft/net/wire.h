@@ -220,7 +220,7 @@ struct RestorePeer {
 // `client` is the owner of the session (session::Sent). The host that receives the request sets it, unless another host
 // has set it for a client of its HTTP API.
 
-// Answered by SessionOpened. Requests with the same nonce open only one session.
+// Answered by SessionOpened. While the session is open, a request with the same nonce opens no other.
 struct OpenSession {
   std::string group;
   std::uint64_t nonce[2] = {0, 0};
@@ -351,12 +351,13 @@ using ReplyBody = std::variant<Nothing, Data, Status, SessionOpened, Watching, R
 
 // An event of a watch: the body of a frame of the kind watch_event.
 struct WatchEvent {
-  // changed: the changes of one log entry, in order. progress: all persistent watches of the group on this link have
-  // received every event up to `index`, and can resume after it. The other kinds are always the last event of a watch.
+  // changed: the changes that one log entry has made to the watched keys, in order. progress: all persistent watches of
+  // the group on this link have received every event up to `index`, and can resume after it. The other kinds are always
+  // the last event of a watch.
   enum class What : std::uint8_t {
     changed = 1,
     progress = 2,
-    leader_changed = 3,  // this member is no longer the leader; set the watch at the new one
+    leader_changed = 3,  // this member no longer leads, or the users' rights have changed; set the watch again
     closed = 4,          // `error` gives the reason: session_expired, busy (the client reads too slowly), stopped, ...
   };
   std::uint64_t watch = 0;  // id of the request that set the watch
