@@ -134,6 +134,13 @@ TEST(Forming, AnEmptyNodeJoinsAGroupThatWasRestoredWithItsAddress) {
   EXPECT_TRUE(std::get<Join>(next_step(empty_node(2), {restored})).start.is_incomplete);
 }
 
+TEST(Forming, EmptyNodesFoundNothingBesideARestoredGroupThatNoLongerListsThem) {
+  net::PeerStatus recovered = elected(founder(empty_node(0), empty_node(1)));
+  recovered.membership = raft::membership_of({*recovered.membership.find(recovered.self)});
+  const Step step = next_step(empty_node(1), {recovered, waiting(empty_node(2))});
+  EXPECT_TRUE(why_it_waits(step).contains("has no member for this node")) << why_it_waits(step);
+}
+
 // etcdutl may have been given another token than the servers.
 TEST(Forming, EmptyNodesFindAnImportedClusterThatHasAnotherIdThanTheirSettingsGive) {
   Candidacy first = node_with_data(0, 5, 800);

@@ -41,13 +41,14 @@ class EtcdCustoms final : public host::Customs {
  public:
   explicit EtcdCustoms(Candidacy own) : own_(std::move(own)) {}
 
-  // A group without a note was made by `zraft create` or `zraft restore`.
+  // A group without a note was made by `zraft create` or `zraft restore`. It counts even if it does not list this node,
+  // as after `zraft recover`. Otherwise two empty nodes would found a second group beside it.
   [[nodiscard]] bool is_own_group(const net::PeerStatus& row) const override {
     if (row.membership.members.empty()) return false;
     const ClusterNote note = cluster_note_of(row);
     if (own_.has_data) return note.id == own_.cluster_id && has_same_origin(own_, note) && !is_restored_again(row);
     return own_.joins_only || note.id == own_.cluster_id || note.initial_id == own_.cluster_id ||
-           (!row.membership.notes.contains({}) && own_member(row, own_.node) != nullptr);
+           !row.membership.notes.contains({});
   }
 
   [[nodiscard]] bool is_own_member(const raft::Membership& membership, const raft::Member& member,
