@@ -5,7 +5,7 @@
 # them.
 add_library(zraft_cli STATIC
   backup.cc backup_all.cc backup_report.cc bench.cc bench_sessions.cc certs.cc command_line.cc commands.cc
-  event_text.cc explanation.cc health.cc inspect.cc inspection_report.cc latencies.cc line_splitter.cc
+  details.cc event_text.cc explanation.cc health.cc inspect.cc inspection_report.cc latencies.cc line_splitter.cc
   literal_words.cc lock.cc monitoring.cc monitoring_report.cc output.cc printing.cc recover.cc role.cc running_client.cc
   scan_printer.cc session_shell.cc store.cc supervised_command.cc temporary_files.cc transaction_words.cc transfers.cc
   watch.cc)

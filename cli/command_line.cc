@@ -13,6 +13,7 @@
 #include "cli/backup_all.h"
 #include "cli/bench.h"
 #include "cli/certs.h"
+#include "cli/details.h"
 #include "cli/help_text.h"
 #include "cli/literal_words.h"
 #include "cli/number_range.h"
@@ -172,6 +173,7 @@ class Grammar {
     add_if_needed(add_dry_run(app_.get_subcommand("role")->get_subcommand("remove")),
                   "Succeed if CLIENT has no roles.");
     on("role", {.action = [](const Words& words) { return checked(words.role); }});
+    add_details();
   }
 
   // Throws the exceptions of CLI11.
@@ -223,6 +225,14 @@ class Grammar {
   CLI::App* add_if_needed(CLI::App* command, const std::string& what) {
     command->add_flag("--if-needed", words_.is_only_if_needed, what);
     return command;
+  }
+
+  void add_details() {
+    for (const Details& details : all_details()) {
+      CLI::App* command = app_.get_subcommand(details.command);
+      if (details.subcommand != nullptr) command = command->get_subcommand(details.subcommand);
+      command->footer(std::string("Details:") + details.text + "\n" + statuses);
+    }
   }
 
   void add_common() {

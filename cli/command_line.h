@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Parses the command line and environment of `zraft`, and checks everything that can be checked without a cluster.
-// docs/cli.md describes the commands and exit codes.
+// docs/commands.md describes the commands, and docs/cli.md the exit codes.
 #pragma once
 
 #include <cstdint>

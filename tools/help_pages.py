@@ -9,6 +9,7 @@ import pathlib
 import re
 import subprocess
 import sys
+import textwrap
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 COLUMN = 30  # of the descriptions in --help
@@ -28,6 +29,8 @@ class Command:
         self.usage = usage if not path else " ".join((pathlib.Path(program).name, *path[:-1], usage))
         self.sections = {name: self.entries(rest, name) for name in SECTIONS}
         self.notes = rest[rest.index("\nExit status:") + 1:] if "\nExit status:" in rest else ""
+        details = rest.partition("\nDetails:\n")[2].partition("\nExit status:")[0]
+        self.details = [textwrap.dedent(block) for block in details.strip("\n").split("\n\n") if block]
         self.commands = [Command(program, (*path, term)) for term, _ in self.sections["Subcommands"]]
 
     @staticmethod
@@ -79,6 +82,9 @@ def program_page(top, section):
         own = [entry for entry in command.sections["Options"] if "--help" not in entry[0]]
         body += f".SS {roff(command.usage)}\n{roff(' '.join(command.about))}\n"
         body += terms(command.sections["Positionals"] + own)
+        for block in command.details:
+            rows = [re.split(r"  +", line, maxsplit=1) for line in block.splitlines()]
+            body += terms(rows) if len(rows[0]) == 2 else f".PP\n{roff(block)}\n"
     if top.notes:
         title, _, notes = top.notes.partition(":\n")
         body += f".SH {title.upper()}\n.nf\n{roff(notes.strip(chr(10)))}\n.fi\n"

@@ -446,6 +446,7 @@ TEST_F(CommandLineTest, PrintsHelpAndVersion) {
     EXPECT_NE(help.text.find(name), std::string::npos) << name;
   }
   EXPECT_NE(std::get<Instead>(parsed({"cas", "--help"})).text.find("--absent"), std::string::npos);
+  EXPECT_TRUE(std::get<Instead>(parsed({"log", "dump", "--help"})).text.contains("\nDetails:\n  END "));
 }
 
 }  // namespace

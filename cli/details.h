@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What `zraft COMMAND --help` says beyond one line for each option: the meaning of the output, and what to do after a
+// failure. The man page and docs/commands.md are made of that help.
+#pragma once
+
+#include <span>
+
+namespace zraft::cli {
+
+struct Details {
+  const char* command;
+  const char* subcommand;  // null: the text is about `command` itself
+  // Begins with a line feed. Empty lines divide paragraphs. A line with two spaces between words is a row of a table.
+  const char* text;
+};
+
+[[nodiscard]] std::span<const Details> all_details();
+
+}  // namespace zraft::cli
