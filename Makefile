@@ -11,6 +11,7 @@ LEADER_KILLS ?=
 SUITE ?=
 RUN ?=
 SYSTEMS ?=
+SPHINX = sphinx==9.0.4 myst-parser==5.2.1 furo==2025.12.19
 
 .DEFAULT_GOAL := help
 .PHONY: help demo build test docs packages test-packages test-upgrade test-etcd sim chaos mutants fuzz clean
@@ -20,7 +21,7 @@ help:
 	@echo "make demo          run three nodes on this machine and kill the leader, until Ctrl-C (ONCE=1: end by itself)"
 	@echo "make test          build a release and run its tests"
 	@echo "make build         build a release: build/release/bin/{zraftd,zraft,zraft-sim}"
-	@echo "make docs          build the API reference and all pages as HTML: build/docs/html/index.html"
+	@echo "make docs          build the manual as a site with search: build/docs/html/index.html"
 	@echo "make packages      build Debian packages, an archive for other systems, and a wheel: build/packages/"
 	@echo "make test-packages install and use them in a new Debian; needs root"
 	@echo "make test-library  build the counter of README.md in a new Debian with few packages; needs root"
@@ -70,7 +71,9 @@ test: build
 
 docs:
 	@tools/install_deps.sh test
-	@tools/reference.sh build/docs
+	@$$(tools/python_env.sh $(SPHINX)) tools/manual_site.py build/docs
+	@tools/reference.sh build/docs/html/api
+	@echo "build/docs/html/index.html"
 
 packages:
 	@tools/install_deps.sh build packages

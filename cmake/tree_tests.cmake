@@ -12,6 +12,8 @@ add_test(NAME protocol_test COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/t
 add_test(NAME public_headers_test COMMAND Python3::Interpreter
   ${PROJECT_SOURCE_DIR}/test/public_headers_test.py ${CMAKE_CXX_COMPILER} ${werror})
 add_test(NAME reference_test COMMAND ${PROJECT_SOURCE_DIR}/tools/reference.sh ${CMAKE_BINARY_DIR}/reference)
+add_test(NAME reference_pages COMMAND Python3::Interpreter -B ${PROJECT_SOURCE_DIR}/tools/reference_pages.py
+  ${CMAKE_BINARY_DIR}/bin)
 # Where Prometheus is installed, it checks the alert rules.
 find_program(PROMTOOL promtool)
 if(PROMTOOL)

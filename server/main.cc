@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // zraftd: reads the settings and runs a host with the built-in backends until a signal arrives or the disk fails.
-// Documented in docs/zraftd.md.
+// Documented in docs/operations.md.
 #include <sys/resource.h>
 #include <sys/stat.h>
 

@@ -31,7 +31,7 @@ using Kind = Finding::Kind;
 
 constexpr int reading_attempts = 4;  // a compaction of the running etcd may replace pages while they are read
 constexpr std::uint64_t log_room_bytes = std::uint64_t{128} << 20;
-constexpr std::uint64_t snapshots_on_disk = 3;  // see docs/operations.md
+constexpr std::uint64_t snapshots_on_disk = 3;  // see docs/capacity.md
 
 // After every member has read its files, all import them and write a snapshot. The first member verifies and loads its
 // own, and then the others do. The factors are measured with bench/swap_pause.py, with three members on one disk.

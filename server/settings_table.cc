@@ -97,7 +97,7 @@ std::vector<Setting> timeouts_and_log() {
       milliseconds({"election_timeout", "MS", "Minimum election timeout, in milliseconds.",
                     "Each timeout is chosen at random between this value and twice this value. Use at least ten\n"
                     "times the latency to the farthest member, and more than the time of a slow disk write.\n"
-                    "The leader sends five heartbeats in this time. 10 to 3600000."},
+                    "10 to 3600000."},
                    10, [](Settings& s) -> auto& { return s.host.host.election_timeout; }),
       milliseconds({"heartbeat_interval", "MS", "Interval of the heartbeats of a leader, in milliseconds.",
                     "0: a fifth of election_timeout. At most half of it."},
@@ -126,7 +126,7 @@ std::vector<Setting> timeouts_and_log() {
 std::vector<Setting> snapshots() {
   return {
       whole({"max_log_count", "N", "Number of log entries between two snapshots of a group.",
-             "After a snapshot, the log is truncated. All members of a group write snapshots at the same entries,\n"
+             "After a snapshot, the log is truncated. Members normally write snapshots at the same entries,\n"
              "so an interrupted snapshot transfer can resume from another member. If a snapshot is larger than\n"
              "16M, the next one is due when the log is half as large. 0: no limit."},
             entries_max, [](Settings& s) -> auto& { return s.host.host.snapshots.entries; }),

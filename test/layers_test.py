@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 #
-# Checks the style of all source files: the layers and the access to the operating system, as listed in
-# docs/architecture.md, and the rules for writing: SPDX line, header comment, lengths, forbidden words. Prints each
-# violation as path:line with a description, and the number of violations.
+# Checks the style of all source files: the layers, as listed in docs/architecture.md, the access to the operating
+# system, and the rules for writing: SPDX line, header comment, lengths, forbidden words. Prints each violation as
+# path:line with a description, and the number of violations.
 import fnmatch
 import pathlib
 import re
@@ -23,6 +23,48 @@ WORLD = re.compile(
     r"<(thread|mutex|shared_mutex|condition_variable|future|latch|barrier|semaphore|stop_token|chrono|ctime|random"
     r"|filesystem|fstream|iostream|csignal|(time|fcntl|unistd|poll|signal|netdb)\.h"
     r"|sys/.*|netinet/.*|arpa/.*|linux/.*|liburing.*|openssl/.*)>")
+# Only these files may include them.
+MAY_TOUCH_WORLD = [
+    "zraft/base/check.cc",  # prints failed checks
+    "zraft/base/checksum.cc",  # asks which instructions the processor has
+    "zraft/core/raft.h",  # uses the types of <chrono>, but reads no clock
+    "zraft/node/thread_name.h",  # names the calling thread
+    "zraft/node/absolute_path.h",  # reads the working directory
+    "zraft/node/ring.h",  # opens a ring of io_uring, for the layers net and storage
+    "zraft/node/room_signal.h",  # uses a lock between threads
+    # the event loop, the sockets and the threads
+    "zraft/net/event_loop.*", "zraft/net/tcp_*", "zraft/net/worker_pool.*",
+    "zraft/net/address.cc",  # reads and writes IPv6 addresses
+    "zraft/net/system_seed.cc",  # draws a random seed
+    "zraft/net/standard_descriptors.cc",  # reserves the descriptor numbers of a closed stdin, stdout or stderr
+    "zraft/net/tls*",  # OpenSSL, and the files of the certificates
+    "zraft/storage/real_files.cc", "zraft/storage/*_io.*",  # files, io_uring, and the thread that replaces io_uring
+    "zraft/directories/stopped_hosts.*",  # opens the directories of stopped hosts
+    "zraft/machines/store/value_*",  # use locks between threads
+    "zraft/machines/rocksdb/*",  # the files and threads of RocksDB
+    "zraft/host/embed*",  # connects the real seams to a host, and to the clients in the host's process
+    "zraft/host/local_member.h",  # blocks the caller's thread
+    # the way from other threads to the shards, and the threads of a program's LocalMember handles
+    "zraft/host/local/*",
+    "zraft/client/blocking*", "zraft/client/client.h", "zraft/client/client_session.h",  # block the caller's thread
+    "zraft/c/zraft_c_node.cc",  # runs the blocking functions of a node on a thread, for a caller with a callback
+    "zraft/client/leader_lines.cc",  # formats times
+    "zraft/http/*",  # the sockets and the loop of the admin port, and the sockets of the etcd API
+    "zraft/etcd/front_end.cc",  # reads the name of the machine, and keeps the addresses of the members in a file
+    "zraft/etcd/auth/*",  # calls OpenSSL and bcrypt, and reads the JWT key files and the current date
+    "zraft/etcd/files/sha256.cc", "zraft/etcd/cluster/initial_cluster.cc",  # OpenSSL
+    # read the files of etcd, and read the clock for the progress messages
+    "zraft/etcd/files/read_only.cc", "zraft/etcd/files/data_directory.cc",
+    "zraft/etcd/files/old_files.cc",  # moves etcd's files out of the way after a migration
+    # runs a thread that serializes imported data, and hands it chunk by chunk to the code that sends it
+    "zraft/backup/import_source.cc",
+    "zraft/backup/backup.cc",  # finds the directory of a backup, and connects the backup jobs to the real seams
+    "server/*",  # signals, settings files, the timestamps of the log lines
+    "cli/*",  # the terminal, signals, clocks, threads and files
+    "sim/main.cc",  # measures how long a run takes
+    # create directories on the real disk when the simulator tests a user's state machine
+    "sim/mirror.*", "zraft/testing/simulation.cc",
+]
 # Headers that the core must not include (docs/architecture.md, row `raft`).
 NOT_IN_RAFT = re.compile(r"<(thread|mutex|shared_mutex|condition_variable|future|atomic|chrono|filesystem|iostream)>")
 SLEEP = re.compile(r"sleep_for|sleep_until|\b(u|nano|time\.)?sleep\s*\(|^\s*sleep\s")
@@ -43,7 +85,7 @@ WORDS = [
     (re.compile(r"\b(FIXME|XXX|HACK)\b"), "name a known flaw in words, or an issue as TODO #n"),
     (re.compile(r"\bTODO\b(?!.*#\d)"), "a TODO names its issue: TODO #n"),
 ]
-# References to papers that are not in the repository. A link to docs/decisions/ is one that leads somewhere.
+# References to papers that are not in the repository. A link to docs/decisions.md is one that leads somewhere.
 DEAD_REFERENCE = re.compile(r"RELIABILITY|\bDESIGN\b|ZRAFT_BEHAVIOUR|(?<!\[)\b[Dd]ecisions? \d")
 # A test may be a friend, and may throw, as a user's state machine may.
 ALLOWED_IN_TESTS = re.compile("we throw|`friend`")
@@ -67,8 +109,7 @@ def architecture():
             continue
         folders[cells[0]] = cells[1].strip("`")
         sees[cells[0]] = cells[2].split()
-    world = re.findall(r"`([^`]+)`", part_of(text, "world"))
-    return folders, sees, world
+    return folders, sees
 
 
 def sources():
@@ -82,7 +123,7 @@ def sources():
 
 
 def documents():
-    return [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
+    return [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md")), ROOT / "examples/README.md"]
 
 
 def prose_of(path):
@@ -123,7 +164,7 @@ class Layers(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.folders, cls.sees, cls.world = architecture()
+        cls.folders, cls.sees = architecture()
         cls.sources = list(sources())
         cls.cxx = [(name, text) for name, text in cls.sources if pathlib.Path(name).suffix in CXX]
 
@@ -164,11 +205,11 @@ class Layers(unittest.TestCase):
     def test_only_listed_files_access_the_operating_system(self):
         offences = []
         for name, text in self.cxx:
-            if layer_of(name, self.folders) is None or matches(name, self.world):
+            if layer_of(name, self.folders) is None or matches(name, MAY_TOUCH_WORLD):
                 continue
             for number, line in enumerate(text.splitlines(), 1):
                 if line.startswith("#include") and WORLD.search(line):
-                    offences.append(f"{name}:{number}: {line}: not in the list of who may touch the world")
+                    offences.append(f"{name}:{number}: {line}: the file is not in MAY_TOUCH_WORLD")
         self.expect_none(offences)
 
     def test_the_core_does_not_access_the_system(self):
@@ -315,6 +356,13 @@ class Writing(unittest.TestCase):
             new = {path for path in links if path.exists()} - found
         missing = [path.relative_to(ROOT) for path in documents() if path not in found]
         self.expect_none([f"{path}: no link leads to it" for path in missing])
+
+    def test_the_indexes_list_every_page_and_every_example(self):
+        index, examples = ((ROOT / folder / "README.md").read_text() for folder in ("docs", "examples"))
+        self.expect_none([f"docs/README.md: lacks {page.name}" for page in sorted((ROOT / "docs").glob("*.md"))
+                          if page.name != "README.md" and f"]({page.name})" not in index] +
+                         [f"examples/README.md: lacks {path.name}" for path in sorted((ROOT / "examples").iterdir())
+                          if path.is_dir() and f"]({path.name}/" not in examples])
 
     def test_the_documents_quote_the_current_code(self):
         """A block that begins with ```LANGUAGE from FILE holds lines of that file, less their common indentation."""

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Compares documents with the tree:
-#   - every test, file, type and function that docs/protocol.md, sessions.md or glossary.md names in code type exists;
+#   - every test, file, type and function that docs/protocol.md or glossary.md names in code type exists;
 #   - every number of a pitfall (P28) or weak point (W-48) that is used anywhere has one entry in test/pitfalls.md, and
 #     every entry has a test, or says why there is none.
 import pathlib
@@ -86,10 +86,6 @@ class Page:
 
 class Protocol(Page, unittest.TestCase):
     page = "docs/protocol.md"
-
-
-class Sessions(Page, unittest.TestCase):
-    page = "docs/sessions.md"
 
 
 class Glossary(Page, unittest.TestCase):

@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# Builds the reference of the public headers, and all pages of docs/, as HTML. Fails if a public class, function or
-# field is not documented, or if a link leads nowhere.
+# Builds the reference of the public headers as HTML. Fails if a public class, function or field is not documented.
 #
 #   tools/reference.sh OUTPUT_DIRECTORY
 set -euo pipefail

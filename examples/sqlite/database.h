@@ -2,6 +2,14 @@
 //
 // An SQLite database as a replicated state machine. A command is SQL that takes effect completely or not at all, and a
 // query is SQL that only reads. The answer is "ok" and a line for each row, or "error: " and the reason.
+//
+// It refuses the SQL that is known to give the members different data, or to stop all of them:
+// - transactions, PRAGMA, ATTACH, EXPLAIN, views, temporary and virtual tables, sqlite_master, zraft_bookmark
+// - random(), the date functions, and last_insert_rowid(); use RETURNING to get a rowid
+// - a row with the largest rowid, after which SQLite would choose rowids at random
+// - ALTER TABLE beside the words true, false, rowid or oid: a column of that name would change what an index means
+// - a command that exceeds a limit of steps, selects, function calls, columns, bytes or disk space
+// A statement within these limits may still run for hours. So this is not a sandbox for SQL from strangers.
 #pragma once
 
 #include <sqlite3.h>

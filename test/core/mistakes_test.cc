@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What users of etcd's Raft library and of raft-rs have got wrong, tried with zraft::core. The names have the numbers
-// of the reports; docs/core_reference.md links them.
+// of the reports, in the repositories etcd-io/etcd, etcd-io/raft and tikv/raft-rs on GitHub.
 #include "test/core/bench.h"
 
 namespace zraft::core::test {

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// zraft-model: the model checker of the core (docs/model_checker.md). Prints a row for each search, and after a failure
-// the sequence that leads to it.
+// zraft-model: the model checker of the core (docs/testing.md). Prints a row for each search, and after a failure the
+// sequence that leads to it. It takes names of profiles (profiles.cc), features joined by `+` (features.cc), or bounds
+// (bounds.h). Commands that prepare the first state (script.h) may follow the bounds, each after a comma:
+//
+//   zraft-model --states 200000 leases+wipe+hasty
+//   zraft-model "members=12 terms=3 lose=1 length=4,timeout 1,settle"
 #include <malloc.h>
 #include <unistd.h>
 

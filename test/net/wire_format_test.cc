@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Compares docs/wire_format.md with the code: each hexadecimal example equals the sample of the same name
-// (test/net/samples.cc) and can be decoded, and each message, request and reply has its row. test/kv/format_test.cc
-// does the same for the key-value messages.
+// (test/net/samples.cc) and can be decoded. test/kv/format_test.cc does the same for the key-value messages, and
+// tools/reference_pages.py keeps the tables of the fields current.
 #include <gtest/gtest.h>
 
 #include <set>
@@ -11,7 +11,6 @@
 #include "test/net/join.h"
 #include "test/net/samples.h"
 #include "zraft/net/wire.h"
-#include "zraft/net/wire_bulk.h"
 
 namespace zraft::net::test {
 namespace {
@@ -19,8 +18,6 @@ namespace {
 const std::string document = "wire_format.md";
 
 using zraft::test::examples_of_document;
-using zraft::test::numbered_rows;
-using zraft::test::one_to;
 
 TEST(WireFormat, W57_EveryExampleInTheDocumentMatchesItsSample) {
   std::set<std::string> formats_shown;
@@ -45,13 +42,6 @@ TEST(WireFormat, EveryExampleInTheDocumentCanBeDecoded) {
       EXPECT_EQ(hex(*again), hex(bytes)) << name;
     }
   }
-}
-
-TEST(WireFormat, EveryMessageRequestAndReplyHasARowInTheDocument) {
-  EXPECT_EQ(numbered_rows(document, "## Peer messages"), one_to(std::variant_size_v<raft::Body>));
-  EXPECT_EQ(numbered_rows(document, "## Snapshots"), one_to(std::variant_size_v<BulkMessage>));
-  EXPECT_EQ(numbered_rows(document, "## Requests"), one_to(std::variant_size_v<AnyRequest>));
-  EXPECT_EQ(numbered_rows(document, "## Replies"), one_to(std::variant_size_v<ReplyBody>));
 }
 
 }  // namespace

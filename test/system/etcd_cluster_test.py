@@ -19,7 +19,7 @@ from processes import BIN, Node, SystemTest, die_with_parent, free_ports
 QUOTA = 1 << 20
 READY = "ready to serve client requests"
 REAL_ETCD = os.environ.get("REAL_ETCD")
-README = pathlib.Path(__file__).parents[2] / "README.md"
+GUIDE = pathlib.Path(__file__).parents[2] / "docs/etcd.md"
 PRINTED = re.compile(r'ETCD_(INITIAL_CLUSTER\w*)="(.*)"')
 ZRAFT = [str(BIN / "zraftd"), "etcd"]
 
@@ -279,7 +279,7 @@ class EtcdClusterTest(SystemTest):
         self.assertIn("has data of etcd", said)
 
     @unittest.skipUnless(REAL_ETCD, "REAL_ETCD names no program")
-    def test_the_swap_of_the_readme(self):
+    def test_the_swap_of_the_guide(self):
         """Stands in for apt and systemd; test/packages_test.sh installs the real packages."""
         members = self.cluster(3, f"--quota-backend-bytes={QUOTA}", *self.flags_of_usual_certificate(), scheme="https")
         for member in members:
@@ -291,7 +291,7 @@ class EtcdClusterTest(SystemTest):
             members[0].ask("put", f"{lease}", "v" * 30_000, f"--lease={lease:x}")
             members[0].run("snapshot", "save", str(self.place / "flushed.db"))  # etcd's size lags until it commits
         before = members[0].ask("get", "a")["kvs"]
-        block = re.search(r"If you run etcd.*?\n\n(.*?)\n\n", README.read_text(), re.DOTALL)[1]
+        block = re.search(r"whole\smigration:\n\n(.*?)\n\n", GUIDE.read_text(), re.DOTALL)[1]
         environment = os.environ | {"ETCDCTL_ENDPOINTS": members[0].url}
         for command in (line.partition("#")[0].strip() for line in block.splitlines()):
             if command.endswith("zraftd rehearse $(pidof etcd)"):
@@ -304,10 +304,15 @@ class EtcdClusterTest(SystemTest):
                 self.assertEqual([member.hashes_made() for member in members], [1, 1, 1])
             elif command.startswith("apt install "):
                 for member in members:
-                    member.program = ZRAFT
+                    member.program = ZRAFT if "etcd-server" in command else member.program
             elif command == "systemctl restart etcd":
-                for member in members:
-                    member.stop()
+                members[0].stop()
+                members[0].start()
+                members[0].says("verdict: this member will serve after the swap")
+            elif command == "systemctl kill -s KILL etcd; systemctl restart etcd":
+                for member in members[1:]:
+                    member.kill()
+                for member in members[1:]:
                     member.start()
                 for member in members:
                     member.says(READY)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The store of real nodes (docs/store.md): `zraft store` and its settings, a full store in each protocol, and counted
-# revisions at a new member and after a restore.
+# The store of real nodes (docs/capacity.md): `zraft store` and its settings, a full store in each protocol, and
+# counted revisions at a new member and after a restore.
 import json
 import re
 import subprocess

@@ -126,8 +126,8 @@ zraft_client* zraft_client_connect_tls(const char* hosts, const char* group, con
 // Requires: no call of this client is in progress, and its sessions are freed. No callback runs after this returns.
 void zraft_client_free(zraft_client* client);
 
-// The consistency of reads (docs/client.md). All except ZRAFT_STALE see every write that was acknowledged before the
-// read began.
+// The consistency of reads (docs/guarantees.md). All except ZRAFT_STALE see every write that was acknowledged before
+// the read began.
 typedef enum zraft_consistency {
   ZRAFT_LINEARIZABLE = 1,
   ZRAFT_STALE = 2,

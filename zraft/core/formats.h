@@ -1,7 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The bytes of messages and writes. docs/core_reference.md has their layout. The decoders accept any input, and return
-// only what the core can take: they are all that stands between a peer or a disk and its CHECKs.
+// The bytes of messages and writes, which are released formats. The decoders accept any input, and return only what the
+// core can take: they are all that stands between a peer or a disk and its CHECKs. Numbers are little-endian, checksums
+// are CRC32C, `bytes` follow their u32 length, and entries are records (raft/record.h) without gaps. Later formats will
+// keep the first four fields of a message, and the header of a write.
+//
+//   message    "ZM", u8 format, bytes head, u32 checksum of all bytes before it, the entries of an append
+//   head       u8 newest format that the sender reads, u64 group, u32 origin, bytes address of the sender, u64 sender,
+//              u64 receiver, u64 term, u8 is an offer. Then a snapshot in an offer. Otherwise u32 number of records,
+//              and the number and fields of the message (raft/message_fields.h)
+//   snapshot   u64 term, u64 index, u64 index of the membership, i64 cluster time, bytes membership, bytes state
+//
+//   write      header, body
+//   header     "ZW", u8 format, u8 begins anew, u64 life, u64 number, u64 stored (0 in the first write after a start),
+//              u64 length of the body, u32 checksum of the body, u32 checksum of the 40 bytes before it
+//   body       u64 group, u64 member, u32 origin, u64 term, u8 has voted, if so u64 vote, u8 is incomplete, i64 promise
+//              in nanoseconds, a snapshot if the write begins anew (index 0: there is none), entries
 #pragma once
 
 #include <cstdint>
@@ -63,7 +77,11 @@ struct Stored {
   Snapshot snapshot;
   std::vector<raft::Record> entries;  // after the snapshot
 };
-// Errors: not_found, corrupt, unsupported, wrong_owner.
+// Begins at the newest complete write that begins anew, and reads up to the first write that is missing or damaged.
+// That one counts as torn by a crash, so it is ignored together with all later ones. The result is `corrupt` instead if
+// a later write shows that it was reported as stored, or if a file has a newer write that begins anew after damaged
+// bytes. Without a complete write that begins anew, the result is not_found if the torn write is recognisable as a
+// member's first, and else `corrupt`. Errors: not_found, corrupt, unsupported, wrong_owner.
 [[nodiscard]] Result<Stored> decode_writes(const std::vector<Bytes>& files);
 
 }  // namespace zraft::core

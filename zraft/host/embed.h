@@ -94,7 +94,7 @@ class EmbeddedHost : public HostInside {
   // waits there should then stop the host.
   void stop();
 
-  // --- older forms (docs/older_forms.md) ---
+  // --- older forms of LocalMember::propose(), LocalMember::query() and drain() ---
 
   // A command or a query for a group that this host leads. They block, and neither forward nor retry. Errors:
   // not_leader (not applied), timeout_unknown_outcome (it may still be applied), busy, ...

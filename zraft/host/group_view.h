@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What the member of a group in this process knows about its group: see LocalMember::view() in local_member.h. A member
-// that is cut off from the others learns of changes late.
+// that is cut off from the others learns of changes late. A member that was removed while its node was down learns of
+// that about ten election timeouts after it has reached the leader again. A member that has failed may need longer.
 #pragma once
 
 #include <cstdint>

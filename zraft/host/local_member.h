@@ -48,7 +48,8 @@ struct Proposed {
 };
 
 // Each callback may be null. New programs set only `on_change`. The other three are older forms, which report changes
-// of the same view (docs/older_forms.md).
+// of the same view. `on_leadership_end` is called once after each `on_leadership_start`, also if the term changes or
+// the handle stops. `on_failed` is not called again for a repeated failure with the same reason.
 struct MemberCallbacks {
   std::function<void(raft::Term)> on_leadership_start = {};  // GroupView::leads has become true
   std::function<void(raft::Term)> on_leadership_end = {};    // GroupView::leads has become false again
@@ -65,7 +66,7 @@ class LocalMember {
   using Done = MoveOnlyFunction<void(Result<T>)>;
 
   // Limits of the requests whose callback has not started yet. A request that exceeds them gets `busy`, ahead of the
-  // results of earlier requests. A proposal can also get `busy` while the group is overloaded (docs/sessions.md).
+  // results of earlier requests. A proposal can also get `busy` while the group is overloaded.
   static constexpr std::size_t requests_max = 100'000;
   // Of all commands and queries; a single one may be larger.
   static constexpr std::size_t bytes_max = std::size_t{64} << 20;
@@ -86,7 +87,8 @@ class LocalMember {
   // Commands take effect in the order of the calls or not at all, and their callbacks run in that order. So a timeout
   // is reported only after the results of earlier commands. An error of one command does not stop later commands. If
   // the group refuses a command, the handle sends the later ones again. The local member may apply the command after
-  // `done` has run.
+  // `done` has run. When a follower forwards the command, the leader checks the rights of the follower's node. In a
+  // group of a version below 11, commands are sent one at a time.
   // Errors: timeout_unknown_outcome (the command may have been applied, or may still be, but never after a later
   // command). All other errors mean that the command is not applied: timeout, busy, too_large, not_found (no such group
   // here), the errors of StateMachine::admit, ...
@@ -136,7 +138,8 @@ class LocalMember {
 
   // Gives the status of this member, even if the member has failed. Errors: not_found.
   void status(Done<net::PeerStatus> done);
-  // An older form of Node::metrics(), for a node with one group. Errors: not_found.
+  // An older form of Node::metrics(), for a node with one group: the pages of two members cannot be joined into a valid
+  // one. Errors: not_found.
   void metrics(Done<std::string> done);
 
   // Returns the Options::program_version that the group has reached, as far as this member knows. All members

@@ -112,7 +112,7 @@ struct Options {
   // Where this process serves the API of etcd, "host:port". Other hosts tell it their clients. Empty: nowhere.
   std::string etcd_address = {};
 
-  // Memory for all stores of the backend `memory` together. The default quota of each follows from it (docs/store.md).
+  // Memory for all stores of the backend `memory` together. The default quota of each follows from it.
   // Their histories may take a quarter more. 0: no limit.
   std::uint64_t quota_bytes = 0;
 

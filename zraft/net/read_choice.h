@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The consistency of a read. docs/concepts/reads.md compares the choices and their cost.
+// The consistency of a read. docs/guarantees.md compares the choices and their cost.
 #pragma once
 
 #include <cstdint>

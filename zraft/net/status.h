@@ -53,7 +53,7 @@ struct SessionStatus {
   std::uint64_t timeout_ms = 0;  // the session ends after this time without contact, in milliseconds
 };
 
-// The values of PeerStatus::role. docs/cli.md explains them.
+// The values of PeerStatus::role. `zraft status --help` explains them.
 enum class MemberRole : std::uint8_t {
   leader,
   follower,
@@ -105,7 +105,7 @@ struct PeerStatus {
   std::uint16_t version = 0;
   std::uint16_t version_newest = 0;
   std::string etcd_address;  // where this host serves the API of etcd, "host:port"; empty: nowhere
-  // The store of the backend `memory`, in bytes (docs/store.md). 0: another backend, or a host before version 10.
+  // The store of the backend `memory`, in bytes (docs/capacity.md). 0: another backend, or a host before version 10.
   std::uint64_t data_bytes = 0;
   std::uint64_t history_bytes = 0;
   std::uint64_t quota_bytes = 0;  // 0: none

@@ -9,6 +9,10 @@
 // Only one function runs at a time, except that admit() may run concurrently with the others. The calls run outside the
 // event loop, and not always on the same thread. Like a StateMachine, the machine must be deterministic. If any
 // function other than admit(), query() and snapshot() fails or throws, this member stops, as with Applied::failure.
+//
+// On one node, the destructor of an instance returns before the next instance for the same group name is created. It
+// runs on a worker thread, after the last snapshot task, so it may take long. While the node stops, it may run on any
+// thread.
 #pragma once
 
 #include "zraft/node/state_machine.h"
@@ -21,6 +25,8 @@ class DiskStateMachine {
 
   // Opens the state, or creates an empty one. Called first, and once for each instance. `place.directory` exists. zraft
   // closes a new state and opens it again, to check that its bookmark was stored.
+  // zraft removes the directory with the member, but follows no symbolic link in it. A recovery moves the directory, so
+  // links within it must be relative. `zraft recover` cannot read these files, and assumes that they are intact.
   virtual Result<> open(const MachinePlace& place) = 0;
 
   // Reads the bookmark that is stored with the state. Empty: the state is new.

@@ -1,8 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A session that its first write opens, which saves the client a round of consensus (docs/sessions.md). The client
-// cannot know the id yet, so it calls the session by an *alias* that it has drawn at random. Requests and entries share
-// these types.
+// A session that its first write opens, which saves the client a round of consensus. The client cannot know the id yet,
+// so it calls the session by an *alias* that it has drawn at random. Requests and entries share these types.
+//
+// A delayed copy of that write must not open the session again after it has ended (SessionTable::may_open):
+// 1. The write names an index that was committed before the client drew the alias.
+// 2. When sessions with an alias end, the table remembers the highest index at which one of them was opened.
+// 3. If that index is above the one in the write, the write may be a delayed copy, and is refused. The client then
+//    opens a session with a separate request.
 #pragma once
 
 #include <cstdint>

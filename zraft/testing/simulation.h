@@ -10,7 +10,13 @@
 //                           .queries = {"sum"}});
 //   if (!counts) std::cerr << counts.error().text;   // seed 3: after index 57, n2 answers the query "sum" with ...
 //
-// docs/testing.md lists what is checked, and what cannot be simulated.
+// docs/simulation.md is the guide, and lists what cannot be simulated. A run fails in these cases:
+// - A member computes, or a client receives, another result than the reference for the same command.
+// - A member and the reference answer a query differently at the same index.
+// - An acknowledged command is never applied, or is applied more than once.
+// - A function of the machine fails or throws, or a member refuses to run. Only admit() may refuse a command.
+// - A host logs that the machine has broken a rule of its interface.
+// - A command of Simulation::leader_command is committed in another term than the one for which it was proposed.
 #pragma once
 
 #include <cstdint>

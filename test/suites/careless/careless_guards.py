@@ -65,8 +65,8 @@ NOT_FOUND = 16
 
 def messages() -> dict[str, bytes]:
     """The samples of the fuzzers, which are for the group kv, and those that they lack."""
-    table = (ROOT / "docs/wire_format.md").read_text().split("| number | request |")[1].split("\n\n")[0]
-    names = {int(number): name for number, name in re.findall(r"(?m)^\| (\d+) \| (\w+)", table)}
+    requests = (ROOT / "docs/wire_fields.md").read_text().split("\n## Requests\n")[1].split("\n## ")[0]
+    names = {int(number): name for number, name in re.findall(r"(?m)^### (\d+) (\w+)", requests)}
     samples = [file.read_bytes() for file in sorted((ROOT / "fuzz/corpus/request").iterdir())]
     samples += [struct.pack("<QIB", 1, 0, number) + text("kv") + bytes(size) for number, size in ((7, 12), (8, 8))]
     return {names[one[12]]: one for one in samples if one[12] in names and one[13:].startswith(text("kv"))}

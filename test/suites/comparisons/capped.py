@@ -41,7 +41,7 @@ from harness.programs import BIN, BUILT, etcd_tools, go_load
 KIB, MIB = 1 << 10, 1 << 20
 KEY_MAX = 60_000  # zraftd allows 64 KiB without the flags of etcd
 REQUEST = 1500 * KIB  # fits etcd's default limit
-# The one exception that docs/zraftd.md names: what stays in memory may be refused at a third of the cap. The quota also
+# The one exception that docs/capacity.md names: data in memory may be refused at a third of the cap. The quota also
 # counts the writes that are under way.
 STORE_PART = 0.3
 # At its cap, etcd may page its own code in and out for ever instead of being killed. After this long it has not served.

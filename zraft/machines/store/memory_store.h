@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The store of the backend `memory`: keys and leases (contents.h), the quota (quota.h), the accounts, and the rule that
-// numbers the revisions. An index lists the keys of each owner. It is not part of a snapshot. See docs/store_design.md.
+// numbers the revisions. An index lists the keys of each owner. It is not part of a snapshot.
 #pragma once
 
 #include <cstdint>
