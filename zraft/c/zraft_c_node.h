@@ -228,7 +228,7 @@ zraft_code zraft_member_change_members(zraft_member* member, const char* const* 
 // the new leader.
 zraft_code zraft_member_transfer_leadership(zraft_member* member, const char* peer, int64_t timeout_ms,
                                             zraft_outcome* outcome);
-// Stops the member in this process and deletes its data, unless the group has no majority without it.
+// Stops the member in this process and deletes its data. Fails if the group would have no majority without it.
 zraft_code zraft_member_destroy(zraft_member* member, int64_t timeout_ms, zraft_outcome* outcome);
 // Makes this member write a snapshot, and ends when the snapshot is durable.
 zraft_code zraft_member_take_snapshot(zraft_member* member, int64_t timeout_ms, zraft_outcome* outcome);

@@ -23,10 +23,10 @@ class DiskStateMachine {
  public:
   virtual ~DiskStateMachine() = default;  // discards what was not committed
 
-  // Opens the state, or creates an empty one. Called first, and once for each instance. `place.directory` exists. zraft
-  // closes a new state and opens it again, to check that its bookmark was stored.
-  // zraft removes the directory with the member, but follows no symbolic link in it. A recovery moves the directory, so
-  // links within it must be relative. `zraft recover` cannot read these files, and assumes that they are intact.
+  // Opens the state in `place.directory`, which exists, or creates an empty state. Called first, and once for each
+  // instance. zraft closes and reopens a new state, to check that its bookmark was stored. When zraft deletes the
+  // member, it deletes the directory without following symbolic links. A recovery moves the directory, so links within
+  // it must be relative. `zraft recover` cannot read your files, and assumes that they are intact.
   virtual Result<> open(const MachinePlace& place) = 0;
 
   // Reads the bookmark that is stored with the state. Empty: the state is new.
