@@ -3,6 +3,7 @@
 #
 # The page of results keeps the newest run of each benchmark, and one command repeats them all.
 import pathlib
+import re
 import sys
 import tempfile
 import unittest
@@ -43,6 +44,10 @@ class Results(unittest.TestCase):
 
     def test_the_chart_shows_the_first_table(self):
         self.assertEqual(results.PAGE.with_suffix(".svg").read_text(), results.chart_of(results.PAGE.read_text()))
+
+    def test_the_figures_of_the_readme_are_main_results(self):
+        figures = re.findall(r"(\d+\.\d)\stimes", (clusters.ROOT / "README.md").read_text())
+        self.assertEqual(figures, re.findall(r"\*\*(\d+\.\d)\*\* \(", results.PAGE.read_text())[:2])
 
     def test_every_section_is_measured_again(self):
         page = results.PAGE.read_text()
