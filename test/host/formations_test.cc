@@ -105,6 +105,26 @@ TEST_F(Formation, ARemovedMemberStaysOutAndIsTold) {
   EXPECT_EQ(status(2).role, "");
 }
 
+// The lowest id founds, so each of the two nodes is tried as the one that has seen the group.
+TEST_F(Formation, ANodeThatHasSeenItsGroupHelpsToFoundNoOtherWhileThatGroupIsAway) {
+  wanted_.founds_with_majority = true;
+  ASSERT_EQ(ensure(0).text, "");
+  ASSERT_TRUE(change({.gone = {peer(1), peer(2)}}));
+  for (const auto& [witness, other] : {std::pair(1U, 2U), std::pair(2U, 1U)}) {
+    wipe(witness);
+    EXPECT_EQ(ensure(witness).code, Code::not_found);
+    hosts_[0].end();
+    wipe(other);
+    EXPECT_TRUE(has(ensure(witness).text, "has had a group with a leader"));
+    EXPECT_NE(ensure(other).code, Code::ok);
+    EXPECT_EQ(status(other).role, "forming");
+    hosts_[0].must_start();
+    run_seconds(2);
+  }
+  wipe(0);
+  EXPECT_EQ(ensure(0).text, "") << "the group is gone, so a new one may begin";
+}
+
 TEST_F(Formation, ANewPeerNeedsNoMemberYetEvenBesideASilentNode) {
   ASSERT_EQ(ensure(0).text, "");
   hosts_[0].world.pause(hosts_[2].id, Duration::seconds(60));

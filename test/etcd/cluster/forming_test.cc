@@ -141,6 +141,20 @@ TEST(Forming, EmptyNodesFoundNothingBesideARestoredGroupThatNoLongerListsThem) {
   EXPECT_TRUE(why_it_waits(step).contains("has no member for this node")) << why_it_waits(step);
 }
 
+// The id of a cluster follows from its first list of members, which operators keep up to date.
+TEST(Forming, EmptyNodesFoundNothingBesideAListedNodeThatLeadsAClusterWithAnotherId) {
+  ClusterSettings earlier = of_three;
+  earlier.initial_token = "other";
+  Candidacy survivor = empty_node(0);
+  survivor.cluster_id = candidacy_of(earlier, "a")->cluster_id;
+  Candidacy lost = empty_node(1);
+  lost.cluster_id = survivor.cluster_id;
+  const host::Wish wish = wish_of(empty_node(1), "kv").value();
+  host::Survey survey{.others = {elected(founder(survivor, lost)), waiting(empty_node(2))}};
+  host::note_leaders(wish, survey, survey.led_at);
+  EXPECT_TRUE(why_it_waits(host::next_step(wish, survey)).contains("has had a group with a leader"));
+}
+
 // etcdutl may have been given another token than the servers.
 TEST(Forming, EmptyNodesFindAnImportedClusterThatHasAnotherIdThanTheirSettingsGive) {
   Candidacy first = node_with_data(0, 5, 800);

@@ -239,6 +239,8 @@ void Host::Formations::ask_others(const Shared& formation, std::optional<net::Pe
     survey.destroyed = destroyed_.find(it->wish.group);
     survey.may_begin_again = it->may_begin_again;
     survey.calling_etcd = callers.etcd;
+    note_leaders(it->wish, survey, it->led_at);
+    survey.led_at = it->led_at;
     survey.uptime = loop_.now() - started_at_;
     survey.new_id = client::draw_group_id(host_.random_);
     decide(it, survey);
@@ -315,6 +317,7 @@ void Host::Formations::take(const Shared& formation, const Wait& step) {
   const auto announced = announced_.find(formation->wish.group);
   if (announced != announced_.end()) {
     announced->second = candidate_of(formation->wish);
+    if (!formation->led_at.empty()) announced->second.group_id = {};  // so that no founder counts this node
     announced->second.problem =
         "it waits to join its cluster" + (formation->step.empty() ? "" : ": " + formation->step);
   }

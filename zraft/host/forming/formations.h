@@ -68,6 +68,7 @@ class Host::Formations {
     bool may_begin_again = false;
     std::vector<Answer> answers = {};   // for the next step
     std::set<std::string> learnt = {};  // addresses of members, from the answers of others
+    std::set<std::string> led_at = {};  // see note_leaders()
     std::string step = {};              // the last one, in words
     Instant step_since = {};
     std::optional<Instant> told_at = {};

@@ -192,6 +192,11 @@ Step step_of_candidate(const Wish& wish, const Survey& survey) {
                 "Restore it with `zraft restore`, or begin an empty one with `zraft create`"};
   }
   if (wish.cluster_id == 0) return Wait{For::group, "no node that it knows has a member of " + wish.group};
+  if (!survey.led_at.empty()) {
+    return Wait{For::choice, "the node at " + *survey.led_at.begin() + " has had a group with a leader",
+                "Add this node to that group. To begin empty instead, stop the nodes of that group, and restart this "
+                "node"};
+  }
   return elect_founder(wish, survey, candidates);
 }
 
@@ -278,6 +283,16 @@ Step next_step(const Wish& wish, const Survey& survey) {
     if (!client::check_deletion(member, rows, first)) step = Wait{};
   }
   return wish.customs->amend(std::move(step), survey);
+}
+
+void note_leaders(const Wish& wish, const Survey& survey, std::set<std::string>& led_at) {
+  if (survey.member || survey.may_begin_again || wish.last != raft::Position{}) return led_at.clear();
+  for (const std::string& address : wish.addresses) {
+    const auto is_there = [&address](const std::string& peer) { return peer.ends_with("@" + address); };
+    const auto is_led = [&](const net::PeerStatus& row) { return is_there(row.peer) && !row.leader.empty(); };
+    if (std::ranges::any_of(survey.others, is_led)) led_at.insert(address);
+    if (std::ranges::any_of(survey.without, is_there)) led_at.erase(address);
+  }
 }
 
 // The membership only tells the member whom to answer. It is valid only if some voter may lead.
