@@ -39,8 +39,8 @@ Result<Stored> read(client::KvClient& store, Duration timeout) {
 }
 
 // Creates the group if it does not exist. Checks that each node has a member, because other nodes do not know the
-// roles.
-Result<> prepare(const Command& command) {
+// roles. Returns the names of the nodes that have a member.
+Result<std::set<std::string>> prepare(const Command& command) {
   auto client = client::Client::connect({.hosts = command.hosts, .group = "", .name = "zraft", .tls = command.tls});
   if (!client) return fail(client);
   std::map<std::string, std::string> peers;  // by the name of the node
@@ -63,15 +63,18 @@ Result<> prepare(const Command& command) {
   }
   if (covered.empty()) {
     client::NewGroup created{.name = group, .peers = {}};
-    for (const auto& [name, peer] : peers) created.peers.push_back(peer);
-    return (*client)->create_group(created, command.timeout);
+    for (const auto& [name, peer] : peers) {
+      created.peers.push_back(peer);
+      covered.insert(name);
+    }
+    if (const Result<> made = (*client)->create_group(created, command.timeout); !made) return fail(made);
   }
   for (const auto& [name, peer] : peers) {
     if (covered.contains(name)) continue;
     return fail(Code::conflict,
                 "the node " + name + " would not know the roles; first run: zraft add " + group + " " + peer);
   }
-  return {};
+  return covered;
 }
 
 Result<roles::Roles> change(client::KvClient& store, const ChangeRole& wanted, const Command& command) {
@@ -204,15 +207,24 @@ bool enrol_refused(const Command& command, const std::vector<std::string>& peers
 }
 
 Outcome run_role(const Command& command, const ChangeRole& wanted) {
+  std::string warning;
   if (wanted.what == What::set) {
-    if (const Result<> ready = prepare(command); !ready) return failed(command, ready.error());
+    const auto nodes = prepare(command);
+    if (!nodes) return failed(command, nodes.error());
+    if (nodes->contains(wanted.client)) {
+      warning = "zraft: the node " + wanted.client + " may do everything while it has a member of " +
+                roles::roles_group + "; if it has left, run: zraft remove " + roles::roles_group + " PEER\n";
+    }
   }
   auto store = client::KvClient::connect(
       {.hosts = command.hosts, .group = roles::roles_group, .name = "zraft", .tls = command.tls});
   if (!store) return failed(command, store.error());
   if (wanted.what != What::list) {
     const auto roles = change(**store, wanted, command);
-    return roles ? show(command, *roles) : failed(command, roles.error());
+    if (!roles) return failed(command, roles.error());
+    Outcome shown = show(command, *roles);
+    shown.problem = std::move(warning);
+    return shown;
   }
   const auto stored = read(**store, command.timeout);
   if (!stored && stored.error().code == Code::not_found) return show(command, {});

@@ -180,7 +180,9 @@ class Tls(SystemTest):
         self.assertIn('alice may not read "secret" in the group kv', self.expect_denied("get", "secret"))
 
         self.be("client")
-        self.expect(None, 0, "role", "set", "alice", "write:kv/app/")
+        self.assertIn("n1 may do everything", self.expect(None, 0, "role", "set", "n1", "none").stderr)
+        self.expect(None, 0, "role", "remove", "n1")
+        self.assertEqual(self.expect(None, 0, "role", "set", "alice", "write:kv/app/").stderr, "")
         self.be("alice")
         self.expect("ok\n", 0, "put", "app/key", "value")
         self.expect("app/key\tvalue\n", 0, "scan", "app/")
