@@ -31,11 +31,14 @@ def table(head: tuple[str, ...], rows: list[tuple[str, ...]]) -> str:
 def argument_row(term: str, about: str) -> tuple[str, str]:
     """Rewrites a row of --help, such as `--group TEXT=kv (Env:ZRAFT_GROUP)`."""
     name, *words = re.split(r" \(Env:| Needs:| Excludes:", term)[0].split()
+    name = "OLD NEW" if term.startswith("OLD_NEW ") else name
     value = re.split(r"[:=]", words[0])[0] if words and name.startswith("-") else ""
     choices = re.search(r"\{(.*)\}", term)
     value = choices[1].replace(",", "|") if choices else words[0] if value in ("HOST", "NAME@HOST") else value
     if default := re.search(r"=(\S+)", term):
         about += f" Default: `{default[1]}`."
+    if bounds := re.search(r" in \[(\S+) - (\S+)\]", term):
+        about += f" From {bounds[1]} to {bounds[2]}."
     if variable := re.search(r"\(Env:(\w+)\)", term):
         about += f" Variable: `{variable[1]}`."
     if name.startswith("-") and "REQUIRED" in words:
@@ -90,7 +93,7 @@ def settings_page(server: Any) -> str:
 
 def fields_page() -> str:
     introduction = paragraph(
-        "The number and the fields of each message of the [wire format](wire_format.md), in their order. The column "
+        "The number and the fields of the messages of the [wire format](wire_format.md), in their order. The column "
         "*present* is empty for a field that is always there. A field *at the end* is left out unless its condition "
         "holds, and then no further field follows. [message.h](../zraft/raft/message.h), "
         "[wire.h](../zraft/net/wire.h), [wire_bulk.h](../zraft/net/wire_bulk.h) and "

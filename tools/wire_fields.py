@@ -12,11 +12,11 @@ from typing import NamedTuple
 ROOT = pathlib.Path(__file__).resolve().parents[1] / "zraft"
 LISTS = ["raft/message_fields.h", "net/wire_service.cc", "net/wire_bulk.cc", "net/wire_watch.cc", "node/opening.h"]
 STRUCTS = ["raft/message.h", "raft/types.h", "net/wire.h", "net/wire_bulk.h", "net/status.h", "node/settled.h"]
-STRUCTS += ["node/state_machine.h"]
+STRUCTS += ["node/state_machine.h", "node/opening.h"]
 VARIANTS = {"Peer messages": "Body", "Snapshots": "BulkMessage", "Requests": "AnyRequest", "Replies": "ReplyBody"}
 TYPES = {
     "boolean": "bool",
-    "u8": "Consistency What",
+    "u8": "Consistency What",  # like every enumeration
     "u16": "Version",
     "u64": "Term Index NodeId GroupId SessionId Round",
     "i64": "Duration Instant ClusterTime",
@@ -26,7 +26,7 @@ TYPES = {
     "list of bytes": "Commands",
 }
 CONDITIONS = {
-    r"std::identity\(\)|\w+": "if true",
+    r"std::identity\(\)|is_incomplete": "if true",
     r"\w+\.has_value\(\)": "if it has a value",
     r"!\w+\.empty\(\)": "unless empty",
     r"[\w.]+ != (?:0|\w+\{\})": "unless 0",
@@ -43,15 +43,15 @@ class Row(NamedTuple):
 WRITE_FLAGS = [
     Row("flags", "u8", "always. 1: `is_ephemeral`, 2: `is_ordered`, 4: `opening`"),
     Row("skipped", "", "with flag 2"),
-    Row("opening.after", "u64", "with flag 4"),
-    Row("opening.timeout_ms", "u32", "with flag 4"),
+    Row("opening.after", "", "with flag 4"),
+    Row("opening.timeout_ms", "", "with flag 4"),
 ]
 # Functions whose code has no regular form, with a checksum of that code. After a change to one, describe it anew.
 IRREGULAR = {
     "one_of": (83768765, []),  # see rows_of()
     "list_flags_of_write": (3919952370, WRITE_FLAGS),
     "list_end": (
-        1807652694,
+        1692281060,
         [Row("client", "", "at the end, unless it is empty and `life` is 0"), Row("life", "", "at the end, unless 0")],
     ),
     "Membership": (762868024, []),  # see TYPES
@@ -62,7 +62,8 @@ IRREGULAR = {
 
 
 def code_of(files: list[str]) -> str:
-    return " ".join(re.sub(r"//.*", "", "\n".join((ROOT / file).read_text() for file in files)).split())
+    text = "\n".join((ROOT / file).read_text() for file in files)
+    return " ".join(re.sub(r"(?s)//.*?\n|/\*.*?\*/", " ", text).split())
 
 
 def enclosed(text: str, start: int) -> tuple[str, int]:
@@ -173,6 +174,7 @@ class Wire:
 
     def table(self, struct: str, rows: list[Row]) -> str:
         members, lines = self.members_of(struct), []
+        members |= {f"opening.{name}": kind for name, kind in self.members_of("Opening").items()}
         for field, kind, presence in rows:
             kind = kind or self.kind_of(members[field.partition("[")[0]])
             lines.append(f"| `{field}` | {kind} | {presence} |\n")
@@ -184,7 +186,8 @@ class Wire:
         if each := re.fullmatch(r"for \(auto& peer : status\.peers\) \{(.*)\}", later):
             further = self.table("PeerStatus", list(self.rows_of("PeerStatus", each[1])))
             return self.table(struct, rows) + "\nThen, for each of the `peers` in turn:\n" + further
-        return self.table(struct, [*rows, *self.rows_of(struct, later)])
+        entries = [Row("entries", "list of [records](log_format.md#records)")] if struct == "Append" else []
+        return self.table(struct, [*rows, *entries, *self.rows_of(struct, later)])
 
     def alternatives(self, variant: str) -> list[str]:
         return str(re.findall(rf"using {variant} = std::variant<(.*?)>;", self.structs)[0]).split(", ")
