@@ -19,6 +19,9 @@ namespace {
 constexpr std::size_t group_name_bytes_max = 128;
 constexpr Duration doubt_pause = Duration::milliseconds(200);
 constexpr std::size_t undone_max = 1'000;
+// A later StartPeer is no request of the creation that was undone. It comes from a node that completes the group,
+// because the undo has not reached all members.
+constexpr Duration undo_memory = Duration::seconds(30);
 // The highest index at which a restored log may start, so that an index never overflows.
 constexpr raft::Index first_index_max{std::uint64_t{1} << 62};
 
@@ -175,7 +178,8 @@ Result<std::optional<directories::CatalogueEntry>> Shard::Creations::entry_of(co
   // A member that joins a group with a leader is no late request of its creation.
   bool is_late = true;
   if constexpr (requires { body.is_incomplete; }) is_late = !body.is_incomplete;
-  if (is_late && std::ranges::find(undone_, key_of(body)) != undone_.end()) {
+  std::erase_if(undone_, [this](const auto& undone) { return shard_.loop().now() - undone.second > undo_memory; });
+  if (is_late && std::ranges::count(undone_, key_of(body), &Undone::first) != 0) {
     return fail(Code::conflict, "the creation of the group " + body.group + " was undone; create it again");
   }
   const raft::GroupId log = directories::draw_log(shard_.random_, shard_.directory_id_, shard_.catalogue_);
@@ -355,7 +359,7 @@ void Shard::Creations::on(net::UndoPeer&& body, Answer answer) {
     return answer(reply_of({Code::conflict, "the group " + body.group + " may be in use and was not undone"}));
   }
   if (undone_.size() == undone_max) undone_.erase(undone_.begin());
-  undone_.push_back(key);
+  undone_.emplace_back(key, shard_.loop().now());
   destroy(key, std::move(answer));
 }
 

@@ -67,8 +67,9 @@ class Shard::Creations {
   directories::Catalogue starting_;
   directories::Catalogue doubtful_;  // members in the log that the catalogue on disk may or may not list
   std::map<directories::PeerKey, raft::Index> restored_;  // the log base of each member restored since startup
-  std::vector<directories::PeerKey> undone_;              // newest last; a late StartPeer for these is refused
-  std::vector<node::Task> after_start_;                   // requests that wait for a start to end
+  using Undone = std::pair<directories::PeerKey, Instant>;
+  std::vector<Undone> undone_;           // newest last; a late StartPeer for these is refused
+  std::vector<node::Task> after_start_;  // requests that wait for a start to end
   node::Lifetime lifetime_;
 };
 
