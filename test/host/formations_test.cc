@@ -115,7 +115,7 @@ TEST_F(Formation, ANodeThatHasSeenItsGroupHelpsToFoundNoOtherWhileThatGroupIsAwa
     EXPECT_EQ(ensure(witness).code, Code::not_found);
     hosts_[0].end();
     wipe(other);
-    EXPECT_TRUE(has(ensure(witness).text, "has had a group with a leader"));
+    EXPECT_TRUE(has(ensure(witness).text, "has had a group of this name in use"));
     EXPECT_NE(ensure(other).code, Code::ok);
     EXPECT_EQ(status(other).role, "forming");
     hosts_[0].must_start();
@@ -172,7 +172,7 @@ TEST_F(Formation, ANodeThatIsDestroyedWhileItWaitsStaysOut) {
   EXPECT_EQ(status(2).role, "") << "the others would count it for a new group";
 }
 
-TEST_F(Formation, ANodeWhoseMemberWasUndoneGoesOnWaiting) {
+TEST_F(Formation, ANodeWhoseMemberWasUndoneWaitsAndCompletesTheGroupIfTheUndoHasEndedHalfWay) {
   net::StartPeer first{.group = "kv", .group_id = {7}, .backend = "memory", .self = {1}, .peer = peer(0)};
   first.membership = raft::membership_of({{{1}, peer(0)}, {{2}, peer(1)}});
   ASSERT_EQ(hosts_[0].told(first).error.text, "");
@@ -180,6 +180,8 @@ TEST_F(Formation, ANodeWhoseMemberWasUndoneGoesOnWaiting) {
   wanted_.peers.pop_back();
   const Error told = ensure(1);
   EXPECT_EQ(told.code, Code::timeout) << told.text;
+  run_seconds(35);
+  EXPECT_TRUE(votes(1));
 }
 
 TEST_F(Formation, AnEmptyMemberGivesWayOnlyIfTheNodeOfItsFounderHasNoMember) {
@@ -313,6 +315,14 @@ TEST_F(Formation, ReplacedFirstMembersFindTheirGroupAtTheSpares) {
   for (const std::size_t n : {0U, 1U}) wipe(n);
   static_cast<void>(ensure(0));
   EXPECT_EQ(status(0).backend + status(1).backend, "");
+}
+
+TEST(NextStep, AGroupInUseIsRememberedAtANodeThatIsNoFirstMember) {
+  net::PeerStatus spare{.peer = "s@s:1", .role = "leader", .term = {3}};
+  spare.membership = raft::membership_of({{.id = {9}, .peer = spare.peer}});
+  std::set<std::string> used_at;
+  note_groups_in_use({.addresses = {"a:1"}}, {.at = {{"s:1", {spare}}}}, used_at);
+  EXPECT_EQ(used_at, std::set<std::string>{"s:1"});
 }
 
 TEST(NextStep, AMemberThatKnowsOfAnElectionKeepsItsGroupAlthoughNoVoterHasData) {

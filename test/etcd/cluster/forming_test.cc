@@ -142,7 +142,7 @@ TEST(Forming, EmptyNodesFoundNothingBesideARestoredGroupThatNoLongerListsThem) {
 }
 
 // The id of a cluster follows from its first list of members, which operators keep up to date.
-TEST(Forming, EmptyNodesFoundNothingBesideAListedNodeThatLeadsAClusterWithAnotherId) {
+TEST(Forming, EmptyNodesFoundNothingUntilAListedNodeWithAClusterOfAnotherIdIsEmptyToo) {
   ClusterSettings earlier = of_three;
   earlier.initial_token = "other";
   Candidacy survivor = empty_node(0);
@@ -150,9 +150,24 @@ TEST(Forming, EmptyNodesFoundNothingBesideAListedNodeThatLeadsAClusterWithAnothe
   Candidacy lost = empty_node(1);
   lost.cluster_id = survivor.cluster_id;
   const host::Wish wish = wish_of(empty_node(1), "kv").value();
-  host::Survey survey{.others = {elected(founder(survivor, lost)), waiting(empty_node(2))}};
-  host::note_leaders(wish, survey, survey.led_at);
-  EXPECT_TRUE(why_it_waits(host::next_step(wish, survey)).contains("has had a group with a leader"));
+  const std::string address = address_of_url(survivor.self.peer_urls.front()).value();
+  std::set<std::string> used_at;
+  const auto step_if_it_answers = [&](const host::Statuses& rows) {
+    host::Survey survey{.others = rows, .at = {{address, rows}}};
+    survey.others.push_back(waiting(empty_node(2)));
+    host::note_groups_in_use(wish, survey, used_at);
+    survey.used_at = used_at;
+    return why_it_waits(host::next_step(wish, survey));
+  };
+  net::PeerStatus leaderless = elected(founder(survivor, lost));
+  leaderless.role = "follower";
+  leaderless.leader.clear();
+  EXPECT_TRUE(step_if_it_answers({leaderless}).contains("--initial-cluster-state existing, and add it"));
+  EXPECT_TRUE(step_if_it_answers({}).contains("in use")) << "it is silent, or its group was destroyed";
+  survivor.has_data = true;
+  survivor.last = {{1}, {3}};
+  EXPECT_TRUE(step_if_it_answers({waiting(survivor)}).contains("in use")) << "it was restored with another token";
+  EXPECT_TRUE(step_if_it_answers({waiting(empty_node(0))}).contains("is to found"));
 }
 
 // etcdutl may have been given another token than the servers.

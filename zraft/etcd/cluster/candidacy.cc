@@ -163,6 +163,12 @@ class EtcdCustoms final : public host::Customs {
                   "Bring the data back, or restore a snapshot. To begin empty, move away " + own_.places +
                       ", and start this node again"};
     }
+    if (wait != nullptr && wait->what == For::choice) {  // it has seen a group in use
+      return Wait{For::choice, wait->why,
+                  std::string("To join that group, start this node with ") +
+                      (own_.takes_commands ? "initial_cluster_state = existing" : "--initial-cluster-state existing") +
+                      ", and add it if it is no member yet. " + wait->advice};
+    }
     const auto running = std::ranges::find_if(survey.others, [](const auto& row) { return !row.leader.empty(); });
     if (own_.has_data && running != survey.others.end() && wait != nullptr) {
       return Wait{For::choice,
@@ -185,8 +191,7 @@ class EtcdCustoms final : public host::Customs {
       more += ". " + row.peer + " has other data, or another initial cluster or token";
       is_expected = is_expected || (!own_.has_data && own_member(row, own_.node) != nullptr);
     }
-    // Several nodes with the same new settings probably mean a fresh start. A single node has more likely lost its
-    // data.
+    // A single node has probably lost its data, even if the other cluster has never been used.
     if (is_expected && own_.members.size() == 1)
       step = Wait{For::choice, "another cluster has a member at this address"};
     if (is_expected) more += ". To join that cluster, start with --initial-cluster-state existing";

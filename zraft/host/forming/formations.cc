@@ -77,6 +77,7 @@ void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetS
       for (net::PeerStatus& row : rows) {
         if (!row.leader.empty()) row.peer = net::name_in(row.peer) + "@" + address;
         if (row.version_newest == 0) row.version_newest = reply.newest;
+        round->survey.at[address].push_back(row);
         round->survey.others.push_back(std::move(row));
       }
       if (--round->missing > 0) return;
@@ -228,6 +229,7 @@ void Host::Formations::ask_others(const Shared& formation, std::optional<net::Pe
     if (destroyed_.find(wish.group) && !formation->may_begin_again) announced_.erase(wish.group);
     addresses.insert(wish.addresses.begin(), wish.addresses.end());
     addresses.insert(callers.hosts.begin(), callers.hosts.end());
+    addresses.insert(formation->used_at.begin(), formation->used_at.end());
     for (const std::string& spare : host_.options_.spares) {
       if (net::name_in(spare) != wish.node) addresses.insert(net::address_in(spare));
     }
@@ -239,8 +241,8 @@ void Host::Formations::ask_others(const Shared& formation, std::optional<net::Pe
     survey.destroyed = destroyed_.find(it->wish.group);
     survey.may_begin_again = it->may_begin_again;
     survey.calling_etcd = callers.etcd;
-    note_leaders(it->wish, survey, it->led_at);
-    survey.led_at = it->led_at;
+    note_groups_in_use(it->wish, survey, it->used_at);
+    survey.used_at = it->used_at;
     survey.uptime = loop_.now() - started_at_;
     survey.new_id = client::draw_group_id(host_.random_);
     decide(it, survey);
@@ -317,7 +319,7 @@ void Host::Formations::take(const Shared& formation, const Wait& step) {
   const auto announced = announced_.find(formation->wish.group);
   if (announced != announced_.end()) {
     announced->second = candidate_of(formation->wish);
-    if (!formation->led_at.empty()) announced->second.group_id = {};  // so that no founder counts this node
+    if (!formation->used_at.empty()) announced->second.group_id = {};  // so that no founder counts this node
     announced->second.problem =
         "it waits to join its cluster" + (formation->step.empty() ? "" : ": " + formation->step);
   }

@@ -66,10 +66,10 @@ class Host::Formations {
     Prepare prepare = nullptr;
     std::optional<Instant> until = {};  // nothing: the wish is this node's own, and lasts
     bool may_begin_again = false;
-    std::vector<Answer> answers = {};   // for the next step
-    std::set<std::string> learnt = {};  // addresses of members, from the answers of others
-    std::set<std::string> led_at = {};  // see note_leaders()
-    std::string step = {};              // the last one, in words
+    std::vector<Answer> answers = {};    // for the next step
+    std::set<std::string> learnt = {};   // addresses of members, from the answers of others
+    std::set<std::string> used_at = {};  // see note_groups_in_use()
+    std::string step = {};               // the last one, in words
     Instant step_since = {};
     std::optional<Instant> told_at = {};
   };

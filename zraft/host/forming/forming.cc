@@ -192,10 +192,9 @@ Step step_of_candidate(const Wish& wish, const Survey& survey) {
                 "Restore it with `zraft restore`, or begin an empty one with `zraft create`"};
   }
   if (wish.cluster_id == 0) return Wait{For::group, "no node that it knows has a member of " + wish.group};
-  if (!survey.led_at.empty()) {
-    return Wait{For::choice, "the node at " + *survey.led_at.begin() + " has had a group with a leader",
-                "Add this node to that group. To begin empty instead, stop the nodes of that group, and restart this "
-                "node"};
+  if (!survey.used_at.empty()) {
+    return Wait{For::choice, "the node at " + *survey.used_at.begin() + " has had a group of this name in use",
+                "To begin an empty one, stop the nodes of that group, and restart this node"};
   }
   return elect_founder(wish, survey, candidates);
 }
@@ -285,13 +284,15 @@ Step next_step(const Wish& wish, const Survey& survey) {
   return wish.customs->amend(std::move(step), survey);
 }
 
-void note_leaders(const Wish& wish, const Survey& survey, std::set<std::string>& led_at) {
-  if (survey.member || survey.may_begin_again || wish.last != raft::Position{}) return led_at.clear();
-  for (const std::string& address : wish.addresses) {
-    const auto is_there = [&address](const std::string& peer) { return peer.ends_with("@" + address); };
-    const auto is_led = [&](const net::PeerStatus& row) { return is_there(row.peer) && !row.leader.empty(); };
-    if (std::ranges::any_of(survey.others, is_led)) led_at.insert(address);
-    if (std::ranges::any_of(survey.without, is_there)) led_at.erase(address);
+void note_groups_in_use(const Wish& wish, const Survey& survey, std::set<std::string>& used_at) {
+  if (survey.member || survey.may_begin_again || wish.last != raft::Position{}) return used_at.clear();
+  for (const auto& [address, rows] : survey.at) {
+    const bool is_first_member = std::ranges::count(wish.addresses, address) != 0;
+    for (const net::PeerStatus& row : rows) {
+      const bool is_used = !row.membership.members.empty() && has_seen_election(*wish.customs, row);
+      if (is_used && (is_first_member || wish.customs->is_own_group(row))) used_at.insert(address);
+      if (is_candidate(row) && row.last == raft::Index{} && rows.size() == 1) used_at.erase(address);
+    }
   }
 }
 

@@ -11,14 +11,16 @@
 //      has one member. So if two nodes found a group at the same time, at most one of the groups gets a leader.
 //   4. A member of a group that can never get its first leader gives way, and its node begins again with 1.
 //   5. A node neither founds a group nor brings back a member that an operator has destroyed there.
-//   6. An empty node that has seen a group with a leader at one of the first members helps to found no other, even if
-//      that group does not list it. This lasts until that member's node answers that it has lost its member.
+//   6. An empty node that has seen a group of this name in use helps to found no other, even if that group does not
+//      list it, or its nodes fall silent. This lasts until these nodes are empty candidates too, or until this node
+//      restarts.
 //
 // The founder draws a random group id. If so many nodes lose their disks that they may found the group, while all
 // others are down, they found a second group, as at a first start. Its id keeps the others from mixing the data.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -51,7 +53,8 @@ struct Survey {
   bool may_begin_again = false;                        // somebody has asked for a new group since
   std::string silent_caller = {};                      // takes this node for a member of something, and does not answer
   std::string calling_etcd = {};                       // see Host::Callers
-  std::set<std::string> led_at = {};                   // see note_leaders()
+  std::map<std::string, Statuses> at = {};             // `others` again, by the address that was asked
+  std::set<std::string> used_at = {};                  // see note_groups_in_use()
   Duration uptime = forming_patience;                  // of this node
   raft::GroupId new_id = {1};                          // random
 };
@@ -129,9 +132,9 @@ struct Wish {
 
 [[nodiscard]] Step next_step(const Wish& wish, const Survey& survey);
 
-// Updates `led_at` from one round of answers. It has the addresses of the first members at which an empty node has seen
-// a group with a leader (rule 6). While it has any, the node must not report itself as a candidate of its cluster.
-void note_leaders(const Wish& wish, const Survey& survey, std::set<std::string>& led_at);
+// Updates `used_at` from one round of answers. It has the addresses at which an empty node has seen a group that has
+// had an election (rule 6). While it has any, the node must not report itself as a candidate of its cluster.
+void note_groups_in_use(const Wish& wish, const Survey& survey, std::set<std::string>& used_at);
 
 // `destroyed`: what the node remembers. Without the id of a member, it stands for the whole group.
 [[nodiscard]] inline bool is_among_destroyed(std::optional<directories::PeerKey> destroyed,
