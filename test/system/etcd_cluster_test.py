@@ -286,9 +286,10 @@ class EtcdClusterTest(SystemTest):
             member.program = [REAL_ETCD]
         self.start_all(members)
         members[0].ask("put", "a", "1")
-        while members[0].ask("endpoint", "status")[0]["Status"]["dbSize"] < QUOTA * 0.9:
+        while (size := members[0].ask("endpoint", "status")[0]["Status"]["dbSize"]) < QUOTA * 0.9:
             lease = members[0].ask("lease", "grant", "600")["ID"]
-            members[0].ask("put", f"{lease}", "v" * 30_000, f"--lease={lease:x}")
+            # A put lets etcd's file grow by several times its size, which must not carry it over the quota.
+            members[0].ask("put", f"{lease}", "v" * (30_000 if size < QUOTA * 0.5 else 4_000), f"--lease={lease:x}")
             members[0].run("snapshot", "save", str(self.place / "flushed.db"))  # etcd's size lags until it commits
         before = members[0].ask("get", "a")["kvs"]
         block = re.search(r"whole\smigration:\n\n(.*?)\n\n", GUIDE.read_text(), re.DOTALL)[1]
