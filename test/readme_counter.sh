@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Functions that take the counter from README.md and run it, for test/install_test.sh and test/library_test.sh. They
-# need bash, and the variable source_dir.
+# Functions that take the counter from README.md and run it, for the tests of each way to build it. They need
+# bash, and the variable source_dir.
 
 # block_of PAGE LANGUAGE: the code of the page in this language
 block_of() { sed -n "/^\`\`\`$2\$/,/^\`\`\`\$/{//!p}" "$source_dir/$1"; }

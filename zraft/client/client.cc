@@ -12,9 +12,11 @@
 #include "zraft/client/async_admin.h"
 #include "zraft/client/blocking.h"
 #include "zraft/client/blocking_guard.h"
+#include "zraft/client/client_session.h"
 #include "zraft/client/completion.h"
-#include "zraft/client/writes/proposer.h"
 #include "zraft/client/status_rows.h"
+#include "zraft/client/watches.h"
+#include "zraft/client/writes/proposer.h"
 #include "zraft/net/address.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/system_seed.h"
@@ -172,7 +174,7 @@ std::future<Result<Bytes>> Client::begin_query(Bytes query, Duration timeout, ne
 
 // --- sessions and watches ---
 
-Result<std::unique_ptr<ClientSession>> Client::open_session(SessionOptions options, Session::OnState on_state,
+Result<std::unique_ptr<ClientSession>> Client::open_session(SessionOptions options, OnSessionState on_state,
                                                             std::stop_token stop) {
   if (const Result<> good = may_block(); !good) return fail(good);
   const auto cancelled = [] { return fail(Code::cancelled, "it was cancelled before the session was open"); };

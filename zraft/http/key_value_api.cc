@@ -110,7 +110,8 @@ void KeyValueApi::remove(const CallPtr& call) {
 }
 
 void KeyValueApi::transact(const CallPtr& call) {
-  const auto transaction = std::make_shared<Result<kv::Transaction>>(wrong("the body cannot be read"));
+  const auto transaction =
+      std::make_shared<Result<kv::Transaction>>(fail(Code::bad_request, "transaction: the body cannot be read"));
   server_->work(
       call->request().body.size(),
       [call, transaction, most = server_->json_values_max()] {

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "zraft/client/blocking.h"
+#include "zraft/host/host.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/tcp_network.h"
 #include "zraft/net/worker_pool.h"
