@@ -20,10 +20,11 @@ using raft::Term;
 
 std::string text(NodeId id) { return "member " + std::to_string(id.value); }
 std::string text(Index index) { return std::to_string(index.value); }
-// True if `next` may be the next membership in a log after `before`. Thesis 4.3.
+// True if `next` may be the next membership in a log after `before`. Thesis 4.1 and 4.3.
 bool may_follow(const raft::Membership& before, const raft::Membership& next) {
   if (before.is_joint()) return next == raft::last_step(before);
-  return next.is_joint() ? next.outgoing == before.voters : next.voters == before.voters;
+  if (next.is_joint()) return next.outgoing == before.voters;
+  return std::ranges::includes(before.voters, next.voters) && before.voters.size() <= next.voters.size() + 1;
 }
 
 std::string text(Term term) { return std::to_string(term.value); }

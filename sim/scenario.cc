@@ -284,10 +284,10 @@ void draw_parts(Dice dice, Scenario& s) {
 
 // A third of the runs have an earlier released version: either with the hosts of that release, or with an upgrade.
 void draw_version(Dice dice, Scenario& s) {
-  constexpr raft::Version earlier[] = {versions::v3, versions::v4,  versions::v5,
-                                       versions::v5, versions::v10, versions::v11, versions::v12};
+  constexpr raft::Version earlier[] = {versions::v3,  versions::v4,  versions::v5,  versions::v5,
+                                       versions::v10, versions::v11, versions::v12, versions::v13};
   if (!dice.one_in(3)) return;
-  s.version = earlier[dice.up_to(6)];
+  s.version = earlier[dice.up_to(7)];
   if (s.version != versions::v3 && dice.even()) s.host.host.version = s.version;
   s.upgrade_at = dice.ms(0, s.safety_phase.to_milliseconds());
   // If only some upgrades succeed, a group whose memory has no limit yet takes the room of the others for good.

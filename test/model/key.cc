@@ -245,8 +245,8 @@ class Key {
   void add(const Core& core) {
     // For `random`, see key.h. `change` and `out` are empty between steps. `next_ignored` only limits log lines.
     const auto& [config, random, now, hard, log, snapshot, commit, free_to, handed, applied, applying_since, role,
-                 change, election_due, leader_heard, promises, out, told_removed_by, is_removed, is_quiesced,
-                 reads_old_log, next_ignored] = core;
+                 change, election_due, leader_heard, promises, out, told_removed_by, is_removed, has_had_leader,
+                 is_quiesced, reads_old_log, next_ignored] = core;
     put(config.self, config.election_timeout, hard, log, snapshot, commit, free_to, handed, applied, role, promises,
         told_removed_by, is_removed, is_quiesced, reads_old_log);
     add_due(config.promised_until);

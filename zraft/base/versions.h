@@ -41,7 +41,11 @@ constexpr std::uint16_t v12 = 12;
 // that it does not keep.
 constexpr std::uint16_t v13 = 13;
 
-constexpr std::uint16_t newest = v13;
+// A node with an empty directory gets a new member in the place of its lost one. The note of a member can keep the id
+// by which clients of etcd know it.
+constexpr std::uint16_t v14 = 14;
+
+constexpr std::uint16_t newest = v14;
 
 // Only builds between two releases have used these numbers, each for a part of version 10.
 constexpr bool is_unreleased(std::uint16_t version) { return v5 < version && version < v10; }

@@ -70,6 +70,8 @@ AsyncClient::Connection::Expects AsyncClient::Connection::expects_of(const Reque
 std::uint16_t AsyncClient::Connection::version_for(const net::RequestBody& body) {
   const auto* start = std::get_if<net::StartPeer>(&body);
   if (start != nullptr) return start->version;
+  const auto* change = std::get_if<net::ChangeMembers>(&body);
+  if (change != nullptr && change->lost != raft::NodeId{}) return versions::v14;
   if (std::holds_alternative<net::QueryChanges>(body)) return versions::v5;
   if (std::holds_alternative<net::EnsureGroup>(body)) return versions::v13;
   if (std::holds_alternative<net::AwaitStatus>(body)) return versions::v11;

@@ -337,7 +337,8 @@ void Shard::on(net::ChangeMembers&& body, Instant deadline, Answer answer) {
   if (group->counts_on_doomed(body.wanted)) {
     return answer(reply_of({Code::not_stable, "a voter that the group would need is being destroyed"}));
   }
-  group->node().reconfigure(body.expected, std::move(body.wanted), deadline, reply_later(*group, std::move(answer)));
+  group->node().reconfigure({{}, body.expected, std::move(body.wanted), body.lost, body.founded_in}, deadline,
+                            reply_later(*group, std::move(answer)));
 }
 
 void Shard::on(net::TransferLeadership&& body, Instant deadline, Answer answer) {

@@ -167,6 +167,9 @@ struct ChangeMembers {
   std::string group;
   raft::Index expected;
   raft::Membership wanted;
+  // Since version 14, and not only for a leader. See raft::Reconfigure.
+  raft::NodeId lost = {};
+  raft::Term founded_in = {};
 };
 // Asks the leader to hand over to another member. 0: the most suitable one.
 struct TransferLeadership {

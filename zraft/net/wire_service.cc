@@ -105,7 +105,12 @@ struct ServiceFields {
     fields(self.group, self.backend, self.peer, self.first);
     fields(self.founds_with_majority, self.is_lasting, self.may_begin_again);
   }
-  static void list(Is<ChangeMembers> auto& self, auto& fields) { fields(self.group, self.expected, self.wanted); }
+  static void list(Is<ChangeMembers> auto& self, auto& fields) {
+    fields(self.group, self.expected, self.wanted);
+    fields.ending(self.lost, [](raft::NodeId lost) { return lost != raft::NodeId{}; });
+    if (self.lost == raft::NodeId{}) return;
+    fields.ending(self.founded_in, [](raft::Term term) { return term != raft::Term{}; });
+  }
   static void list(Is<TransferLeadership> auto& self, auto& fields) { fields(self.group, self.target); }
   static void list(Is<DestroyPeer, UndoPeer> auto& self, auto& fields) {
     fields(self.group, self.group_id, self.self);

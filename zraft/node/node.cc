@@ -200,9 +200,9 @@ const Node::Seen* Node::seen_within(Duration staleness_max, Instant now) const {
   return is_earlier_enough && core_.applied() < seen_->index ? &*seen_applied_ : &*seen_;
 }
 
-void Node::reconfigure(raft::Index expected, raft::Membership wanted, Instant deadline, Done done) {
-  const raft::RequestId id = ask({.done = std::move(done), .deadline = deadline, .query = {}, .term = {}});
-  if (id.value != 0) inputs_.emplace_back(raft::Reconfigure{id, expected, std::move(wanted)});
+void Node::reconfigure(raft::Reconfigure change, Instant deadline, Done done) {
+  change.id = ask({.done = std::move(done), .deadline = deadline, .query = {}, .term = {}});
+  if (change.id.value != 0) inputs_.emplace_back(std::move(change));
 }
 
 void Node::transfer(std::optional<raft::NodeId> target, Instant deadline, Done done) {

@@ -162,7 +162,10 @@ class Node final : private MachineRunner::Owner {
 
   // Changes the members (errors: see raft::Reconfigure). ok: the new membership is committed. A change continues after
   // the deadline, so its outcome is then unknown (timeout_unknown_outcome).
-  void reconfigure(raft::Index expected, raft::Membership wanted, Instant deadline, Done done);
+  void reconfigure(raft::Reconfigure change, Instant deadline, Done done);  // sets the id of the change
+  void reconfigure(raft::Index expected, raft::Membership wanted, Instant deadline, Done done) {
+    reconfigure({.id = {}, .expected = expected, .wanted = std::move(wanted)}, deadline, std::move(done));
+  }
 
   // Hands over leadership (errors: see raft::Transfer).
   void transfer(std::optional<raft::NodeId> target, Instant deadline, Done done);

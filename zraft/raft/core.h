@@ -192,7 +192,7 @@ class Core {
   // This leader sends no heartbeats, or this follower expects none.
   [[nodiscard]] bool is_quiesced() const { return is_quiesced_; }
   [[nodiscard]] bool reads_old_log() const { return reads_old_log_; }  // see OldLog
-  // This member was removed from its group, and can be stopped.
+  // This member was removed from its group, or is an old copy of a member (replacement.cc). It can be stopped.
   [[nodiscard]] bool is_removed() const { return is_removed_; }
 
  private:
@@ -344,9 +344,16 @@ class Core {
   void settle_membership(Leader& role);
   void promote(Leader& role);
   static constexpr std::int64_t long_silence = 10;  // election timeouts without a leader
-  void be_removed(NodeId told_by);
+  void be_removed(NodeId told_by, const char* why = "");
   bool finds_itself_removed();
   bool tell_removed(NodeId who, Index its_membership);
+
+  // replacement.cc
+  [[nodiscard]] bool drops_only_lost(const Reconfigure& input) const;
+  [[nodiscard]] bool is_survivor_of(NodeId lost) const;
+  void replace_without_leader(const Reconfigure& input);
+  void append_as_founder(const Membership& wanted);
+  [[nodiscard]] bool is_old_copy(const Message& message) const;
 
   // handover.cc: thesis 3.10
   [[nodiscard]] bool can_serve(const Progress& progress) const;
@@ -387,6 +394,7 @@ class Core {
   Output out_;
   std::optional<NodeId> told_removed_by_;  // who claimed that this member was removed, since it last heard a leader
   bool is_removed_ = false;
+  bool has_had_leader_ = false;  // since its start, this member has led or followed
   bool is_quiesced_ = false;
   bool reads_old_log_ = false;
   Instant next_ignored_;  // no ignored message is reported before this time

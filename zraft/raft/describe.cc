@@ -82,7 +82,8 @@ Bytes words(const Propose& input) {
 }
 Bytes words(const ReadBarrier& input) { return "read #" + text(input.id); }
 Bytes words(const Reconfigure& input) {
-  return "reconfigure #" + text(input.id) + " from index " + text(input.expected) + " to " + describe(input.wanted);
+  return "reconfigure #" + text(input.id) + " from index " + text(input.expected) + " to " + describe(input.wanted) +
+         (input.lost == NodeId{} ? "" : ", because " + text(input.lost) + " is lost");
 }
 Bytes words(const Transfer& input) {
   return "transfer #" + text(input.id) + (input.target ? " to " + text(*input.target) : "");
@@ -168,7 +169,7 @@ Bytes words(const Event& event) {
     case Event::Kind::installs_snapshot:
       return "has installed the snapshot up to " + describe(event.position);
     case Event::Kind::is_removed:
-      return event.peer == NodeId{} ? "is removed" : "is removed, according to " + text(event.peer);
+      return event.peer == NodeId{} ? "is removed" : "is removed, according to " + text(event.peer) + because(event);
     case Event::Kind::commits:
       return "commits up to " + describe(event.position);
     case Event::Kind::loses_entries:

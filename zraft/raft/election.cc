@@ -123,6 +123,10 @@ bool Core::admit(const Message& message) {
     ignore(message, "its term is impossibly high");
     return false;
   }
+  if (is_old_copy(message)) {
+    be_removed(message.from, "this directory is an old copy, from when its member was the only voter");
+    return false;
+  }
   // A pre-vote is about a term that has not begun, so it changes no term (thesis 9.6; P15).
   if (std::holds_alternative<RequestPreVote>(message.body)) return true;
   if (hard_.term < message.term) {

@@ -34,8 +34,13 @@ std::optional<Code> Core::reason_to_refuse(const Leader& role, const Reconfigure
   if (input.expected < log_.membership_index()) return Code::newer_exists;
   if (input.expected != log_.membership_index()) return Code::peers_changed;
   if (input.wanted.is_joint() || !input.wanted.valid() || names_removed(input.wanted)) return Code::bad_request;
-  // The joint membership has the members of both, so it may have too many, or an address twice.
-  if (!first_step(membership(), input.wanted).valid()) return Code::bad_request;
+  if (input.lost != NodeId{}) {
+    if (!drops_only_lost(input)) return Code::bad_request;
+    const auto answered = role.progresses.find(input.lost)->answered();
+    if (answered && now_ - *answered < config_.election_timeout) return Code::not_stable;
+  } else if (!first_step(membership(), input.wanted).valid()) {
+    return Code::bad_request;  // the joint membership has the members of both: too many, or an address twice
+  }
   if (!would_work(role, input.wanted)) return Code::not_stable;
   return std::nullopt;
 }
@@ -73,6 +78,7 @@ bool Core::can_vote(const Progress& progress) const {
 
 void Core::on(const Reconfigure& input) {
   auto* role = std::get_if<Leader>(&role_);
+  if (role == nullptr && input.lost != NodeId{}) return replace_without_leader(input);
   if (role == nullptr) {
     out_.answers.emplace_back(Refused{input.id, Code::not_leader, leader()});
     return;
@@ -87,7 +93,8 @@ void Core::on(const Reconfigure& input) {
   keep_notes(membership(), wanted);
   if (wanted != membership()) {
     role->change = input.id;
-    adopt(*role, first_step(membership(), std::move(wanted)));
+    const auto step = input.lost == NodeId{} ? first_step : single_step;
+    adopt(*role, step(membership(), std::move(wanted)));
   } else if (role->reads.size() < config_.reads_max) {
     // This is a read: a later leader may have changed the members.
     role->reads.add({.follower = {}, .number = input.id.value, .is_change = true});
@@ -165,11 +172,14 @@ bool Core::tell_removed(NodeId who, Index its_membership) {
   return true;
 }
 
-void Core::be_removed(NodeId told_by) {
+void Core::be_removed(NodeId told_by, const char* why) {
   if (is_removed_) return;
   is_removed_ = true;
-  tell(Event::Kind::is_removed, told_by);
-  if (std::holds_alternative<Candidate>(role_)) change_ = BecomeFollower{std::nullopt, "it was removed"};
+  tell(Event::Kind::is_removed, told_by, {}, why);
+  const bool is_stepping_down = std::holds_alternative<BecomeFollower>(change_);
+  if (!std::holds_alternative<Follower>(role_) && !is_stepping_down) {
+    change_ = BecomeFollower{std::nullopt, "it was removed"};
+  }
 }
 
 void Core::on(const Message& message, const Removed& body) {

@@ -56,6 +56,7 @@ void Core::become(BecomeLeader) {
                  .lease_is_void = false,
                  .full_since = std::nullopt};
   Leader& role = std::get<Leader>(role_);
+  has_had_leader_ = true;
   role.progresses.follow(membership(), config_.self, last, now_);
   tell(Event::Kind::leads, {}, log_.last());
   // Thesis 3.6.2, 6.4: entries of earlier terms are committed only together with an entry of the leader's own term
@@ -292,6 +293,7 @@ void Core::repeat_what_is_lost(Progress& progress) {
 void Core::follow(Follower& role, NodeId leader) {
   if (!role.leader) {
     role.leader = leader;
+    has_had_leader_ = true;
     tell(Event::Kind::follows, leader);
   }
   leader_heard_ = now_;

@@ -110,11 +110,13 @@ void note_removed(const Membership& from, Membership& to) {
 
 }  // namespace
 
+Membership single_step(const Membership& from, Membership to) {
+  note_removed(from, to);
+  return to;
+}
+
 Membership first_step(const Membership& from, Membership to) {
-  if (from.voters == to.voters) {
-    note_removed(from, to);
-    return to;
-  }
+  if (from.voters == to.voters) return single_step(from, std::move(to));
   to.outgoing = from.voters;
   for (const NodeId id : from.voters) {
     if (to.find(id) != nullptr) continue;

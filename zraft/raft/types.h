@@ -46,6 +46,8 @@ struct HardState {
 // Returns the next membership on the way from `from` to `to` (thesis 4.3): `to` itself if the voters stay the same,
 // else a joint membership, from which last_step() leads to `to`. Requires: both are valid, and neither is joint.
 [[nodiscard]] Membership first_step(const Membership& from, Membership to);
+// Returns `to`, and notes the members that it removes. Requires: at most one voter differs (thesis 4.1).
+[[nodiscard]] Membership single_step(const Membership& from, Membership to);
 // Requires: joint.is_joint().
 [[nodiscard]] Membership last_step(const Membership& joint);
 

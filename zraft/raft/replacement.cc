@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// An id belongs to one disk. A node with an empty disk never continues an earlier member, because the disk of that
+// member may return: two disks would then vote under one id. The node gets a new id in the place of the lost one
+// (Reconfigure::lost). Three kinds of member can decide that:
+//
+// 1. The leader. It removes the lost voter in one step (thesis 4.1), because a joint membership could not list one
+//    address twice. The successor catches up as a learner.
+// 2. The survivor of two voters. It is in every majority, so it has every committed entry, and nobody can lead without
+//    it. It leads the next term without an election, and then does the same.
+// 3. The founder of a group, before the first election. Nobody else has a log yet.
+//
+// This file also recognises the opposite case: an old copy of a member that was the only voter.
+#include "zraft/raft/core.h"
+#include "zraft/raft/quorum.h"
+
+namespace zraft::raft {
+
+// True if the change only takes the vote of the lost member, and removes it.
+bool Core::drops_only_lost(const Reconfigure& input) const {
+  std::vector<NodeId> others = membership().voters;
+  std::erase(others, input.lost);
+  return input.lost != config_.self && membership().find(input.lost) != nullptr &&
+         input.wanted.find(input.lost) == nullptr && input.wanted.voters == others;
+}
+
+// A member that has restarted may be the one whose disk was missing. The other voter may then have gone on alone, so
+// only a member that has had a leader since its start can be sure that it is the survivor.
+bool Core::is_survivor_of(NodeId lost) const {
+  const auto is_other = [this](NodeId id) { return id != config_.self; };
+  const Membership& now = membership();
+  if (now.voters.size() != 2 || !now.is_voter(config_.self) || !now.is_voter(lost)) return false;
+  if (!has_had_leader_ || is_removed_ || hard_.is_incomplete || is_protecting_leader()) return false;
+  // Until the newest membership is committed, other members may still use the one before it.
+  return log_.membership_index() <= commit_ ||
+         !is_quorum(log_.membership_at(log_.membership_index() - 1).membership, is_other);
+}
+
+void Core::replace_without_leader(const Reconfigure& input) {
+  const auto refuse = [&](Code code) { out_.answers.emplace_back(Refused{input.id, code, leader()}); };
+  const bool is_founder = input.founded_in == hard_.term && input.founded_in != Term{} && !hard_.vote && !leader();
+  if (membership().is_joint() || (!is_founder && !is_survivor_of(input.lost))) return refuse(Code::not_leader);
+  if (input.expected != log_.membership_index()) return refuse(Code::peers_changed);
+  Membership wanted = input.wanted;
+  wanted.removed = membership().removed;
+  keep_notes(membership(), wanted);
+  const bool fits = is_founder ? wanted.is_voter(config_.self) : drops_only_lost(input);
+  if (!fits || wanted.is_joint() || !wanted.valid() || names_removed(wanted)) return refuse(Code::bad_request);
+
+  if (is_founder) {
+    append_as_founder(wanted);
+    out_.answers.emplace_back(Completed{input.id});
+    return;
+  }
+  rise_to(next(hard_.term), {}, std::nullopt);
+  hard_.vote = config_.self;
+  save_hard_state();
+  become(BecomeLeader{});
+  auto& role = std::get<Leader>(role_);
+  role.change = input.id;
+  adopt(role, single_step(membership(), std::move(wanted)));
+}
+
+// The entry belongs to the first entries of the group, which no leader has sent. So it has their term.
+void Core::append_as_founder(const Membership& wanted) {
+  Bytes payload;
+  encode(wanted, payload);
+  const Position position{hard_.term, next(log_.last().index)};
+  append_own(Record::make(config_.group, position, EntryType::membership, log_.last_time(), payload));
+  out_.membership_changed = true;
+  tell(Event::Kind::adopts_membership, {}, position);
+}
+
+// The only voter takes part in every election and in every commit. So it cannot have missed either, unless its disk is
+// an old copy. Such a copy commits entries of its own as soon as it starts, so no leader can repair it.
+bool Core::is_old_copy(const Message& message) const {
+  if (!is_only_voter() || hard_.is_incomplete) return false;
+  if (is_of_leader(message)) {
+    return hard_.term < message.term || (hard_.term == message.term && (is_leader() || is_removed_));
+  }
+  // An unknown voter was added and promoted after this log. The first of these changes must have been committed.
+  const auto* const request = std::get_if<RequestPreVote>(&message.body);
+  if (request == nullptr || request->proposed == Term{} || membership().find(message.from) != nullptr) return false;
+  const Index newest = std::max(log_.membership_index(), log_.base().last.index);
+  return log_.membership_index() < request->membership && *log_.term_at(newest) <= request->last.term;
+}
+
+}  // namespace zraft::raft
