@@ -237,7 +237,9 @@ TEST_P(CrashInCreation, LeavesACompletePeerOrNothing) {
     EXPECT_TRUE(is_there || code != Code::ok);
     EXPECT_EQ(world.told(lone_peer("kv", is_there ? 1 : 2)).error.code, Code::ok);
     EXPECT_EQ(world.propose("kv", "hello").error.code, Code::ok);
-    world.restart();
+    world.disk.set_settings({.keep_ppm = 0});
+    world.end(Ending::power_lost);
+    world.must_start();
     EXPECT_EQ(world.host().peers().size(), 1U);
     ASSERT_LT(n, 200U);
   }

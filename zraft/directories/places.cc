@@ -225,6 +225,9 @@ Result<Claimed> claim(const Places& places, const std::string& owner, std::uint6
   }
   const Result<> written = write_missing(places, checked->found, {checked->claimed.id, owner}, checked->is_older);
   if (!written) return fail(written);
+  // The previous process may have been killed after it had renamed a catalogue, and before it had synced that. Members
+  // of such a catalogue would acknowledge writes that a power failure takes away.
+  if (Result<> synced = places.data.sync_directory("."); !synced) return fail(synced);
   return std::move(checked->claimed);
 }
 
