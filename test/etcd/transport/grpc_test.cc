@@ -513,9 +513,9 @@ TEST_F(GrpcTest, ServesJsonToo) {
 TEST(MemoryOfStreams, AMethodWithItsOwnLeavesThatOfTheOthers) {
   zraft::test::ManualLoop loop;
   const Service service(loop, {.streams = streaming_call_bytes}, {});
-  const Method watch{.is_stream = true, .own_memory = node::Allowance(streaming_call_bytes)};
-  const node::Allowance::Share first = service.take_call(watch, 0, 0);
-  EXPECT_EQ(service.take_call(watch, 0, 0), nullptr);
+  const Method limited{.is_stream = true, .own_memory = node::Allowance(streaming_call_bytes)};
+  const node::Allowance::Share first = service.take_call(limited, 0, 0);
+  EXPECT_EQ(service.take_call(limited, 0, 0), nullptr);
   EXPECT_NE(service.take_call({.is_stream = true}, 0, 0), nullptr);
 }
 
