@@ -74,6 +74,14 @@ void Disk::wipe() {
   locks_.clear();
 }
 
+void Disk::exchange(Volume& other) {
+  names_.swap(other.names);
+  durable_names_.swap(other.durable_names);
+  foreign_.swap(other.foreign);
+  changes_.swap(other.changes);
+  locks_.clear();
+}
+
 void Disk::set_fuse(std::uint64_t calls, Task burn) {
   fuse_ = calls;
   burn_ = std::move(burn);

@@ -101,6 +101,10 @@ class Disk {
   void on_end(Ending ending);
   // Erases the disk, as if it had been replaced. Requires: no process uses it.
   void wipe();
+  // All files of a disk that is not mounted.
+  class Volume;
+  // Mounts `other` in the place of the present files, which it then holds. Requires: no process uses the disk.
+  void exchange(Volume& other);
   // Runs `burn` instead of the `calls`-th call from now. `burn` should kill the process, which simulates a crash
   // between two calls.
   void set_fuse(std::uint64_t calls, Task burn);
@@ -190,6 +194,14 @@ class Disk {
   std::map<std::string, Process> locks_;
   std::uint64_t fuse_ = 0;
   Task burn_;
+};
+
+class Disk::Volume {
+ public:
+  Names names;
+  Names durable_names;
+  Names foreign;
+  std::vector<NameChange> changes;
 };
 
 // One process's access to the disk of its host.

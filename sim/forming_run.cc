@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <utility>
 #include <vector>
@@ -20,6 +21,7 @@
 #include "zraft/host/forming/formations.h"
 #include "zraft/host/local/local_route.h"
 #include "zraft/kv/messages.h"
+#include "zraft/net/peer_name.h"
 
 namespace zraft::sim {
 namespace {
@@ -28,6 +30,8 @@ constexpr const char* formed_group = "kv";
 constexpr Duration forming_timeout = Duration::milliseconds(150);
 constexpr Duration forming_glance = Duration::milliseconds(5);
 constexpr Duration write_pause = Duration::milliseconds(25);
+constexpr Duration idle_time = Duration::seconds(2);
+constexpr Duration operator_patience = Duration::seconds(8);  // before it helps a node with two volumes
 
 // A client in a process, which may be destroyed when that has ended. Like a handle, the client of a program reaches its
 // own host without the network.
@@ -68,6 +72,12 @@ class FormingRun {
     for (std::size_t n = 0; n < addresses_.size(); ++n) {
       const HostId id = world_.add_host("n" + std::to_string(n + 1));
       hosts_.push_back(std::make_unique<SimHost>(world_, fabric_, checkers_, machines_, id, options));
+    }
+    if (plan.has_twin) {
+      options.host.name = hosts_[draw_index(random_, plan.members)]->name();
+      hosts_.push_back(
+          std::make_unique<SimHost>(world_, fabric_, checkers_, machines_, world_.add_host("twin"), options));
+      twin_ = hosts_.back().get();
     }
     programs_.resize(hosts_.size());
     nemesis_.emplace(world_, fabric_, hosts_, plan.faults);
@@ -135,8 +145,8 @@ class FormingRun {
     }
     expect(used_.size() <= 1, "I85: a second group has committed a command");
     std::unique_ptr<ClientProcess>& program = programs_[id.value - 1];
-    if (!have_programs_ || !host.is_loaded() || host.has_died() || (program && program->process == host.process()))
-      return;
+    const bool may_run = have_programs_ && (&host != twin_ || !used_.empty());
+    if (!may_run || !host.is_loaded() || host.has_died() || (program && program->process == host.process())) return;
     program =
         std::make_unique<ClientProcess>(world_, fabric_, host.process(), std::vector{host.address()}, host.host());
     ensure(*program);
@@ -148,7 +158,6 @@ class FormingRun {
     for (const host::Group* member : members_at(host)) now.emplace(member->entry().group_id, member->entry().self);
     for (const directories::PeerKey& key : std::exchange(held_[host.id().value], now)) {
       if (now.contains(key) || used_.contains(key.first)) continue;
-      host.on_deleted(key);
       may_need_operator_ |= plan_.rival != FormingPlan::Rival::none && checkers_.at(key.first).has_had_vote();
     }
   }
@@ -156,15 +165,20 @@ class FormingRun {
   // One call is enough, because the node goes on after a timeout.
   void ensure(ClientProcess& program) {
     const Instant deadline = program.loop.now() + draw_between(random_, forming_timeout, Duration::seconds(10));
+    client::NewGroup wanted = wanted_;
+    if (plan_.edits_settings && random_.chance(500'000)) {
+      for (std::string& peer : wanted.peers) peer.insert(peer.find('@') + 1, second_name);
+    }
     client::ensure_group(
-        program.loop, program.client, wanted_, deadline, random_.fork(),
+        program.loop, program.client, wanted, deadline, random_.fork(),
         [this, &program](const Result<>& ensured) {
           world_.narrate(program.process.host, "ensure_group: " + (ensured ? "done" : ensured.error().text));
+          if (twin_ != nullptr && program.process.host == twin_->id()) return;  // its call never succeeds
           // It may not even have reached its own node, if that was paused.
           if (!ensured && ensured.error().code != Code::not_found && is_healed_) ensure(program);
           if (!ensured) unsure_.insert(program.process);
         },
-        world_.name_of(program.process.host));
+        hosts_[program.process.host.value - 1]->name());
   }
 
   void write() {
@@ -174,7 +188,9 @@ class FormingRun {
     const Instant deadline = writer_->loop.now() + Duration::milliseconds(400);
     const auto then = [this, key](const client::Outcome& outcome) {
       if (outcome.error.code == Code::ok) acknowledged_.push_back(key);
-      writer_->loop.wake_at(writer_->loop.now() + write_pause, [this] { write(); });
+      const bool rests =
+          plan_.idle_every > Duration{} && !is_healed_ && draw_between(random_, {}, plan_.idle_every) < write_pause;
+      writer_->loop.wake_at(writer_->loop.now() + (rests ? idle_time : write_pause), [this] { write(); });
     };
     if (plan_.seed % 2 == 0) {
       writer_->client.propose(std::move(command), deadline, then);
@@ -223,17 +239,18 @@ class FormingRun {
       have_programs_ = true;
     });
     if (plan_.wipe_every > Duration{}) wipe_later();
+    if (plan_.unmount_every > Duration{}) unmount_later();
     if (plan_.move_at > Duration{}) after(plan_.rival_life + plan_.move_at, [this] { move(); });
     if (plan_.death_at > Duration{}) after(plan_.death_at, [this] { let_one_die(); });
   }
 
   // True if the group survives the loss of any one host: all its voters run and have recovered from earlier losses.
-  [[nodiscard]] bool can_lose_one() const {
+  [[nodiscard]] bool can_lose_one(std::size_t voters_min = 3) const {
     const host::Group* leader = this->leader();
-    if (leader == nullptr || is_moving_) return false;
+    if (leader == nullptr || is_moving_ || unmounted_ != nullptr) return false;
     const raft::Core& core = leader->node().core();
     const raft::Membership& now = core.membership();
-    return now.voters.size() >= 3 && !now.is_joint() && now.promoting.empty() &&
+    return now.voters.size() >= voters_min && !now.is_joint() && now.promoting.empty() &&
            core.log().membership_index() <= core.commit() && std::ranges::all_of(now.voters, [&](raft::NodeId id) {
              const host::Group* voter = find_peer(hosts_, leader->entry().group_id, id);
              if (voter == nullptr) return false;
@@ -249,13 +266,46 @@ class FormingRun {
       if (is_healed_) return;
       wipe_later();
       SimHost& host = *hosts_[draw_index(random_, hosts_.size())];
-      const bool is_unelected = plan_.rival == FormingPlan::Rival::none &&
-                                std::ranges::none_of(checkers_, [](auto& one) { return one.second.has_had_vote(); });
-      if (!host.is_loaded() || host.has_died() || &host == dead_ || !(is_unelected || can_lose_one())) return;
-      ++result_.counts[is_unelected ? "disks lost before an election" : "disks lost"];
-      for (const auto& [key, member] : host.host()->peers()) checkers_.at(key.first).on_lost_disk(key.second);
-      nemesis_->take_disk_of(host);
+      if (!host.is_loaded() || host.has_died() || &host == dead_ || &host == unmounted_) return;
+      if (!is_unelected() && !can_lose_one(2)) return;
+      ++result_.counts[is_unelected() ? "disks lost before an election" : "disks lost"];
+      wipe(host);
     });
+  }
+
+  void wipe(SimHost& host) {
+    for (const auto& [key, member] : host.host()->peers()) checkers_.at(key.first).on_lost_disk(key.second);
+    held_.erase(host.id().value);
+    nemesis_->take_disk_of(host);
+  }
+
+  [[nodiscard]] bool is_unelected() const {
+    return plan_.rival == FormingPlan::Rival::none &&
+           std::ranges::none_of(checkers_, [](auto& one) { return one.second.has_had_vote(); });
+  }
+
+  // One node has two volumes. The second is empty at first, and they take turns at any moment. A founder keeps its
+  // volume until the election, or it could found a second group on the other one.
+  void unmount_later() {
+    after(draw_exponential(random_, plan_.unmount_every), [this] {
+      if (is_healed_) return;
+      unmount_later();
+      if (unmounted_ == nullptr) {
+        SimHost& host = *hosts_[draw_index(random_, plan_.members)];
+        const Members there = members_at(host);
+        const bool is_joiner = !there.empty() && there.front()->node().core().log().last().index == raft::Index{};
+        if (&host == dead_ || !(can_lose_one() || (is_unelected() && is_joiner && plan_.wipe_every == Duration{})))
+          return;
+        unmounted_ = &host;
+      }
+      exchange_volume();
+    });
+  }
+
+  void exchange_volume() {
+    ++result_.counts["volumes exchanged"];
+    held_.erase(unmounted_->id().value);
+    nemesis_->exchange_volume_of(*unmounted_, other_volume_);
   }
 
   // The programs go on naming the former address.
@@ -309,7 +359,7 @@ class FormingRun {
     const raft::Membership& now = leader->node().core().membership();
     // A spare that was replaced in its turn stays out until an operator destroys its member.
     const bool has_spare =
-        std::ranges::any_of(hosts_.begin() + std::ssize(wanted_.peers), hosts_.end(), [&](auto& host) {
+        std::ranges::any_of(hosts_ | std::views::drop(plan_.members) | std::views::take(plan_.spares), [&](auto& host) {
           const Members there = members_at(*host);
           if (!there.empty())
             return now.find(there.front()->entry().self) && !now.is_voter(there.front()->entry().self);
@@ -326,13 +376,44 @@ class FormingRun {
            });
   }
 
+  [[nodiscard]] bool is_removed(SimHost& host) const {
+    if (!host.is_loaded()) return false;
+    const raft::Membership& now = leader()->node().core().membership();
+    const auto is_unlisted = [&now](const host::Group* member) { return now.find(member->entry().self) == nullptr; };
+    return std::ranges::all_of(members_at(host), is_unlisted) &&
+           !host.host()->formations().announced().contains(formed_group);
+  }
+
+  // True if one of two voters has lost its disk, and the other one has had no leader since its start.
+  [[nodiscard]] bool has_restarted_survivor() const {
+    return std::ranges::any_of(hosts_, [this](const auto& host) {
+      return std::ranges::any_of(members_at(*host), [this](const host::Group* member) {
+        const raft::Core& core = member->node().core();
+        const auto is_lost = [&](raft::NodeId id) {
+          return find_peer(hosts_, member->entry().group_id, id) == nullptr;
+        };
+        return plan_.members == 2 && result_.counts.contains("disks lost") && !core.has_had_leader() &&
+               std::ranges::any_of(core.membership().voters, is_lost);
+      });
+    });
+  }
+
   void heal() {
     is_healed_ = have_programs_ = true;
     nemesis_->rest();
     for (const auto& program : programs_) {
       if (program && world_.is_alive(program->process) && unsure_.contains(program->process)) ensure(*program);
     }
-    const bool is_formed = run_until(Duration::seconds(40), [this] { return is_whole(); });
+    const auto is_over = [this] { return is_whole(); };
+    for (int attempt = 0; unmounted_ != nullptr && attempt < 3 && !run_until(operator_patience, is_over); ++attempt) {
+      if (leader() == nullptr) {
+        exchange_volume();
+      } else if (is_removed(*unmounted_)) {
+        wipe(*unmounted_);
+      }
+    }
+    const bool is_formed = run_until(Duration::seconds(40), is_over);
+    if (!is_formed && has_restarted_survivor()) return;
     // An undo that has reached only some of the members can leave too few of them, but never of a group with writes.
     if (!is_formed && may_need_operator_ && used_.empty()) return;
     expect(is_formed, "I86: the group does not get all its members");
@@ -350,11 +431,17 @@ class FormingRun {
     }
     const auto is_tidy = [this](const auto& host) {
       const auto is_in_use = [this](const host::Group* member) { return used_.contains(member->entry().group_id); };
+      if (host.get() == twin_) return members_at(*host).empty();
       return !host->is_up() ||
              (host->host()->formations().announced().empty() && std::ranges::all_of(members_at(*host), is_in_use));
     };
     expect(run_until(Duration::seconds(20), [&] { return std::ranges::all_of(hosts_, is_tidy); }),
            "I87: something is left that nobody needs");
+    std::set<std::string> names;
+    const raft::Membership now = leader() == nullptr ? raft::Membership() : leader()->node().core().membership();
+    for (const raft::Member& member : now.members) {
+      expect(names.insert(net::name_in(member.peer)).second, "I87: " + member.peer + " is listed twice");
+    }
   }
 
   [[nodiscard]] std::string state() const {
@@ -398,6 +485,9 @@ class FormingRun {
   std::vector<std::string> acknowledged_;
   std::uint64_t last_key_ = 0;
   SimHost* dead_ = nullptr;
+  SimHost* twin_ = nullptr;
+  SimHost* unmounted_ = nullptr;  // the host that has `other_volume_`
+  Disk::Volume other_volume_;
   bool have_programs_ = false;
   bool is_moving_ = false;
   bool may_need_operator_ = false;
@@ -444,13 +534,20 @@ FormingPlan draw_forming_plan(std::uint64_t seed) {
                  .reset_every = maybe(ms(20, 1'000)),
                  .swap_every = maybe(maybe(ms(500, 3'000))),
                  .stale_names_length = ms(100, 2'000)};
+  plan.unmount_every = plan.members >= 3 ? maybe(ms(200, 2'000)) : Duration{};
+  plan.idle_every = maybe(ms(200, 3'000));
+  // With another empty node, a twin would be a majority of the first members.
+  plan.has_twin =
+      plan.members >= 2 && !plan.founds_with_majority && plan.faults.swap_every == Duration{} && random.below(4) == 0;
+  plan.edits_settings = random.below(3) == 0;
   return plan;
 }
 
 std::string describe(const FormingPlan& plan) {
   constexpr std::array rivals{"", ", a creation", ", an import"};
   return "forming, " + std::to_string(plan.members) + " members, " + std::to_string(plan.spares) + " spares" +
-         (plan.founds_with_majority ? ", founded by a majority" : "") + rivals.at(static_cast<std::size_t>(plan.rival));
+         (plan.founds_with_majority ? ", founded by a majority" : "") + (plan.has_twin ? ", a twin" : "") +
+         rivals.at(static_cast<std::size_t>(plan.rival));
 }
 
 RunResult run_forming(const FormingPlan& plan, World::Narrator narrator) {

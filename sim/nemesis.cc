@@ -204,6 +204,13 @@ void Nemesis::take_disk_of(SimHost& host) {
   restart_later(host);
 }
 
+void Nemesis::exchange_volume_of(SimHost& host, Disk::Volume& other) {
+  world_.narrate(host.id(), "gets its other volume");
+  host.end(draw_ending());
+  host.disk().exchange(other);
+  is_resting_ ? restart(host) : restart_later(host);
+}
+
 void Nemesis::restart_later(SimHost& host) {
   const Duration delay = draw_exponential(random_, plan_.restart_after);
   world_.after(delay, the_world, EventKind::world, 3, [this, &host] {

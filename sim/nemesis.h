@@ -110,6 +110,8 @@ class Nemesis {
   void set_operator(Repair repair) { repair_ = std::move(repair); }
   // Ends the host, erases its disk, and starts it again later.
   void take_disk_of(SimHost& host);
+  // Ends the host, and starts it later on the other volume.
+  void exchange_volume_of(SimHost& host, Disk::Volume& other);
   // Descriptions of unexpected refusals to start. Each is a broken law.
   [[nodiscard]] std::vector<std::string> take_refusals() { return std::exchange(refusals_, {}); }
   [[nodiscard]] const std::map<std::string, std::uint64_t>& counts() const { return counts_; }

@@ -27,6 +27,14 @@ bool may_follow(const raft::Membership& before, const raft::Membership& next) {
   return std::ranges::includes(before.voters, next.voters) && before.voters.size() <= next.voters.size() + 1;
 }
 
+// True if the newest membership leaves this member alone, after it was one of two voters (raft/replacement.cc).
+bool has_gone_on_alone(NodeId id, const raft::Core& core) {
+  const auto& all = core.log().memberships();
+  if (all.size() < 2 || core.membership().is_joint() || core.membership().voters != std::vector{id}) return false;
+  const raft::Membership& before = all[all.size() - 2].membership;
+  return !before.is_joint() && before.voters.size() == 2 && before.is_voter(id);
+}
+
 std::string text(Term term) { return std::to_string(term.value); }
 
 std::uint64_t mix(std::uint64_t hash, std::uint64_t word) {
@@ -60,7 +68,7 @@ void RaftChecker::on_start(NodeId id, const raft::Core& core) {
   if (!is_new) check_recovery(id, member, core);
   const Term said = member.said;
   std::optional<ByIndex<Entry>> lost = std::move(member.lost);
-  member = {.forgot = member.forgot};
+  member = {};
   member.said = said;
   member.lost = std::move(lost);
   member.durable = core.durable();
@@ -91,26 +99,17 @@ void RaftChecker::on_gap(NodeId id) {
 }
 
 void RaftChecker::on_lost_disk(NodeId id) {
-  on_lost_entries(id);
-  Member& member = members_.at(id);
-  member.forgot = std::max(member.forgot.value_or(Term{}), std::exchange(member.said, {}));
-  member.is_wiped = true;
+  members_.at(id).is_wiped = true;
 }
 
 void RaftChecker::check_recovery(NodeId id, const Member& before, const raft::Core& core) {
-  if (before.is_wiped) {
-    const bool has_voted = std::ranges::any_of(votes_, [id](const auto& vote) { return vote.first.first == id; });
-    if ((has_voted || before.lost) && !leaders_.empty() && !core.hard_state().is_incomplete) {
-      broken("I43: " + text(id) + " may vote again at once after it has lost its disk");
-    }
-    return;
-  }
+  if (before.is_wiped) return broken("I88: " + text(id) + " starts again after it has lost its disk");
   if (core.term() < before.said) {
     broken("I4: " + text(id) + " starts in term " + text(core.term()) + " after it sent messages in term " +
            text(before.said));
   }
   const auto voted = votes_.find({id, core.term()});
-  if (voted != votes_.end() && before.forgot < core.term() && core.hard_state().vote != voted->second) {
+  if (voted != votes_.end() && core.hard_state().vote != voted->second) {
     broken("I2: " + text(id) + " forgot its vote of term " + text(core.term()));
   }
   if (!is_durable_) return;
@@ -213,8 +212,12 @@ bool RaftChecker::follow_log(NodeId id, Member& member, const raft::Core& core) 
   if (member.base < log.base().last.index) follow_base(id, member, core);
   const Index last = log.last().index;
   bool is_cut = member.log.last() < before;
+  // Before the first election, a founder overwrites its newest membership within one term.
+  const auto differs = [&](const raft::Record& record, const Entry& entry) {
+    return record.term() != entry.term || (leaders_.empty() && record.payload_checksum() != entry.checksum);
+  };
   while (log.base().last.index < member.log.last() &&
-         (last < member.log.last() || log.at(member.log.last()).term() != member.log.back().term)) {
+         (last < member.log.last() || differs(log.at(member.log.last()), member.log.back()))) {
     cut_one(id, member);
     is_cut = true;
   }
@@ -241,7 +244,8 @@ void RaftChecker::check_new_membership(NodeId id, const Member& member, const ra
   }
   // The first membership of a group has no predecessor. A joining member also knows a membership that is not in its
   // log.
-  if (index.value > 1 && placed != all.begin() && !may_follow(std::prev(placed)->membership, placed->membership)) {
+  const bool is_first = is_first_term(core.log().at(index).term()) || placed == all.begin();
+  if (!is_first && !may_follow(std::prev(placed)->membership, placed->membership)) {
     broken("I16: in the log of " + text(id) + " the membership at " + text(index) +
            " is no valid successor of the previous one");
   }
@@ -259,9 +263,10 @@ void RaftChecker::check_memberships(NodeId id, const Member& member, const raft:
   }
   if (!core.is_leader()) return;
   const auto open = std::ranges::count_if(core.log().memberships(), [&](const auto& placed) {
-    return std::max(core.commit().value, commit()) < placed.index.value;
+    return std::max(core.commit().value, commit()) < placed.index.value &&
+           !is_first_term(core.log().term_at(placed.index).value_or(Term{}));
   });
-  if (open > 1) broken("I15: leader " + text(id) + " has two membership changes in progress");
+  if (open > 1 && !has_gone_on_alone(id, core)) broken("I15: leader " + text(id) + " has two membership changes in progress");
 }
 
 // One of two voters needs no vote of the other, if that one has said in this term that it has lost entries.
@@ -273,7 +278,8 @@ void RaftChecker::check_election(NodeId id, const raft::Core& core) {
   const auto abstains = [&](NodeId voter) { return !has_voted(voter) && abstentions_.contains({voter, core.term()}); };
   const bool is_elected =
       raft::is_quorum(core.membership(), [&](NodeId voter) { return has_voted(voter) || abstains(voter); }, abstains);
-  if (!is_elected) broken("I20: " + text(id) + " leads term " + text(core.term()) + " without votes of a quorum");
+  if (is_elected || has_gone_on_alone(id, core)) return;
+  broken("I20: " + text(id) + " leads term " + text(core.term()) + " without votes of a quorum");
 }
 
 void RaftChecker::check_clock(NodeId id, const raft::Core& core, const Moment& moment) {
@@ -306,6 +312,8 @@ void RaftChecker::follow_members(Index index, const raft::Core& core) {
 void RaftChecker::check_matching(NodeId id, const Member& member, Index index) {
   const Entry& entry = member.log[index];
   const Term before = member.log[index - 1].term;
+  const bool is_founders_change = leaders_.empty() && Index{2} < index;
+  if (is_founders_change) entries_.erase({index, entry.term});  // no other member has it yet
   const auto [known, is_new] = entries_.try_emplace({index, entry.term}, entry.checksum, before);
   if (!is_new && known->second != std::pair(entry.checksum, before)) {
     broken("I5: " + text(id) + " has a different entry " + raft::describe(Position{entry.term, index}) +

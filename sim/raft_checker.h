@@ -22,6 +22,7 @@
 //   I41 no corrupt entry is applied           I42 recovery finds everything that was durable
 //   I43 a member that lost entries neither votes nor leads
 //   I46 entries leave the log only when a snapshot covers them
+//   I88 no empty disk gets the id of an earlier member
 // I21 (a joint membership does not last) is checked for the whole cluster at the end.
 #pragma once
 
@@ -60,7 +61,7 @@ class RaftChecker {
   void on_gap(raft::NodeId id);
   // To be called after each event of the member.
   void on_step(raft::NodeId member, const raft::Core& core, const Moment& moment);
-  // The member has lost all that it had, and may start again with the same id. Its votes still count.
+  // The member has lost all that it had, so its id must never start again. Its votes still count.
   void on_lost_disk(raft::NodeId id);
   [[nodiscard]] bool has_had_vote() const { return !given_.empty(); }
   // A member votes for another one or for itself. The vote is sent later, when it is durable.
@@ -110,8 +111,7 @@ class RaftChecker {
     raft::Index applied;
     raft::Term term;
     raft::Term said;  // the newest term in any message that it sent
-    std::optional<raft::Term> forgot;  // it has lost its disk, with what it said up to this term
-    bool is_wiped = false;             // and has not started since
+    bool is_wiped = false;
     bool has_gap = false;
     bool is_leader = false;
     std::vector<raft::Index> memberships;  // their indexes in `log`
@@ -123,6 +123,8 @@ class RaftChecker {
   };
 
   void begin(const raft::SnapshotMeta& base);
+  // True if no member has led this term, so that its entries are the first ones of the group.
+  [[nodiscard]] bool is_first_term(raft::Term term) const { return leaders_.empty() || term < leaders_.begin()->first; }
   void check_new_membership(raft::NodeId id, const Member& member, const raft::Core& core, raft::Index index);
   void check_memberships(raft::NodeId id, const Member& member, const raft::Core& core);
   void check_election(raft::NodeId id, const raft::Core& core);

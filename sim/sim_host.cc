@@ -25,8 +25,8 @@ SimHost::SimHost(World& world, Fabric& fabric, RaftCheckers& checkers, Machines&
       options_(std::move(options)),
       random_(world.fork()),
       disk_(world, id, options_.disk) {
-  options_.host.name = world.name_of(id);
-  options_.host.listen = options_.host.name + ":1";
+  if (options_.host.name.empty()) options_.host.name = world.name_of(id);
+  options_.host.listen = world.name_of(id) + ":1";
   options_.host.check_laws = true;
   options_.host.entries_compared = 16;
 }
@@ -60,7 +60,7 @@ Result<> SimHost::start(Disk& data) {
   }
   const auto new_worker = [this] { return SimWorker(world_, process_, options_.worker_delay); };
   running_.reset(new Running{.loops = std::vector(options_.shards + 1, SimLoop(world_, process_)),
-                             .network = SimNetwork(fabric_, process_, options_.host.name),
+                             .network = SimNetwork(fabric_, process_, world_.name_of(id_)),
                              .log_worker = new_worker(),
                              .worker = new_worker(),
                              .callback_worker = new_worker()});
@@ -248,11 +248,6 @@ void SimHost::lose_disk() {
   world_.narrate(id_, "loses its disk");
   end(Ending::power_lost);
   disk_.wipe();
-}
-
-void SimHost::on_deleted(directories::PeerKey key) {
-  std::erase(seen_, key);
-  checkers_.at(key.first).on_lost_disk(key.second);
 }
 
 const host::Group* SimHost::peer(raft::GroupId group, raft::NodeId member) const {

@@ -100,6 +100,7 @@ class SimHost : private host::Watcher {
   // The time that the state machines of this host need for a command, if they run on the worker.
   void set_command_time(Duration time) { command_time_ = time; }
   [[nodiscard]] Duration command_time() const { return command_time_; }
+  [[nodiscard]] const std::string& name() const { return options_.host.name; }  // of its node; a twin has another's
   [[nodiscard]] std::string address() const { return options_.host.listen; }
   [[nodiscard]] host::Host* host() { return host_.get(); }
   // What is behind a LocalMember of the program in this process. No callback runs after the process has ended.
@@ -112,8 +113,6 @@ class SimHost : private host::Watcher {
   bool lose_newest_batches(std::size_t count);
   // Ends the process and erases its disk. Requires: the host is up.
   void lose_disk();
-  // The host has deleted this member, which may start again with the same id.
-  void on_deleted(directories::PeerKey key);
   // The number of times that a member became quiescent.
   [[nodiscard]] std::uint64_t quiesced() const { return quiesced_; }
   // The same for a member that began to catch up from the log on this disk.
