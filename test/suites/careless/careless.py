@@ -36,7 +36,7 @@ STORY_LINES = 40
 def play(seed: int, episodes: int, place: pathlib.Path, is_guarded: bool) -> None:
     """Runs in a network of its own."""
     dice = random.Random(seed)
-    site = Site(WAYS[seed % len(WAYS)], place, is_guarded, has_users=seed % 2 == 0)
+    site = Site(WAYS[seed % len(WAYS)], place, is_guarded, has_users=seed % 2 == 0, has_spare=seed % 4 == 1)
     try:
         site.begin()
         ledger = Ledger(site)

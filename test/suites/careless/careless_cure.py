@@ -33,7 +33,10 @@ def complaint_about(site: Site, ledger: Ledger, group: str) -> str:
         return ""
     if len({row["group_id"] for row in leaders}) > 1:
         return f"{group} has two leaders"
-    for member in site.members(group).values():
+    members = site.members(group)
+    if len({peer.split("@")[0] for peer in members}) < len(members):
+        return f"{group} lists a node twice: {sorted(members)}"
+    for member in members.values():
         if member["member"] == "voter" and member["role"] not in ("leader", "follower", "learner", "candidate"):
             return f"the voter {member['peer']} of {group} is {member['role']}"
     nodes = [node for row in leaders if (node := site.node_at(row["peer"]))]

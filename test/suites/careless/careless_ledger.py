@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# A writer for each group, and the acknowledged writes that must not be lost. A write may be lost only
+# A writer for each group, and the acknowledged writes that must not be lost. The ledger excuses only what
+# docs/guarantees.md does, under "What can lose a write":
 #
-#   - by a command with --force, or by `destroy GROUP`;
-#   - by a `recover` that no running member could object to: with it, the operator gives up the other disks;
-#   - with the disks of a majority, unless a remaining voter is seen to have it;
-#   - by an old copy of a disk together with another fault, since no member can tell that it has forgotten something;
-#   - if it went to a second group of the same name, which the operator gives up.
+#   - a command with --force, `destroy GROUP`, and a `recover` that no running member could object to;
+#   - the loss of the disks of a majority, unless a remaining voter is seen to have the write;
+#   - an old copy of a present member together with another fault, for the writes since that copy;
+#   - a write to a second group of the same name, or to an old copy of the only voter.
 from __future__ import annotations
 
 import base64
@@ -39,11 +39,23 @@ class Account:
     may_have_rival: bool = False
 
 
+@dataclass
+class Copy:
+    """What a directory has of one group."""
+
+    group_id: str
+    member_id: str
+    is_alone: bool
+    keys: set[str]
+
+
 class Ledger:
     def __init__(self, site: Site):
         self.site, self.lock, self.numbers = site, threading.Lock(), itertools.count()
         self.accounts = {group: Account() for group in site.groups}
-        self.has_old_copy = self.has_fault = False
+        self.has_fault = False
+        self.set_back: dict[str, set[str]] = {}  # by group: the writes that an old copy of a present member has
+        self.idle_until = 0.0
         for group in site.groups:
             threading.Thread(target=self.keep_writing, args=(group,), daemon=True).start()
 
@@ -68,7 +80,8 @@ class Ledger:
 
     def keep_writing(self, group: str) -> None:
         while True:
-            self.write(group, random.choice(self.site.nodes))
+            if time.monotonic() > self.idle_until:
+                self.write(group, random.choice(self.site.nodes))
             time.sleep(WRITE_PAUSE)
 
     def keys_at(self, group: str, node: Server, is_stale: bool = False) -> set[str] | None:
@@ -114,18 +127,46 @@ class Ledger:
             if members := self.site.members(group).values():
                 account.voters_min = min(account.voters_min, sum(one["member"] == "voter" for one in members))
 
-    def note_fault(self, is_old_copy: bool = False) -> None:
-        if self.has_old_copy or (is_old_copy and self.has_fault):
-            for group in self.accounts:
-                self.excuse(group, "an old copy beside another fault")
+    def note_fault(self) -> None:
+        for group, kept in self.set_back.items():
+            self.excuse(group, "an old copy of a present member, beside another fault", kept)
         self.has_fault = True
-        self.has_old_copy |= is_old_copy
+
+    def copies_at(self, node: Server) -> dict[str, Copy] | None:
+        """None: the node or a leader does not tell."""
+        copies = {}
+        for group in self.accounts:
+            members = self.site.members(group)
+            if not members or not self.site.is_reachable(node):
+                return None
+            for row in self.site.rows(group):
+                if self.site.node_at(row["peer"]) is not node:
+                    continue
+                own, voters = members.get(row["peer"]), sum(one["member"] == "voter" for one in members.values())
+                if own is None or (keys := self.keys_at(group, node, is_stale=True)) is None:
+                    return None
+                copies[group] = Copy(row["group_id"], own["id"], voters == 1, keys)
+        return copies
+
+    def note_return(self, copies: dict[str, Copy], is_old: bool, had_fault: bool) -> None:
+        """A directory returns to its node. If it is not old, it has all that its members have ever acknowledged."""
+        for group, copy in copies.items():
+            if copy.is_alone or copy.group_id != self.accounts[group].id:
+                self.note_rival(group)
+            members = self.site.members(group)
+            if not is_old or (members and all(one["id"] != copy.member_id for one in members.values())):
+                continue
+            self.set_back[group] = copy.keys & self.set_back.get(group, copy.keys)
+            if had_fault or copy.is_alone:
+                self.excuse(group, "an old copy of a present member, alone or beside another fault", copy.keys)
 
     def note_lost_disk(self, node: Server) -> None:
         """Call it when the node has stopped."""
         for group, account in self.accounts.items():
             account.lost_disks.add(node.name)
-            if len(account.lost_disks) < min(account.voters_min // 2 + 1, 2):
+            if len(account.lost_disks) >= 2:
+                self.note_rival(group)  # a majority of the first members may be empty
+            if len(account.lost_disks) <= account.voters_min // 2:
                 continue
             kept: set[str] = set()
             for row in self.site.rows(group):
@@ -138,4 +179,5 @@ class Ledger:
     def begin_again(self, group: str, its_id: str, voters: int) -> None:
         with self.lock:
             self.accounts[group] = Account(its_id, self.accounts[group].keys, time.monotonic(), voters)
-        self.has_old_copy = self.has_fault = False
+        self.set_back.pop(group, None)
+        self.has_fault = False

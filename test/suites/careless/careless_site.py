@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The nodes of one seed, what can happen to them, and the command `zraft`. The first three nodes begin with the groups,
-# and the fourth is free. A fifth one is no part of the site: backups are restored there, to look into them.
+# and the fourth is free, or their spare. A fifth one is no part of the site: backups are restored there, to look into
+# them.
 from __future__ import annotations
 
 import contextlib
@@ -47,10 +48,11 @@ class Ran:
 
 
 class Site:
-    def __init__(self, way: str, place: pathlib.Path, is_guarded: bool, has_users: bool):
+    def __init__(self, way: str, place: pathlib.Path, is_guarded: bool, has_users: bool, has_spare: bool):
         self.way, self.place, self.began = way, place, time.monotonic()
         # With etcd's flags, there are users, and no roles.
         self.has_tls, self.has_users = is_guarded and way != "etcd", is_guarded and (has_users or way == "etcd")
+        self.has_spare = has_spare and way != "etcd"
         self.guarded: set[str] = set()  # the nodes that must know of the roles
         self.breach = ""
         self.contexts: dict[str, ssl.SSLContext] = {}
@@ -69,6 +71,7 @@ class Site:
             return EtcdNode(f"n{number}", self.place, [BIN / "zraftd", "etcd"], timing, 7100 + number,
                             f"127.0.0.1:{2300 + number}")
         flags = [f"--election_timeout={ELECTION_MS}", "--max_segment_size=256K", "--max_log_count=40"]
+        flags += ["--spares=n4@127.0.0.1:7104", "--spare_after=4s"] * self.has_spare
         if self.way == "initial_cluster" and number <= 3:
             scheme = "https" if self.has_tls else "http"
             flags.append("--initial_cluster=" + ",".join(f"n{n}={scheme}://127.0.0.1:{7100 + n}" for n in (1, 2, 3)))
@@ -108,7 +111,7 @@ class Site:
         return [node.peer for node in self.nodes[:3]]
 
     def node_at(self, peer: str) -> Server | None:
-        return next((node for node in self.nodes if peer.endswith(node.address)), None)
+        return next((node for node in self.nodes if peer.endswith(f":{node.port}")), None)
 
     def directory_of(self, node: Server) -> str:
         return str(node.data / "member/zraft" if self.way == "etcd" else node.data)
