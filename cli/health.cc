@@ -17,6 +17,7 @@
 #include "zraft/client/copy_gate.h"
 #include "zraft/client/json.h"
 #include "zraft/client/member_problem.h"
+#include "zraft/etcd/group/notes.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/lineage.h"
 #include "zraft/raft/quorum.h"
@@ -170,12 +171,9 @@ class GroupHealth {
       return row != nullptr && (client::can_vote(row->status) || row->status.is(MemberRole::loading));
     };
     const auto is_loading = [](const MemberStatus* row) { return row->status.is(MemberRole::loading); };
-    const auto is_joining = [this](const MemberStatus* row) {
-      return std::ranges::any_of(membership_.members, [row](const raft::Member& member) {
-        return net::address_in(member.peer) == row->address;
-      });
-    };
-    if (std::ranges::any_of(forming_, is_joining)) return tell(text + "nodes are about to join it", {Remedy::wait});
+    if (std::ranges::any_of(forming_, [this](const MemberStatus* row) { return can_join(*row); })) {
+      return tell(text + "nodes are about to join it", {Remedy::wait});
+    }
     // After a start or a failure, an election takes a moment. Nobody should think of zraft recover then.
     if (std::ranges::any_of(members_, is_loading) || (!membership_.voters.empty() && can_elect(will_vote))) {
       return tell(text + "the members elect one. If this lasts, their nodes cannot reach each other, or have a " +
@@ -225,6 +223,27 @@ class GroupHealth {
     tell(text + "too few voters have their data. If their disks are only not mounted, mount them. Otherwise " + how +
              finish,
          rebuild);
+  }
+
+  // The member for which a node without data would get a successor. Null: there is none.
+  [[nodiscard]] const raft::Member* member_for(const MemberStatus& forming) const {
+    const auto found = std::ranges::find_if(membership_.members, [&](const raft::Member& member) {
+      const bool has_its_name = !has_etcd_flags_ && net::name_in(member.peer) == net::name_in(forming.peer);
+      return has_its_name || net::address_in(member.peer) == forming.address;
+    });
+    return found == membership_.members.end() ? nullptr : &*found;
+  }
+
+  // Without a leader, a node without data gets a member only in a new group, or from the other one of two voters.
+  [[nodiscard]] bool can_join(const MemberStatus& forming) const {
+    const raft::Member* const lost = member_for(forming);
+    if (lost == nullptr) return false;
+    const auto is_new = [this](const net::PeerStatus& row) {
+      return row.group_id != id_ || client::is_needless(row, {}) || etcd::cluster_note_of(row).first_term == row.term;
+    };
+    const auto is_survivor = [lost](const net::PeerStatus& row) { return client::can_go_on_alone(row, lost->id); };
+    return forming.status.version_newest < versions::v14 || std::ranges::all_of(reports_, is_new) ||
+           std::ranges::any_of(reports_, is_survivor);
   }
 
   // In a group of two, a member that has lost its data counts as well (raft/quorum.h).
@@ -296,7 +315,15 @@ class GroupHealth {
     const std::string& problem = row.status.problem;
     Advice advice{Remedy::wait, row.peer};
     const std::size_t of_etcd = problem.find("etcdctl member add ");
-    if (led_ != nullptr && !has_etcd_flags_ && (problem.contains("To add one") || of_etcd != std::string::npos)) {
+    const raft::Member* const lost = member_for(row);
+    const net::PeerStatus* const best = client::best_informed(reports_, id_);
+    const bool has_old_leader = best != nullptr && best->is(MemberRole::leader) &&
+                                best->version_newest < versions::v14 && versions::v14 <= row.status.version_newest;
+    if (lost != nullptr && has_old_leader) {
+      advice = has_etcd_flags_ ? Advice{Remedy::decide, row.peer}
+                               : Advice{Remedy::run, row.peer, client::renewal_of(led_->address, name_, lost->peer)};
+    } else if (led_ != nullptr && !has_etcd_flags_ &&
+               (problem.contains("To add one") || of_etcd != std::string::npos)) {
       advice = {Remedy::run, row.peer, client::command_of(led_->address, "add", {name_, row.peer})};
     } else if (led_ != nullptr && of_etcd != std::string::npos) {
       advice = {Remedy::run, row.peer, {"etcdctl", "--endpoints", led_->status.etcd_address}};
@@ -317,14 +344,12 @@ class GroupHealth {
                       if_lost(member),
                   {Remedy::start, member.peer});
     }
-    const auto is_its_node = [&member](const MemberStatus* row) {
-      return row->address == net::address_in(member.peer);
-    };
     const bool is_to_vote = is_voter || std::ranges::count(membership_.promoting, member.id) != 0;
-    if (!is_to_vote || std::ranges::any_of(forming_, is_its_node)) return;
+    if (!is_to_vote || std::ranges::any_of(forming_, [&](auto* row) { return member_for(*row) == &member; })) return;
     const bool can_replace = led_ != nullptr && !has_etcd_flags_;
     const bool has_other_group = std::ranges::any_of(members_, [&](const MemberStatus* row) {
-      return is_its_node(row) && row->status.group_id != id_ && !client::is_needless(row->status, reports_);
+      return row->address == net::address_in(member.peer) && row->status.group_id != id_ &&
+             !client::is_needless(row->status, reports_);
     });
     if (has_other_group) return;  // which was told
     const Line line = client::renewal_of(can_replace ? led_->address : "", name_, member.peer);
@@ -341,7 +366,7 @@ class GroupHealth {
              client::shell_line(client::command_of({}, "replace", {name_, member.peer, "NEW"}));
     }
     std::ostringstream id;
-    id << std::hex << member.id.value;
+    id << std::hex << etcd::public_id_of(membership_, member.id);
     return ". If it is lost for good: etcdctl member remove " + id.str() + ", and then add another node";
   }
 

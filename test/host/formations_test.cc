@@ -74,16 +74,6 @@ TEST_F(Formation, ForgetsTheWishOfAClientThatHasGone) {
   EXPECT_EQ(status(0).role, "");
 }
 
-TEST_F(Formation, ANodeThatHasLostItsDiskJoinsAsTheSameMember) {
-  ASSERT_EQ(ensure(0).text, "");
-  const raft::NodeId before = status(2).self;
-  wipe(2);
-  ASSERT_EQ(ensure(2).text, "");
-  run_seconds(2);
-  EXPECT_TRUE(votes(2));
-  EXPECT_EQ(status(2).self, before);
-}
-
 TEST_F(Formation, TheFirstNodeOfAGrownGroupDoesNotBeginAgain) {
   wanted_.peers = {peer(0)};
   ASSERT_EQ(ensure(0).text, "");
@@ -172,16 +162,15 @@ TEST_F(Formation, ANodeThatIsDestroyedWhileItWaitsStaysOut) {
   EXPECT_EQ(status(2).role, "") << "the others would count it for a new group";
 }
 
-TEST_F(Formation, ANodeWhoseMemberWasUndoneWaitsAndCompletesTheGroupIfTheUndoHasEndedHalfWay) {
+TEST_F(Formation, NodesBeginAgainIfAnUndoHasEndedHalfWay) {
   net::StartPeer first{.group = "kv", .group_id = {7}, .backend = "memory", .self = {1}, .peer = peer(0)};
   first.membership = raft::membership_of({{{1}, peer(0)}, {{2}, peer(1)}});
   ASSERT_EQ(hosts_[0].told(first).error.text, "");
   ASSERT_EQ(hosts_[1].told(net::UndoPeer{"kv", {7}, {2}}).error.text, "");
   wanted_.peers.pop_back();
-  const Error told = ensure(1);
-  EXPECT_EQ(told.code, Code::timeout) << told.text;
-  run_seconds(35);
-  EXPECT_TRUE(votes(1));
+  EXPECT_EQ(ensure(1).text, "");
+  EXPECT_TRUE(votes(0) && votes(1));
+  EXPECT_NE(status(1).self, raft::NodeId{2});
 }
 
 TEST_F(Formation, AnEmptyMemberGivesWayOnlyIfTheNodeOfItsFounderHasNoMember) {
@@ -335,9 +324,27 @@ TEST(NextStep, AMemberThatKnowsOfAnElectionKeepsItsGroupAlthoughNoVoterHasData) 
 }
 
 TEST_F(Formation, AnotherNodeDoesNotStartTheMemberOfASpare) {
+  for (HostWorld& host : hosts_) {
+    host.options.spares = {"n5@n4:1"};
+    host.options.spare_after = Duration::seconds(4);
+    host.restart();
+  }
   ASSERT_EQ(ensure(0).text, "");
-  EXPECT_TRUE(has(hosts_[3].told(start_of_joiner(status(0), {9}, "n5@n5:1")).error.text, "is named n4"));
+  hosts_[2].end();
+  run_seconds(15);
   EXPECT_EQ(status(3).role, "");
+}
+
+TEST_F(Formation, AnOperatorIsToldThatASpareHasReplacedTheVoterFirst) {
+  name_spares();
+  ASSERT_EQ(ensure(0).text, "");
+  hosts_[2].end();
+  hosts_[0].world.pause(hosts_[4].id, Duration::seconds(8));
+  const Result<> replaced = change({.voters = {peer(4)}, .gone = {peer(2)}});
+  ASSERT_FALSE(replaced);
+  EXPECT_EQ(replaced.error().code, Code::peers_changed) << replaced.error().text;
+  run_seconds(5);
+  EXPECT_EQ(status(0).membership.voters.size(), 3U);
 }
 
 TEST(Spares, ReplaceNobodyWhileTheMajorityIsInDoubt) {
@@ -348,19 +355,21 @@ TEST(Spares, ReplaceNobodyWhileTheMajorityIsInDoubt) {
   EXPECT_TRUE(next_replacement(leader, {3}, {{3}}, {"d@d:1"}).to_add.empty()) << "a change is not committed";
 }
 
-// The two others may have elected a leader and acknowledged writes, before this node lost its disk.
-TEST(NextStep, AMemberWithoutATermProvesNoAbsenceOfElectionsUnlessItIsTheFounder) {
+TEST(NextStep, AnEmptyNodeTakesOnlyAnIdThatItHasDrawn) {
   net::PeerStatus row{.group_id = {7}, .peer = "a@a:1", .self = {1}, .role = "follower", .term = {1}, .last = {2}};
   row.membership = raft::membership_of({{{1}, "a@a:1"}, {{2}, "b@b:1"}, {{3}, "c@c:1"}});
-  const Wish wish{.node = "b"};
-  EXPECT_EQ(std::get<Wait>(next_step(wish, {.others = {row}})).what, Wait::For::nodes);
-  EXPECT_EQ(std::get<Wait>(next_step(wish, {.others = {row}, .without = {"c@c:1"}})).what, Wait::For::nodes);
-  const net::PeerStatus third = candidate_of({.node = "c", .address = "c:1"});
-  EXPECT_FALSE(std::get<Join>(next_step(wish, {.others = {row, third}})).start.is_incomplete);
-  row.self = client::founder_id_of(row.group_id, row.peer, row.term);
-  EXPECT_FALSE(std::get<Join>(next_step(wish, {.others = {row}})).start.is_incomplete);
-  row.term = {2};
-  EXPECT_TRUE(std::get<Join>(next_step(wish, {.others = {row}})).start.is_incomplete);
+  row.version_newest = versions::v14;
+  const auto step = [&row](raft::NodeId own) { return next_step({.node = "b"}, {.others = {row}, .own_id = own}); };
+  EXPECT_EQ(std::get<Wait>(step({9})).what, Wait::For::leader) << "the others may have elected one";
+  EXPECT_EQ(std::get<Join>(step({2})).start.self, raft::NodeId{2});
+
+  row.role = "leader";
+  const Replace replace = std::get<Replace>(step({9}));
+  EXPECT_EQ(replace.change.lost, raft::NodeId{2});
+  EXPECT_EQ(replace.change.wanted.promoting, std::vector{replace.id});
+  EXPECT_NE(std::get<Replace>(step({11})).id, replace.id);
+  row.version_newest = versions::v13;
+  EXPECT_TRUE(has(std::get<Wait>(step({9})).advice, "replace"));
 }
 
 TEST(GroupIds, SelectEveryShard) {

@@ -242,7 +242,9 @@ TEST_F(Links, DropMessagesForUnknownMembers) {
   EXPECT_FALSE(caller.is_closed());
   const net::Reply status = world_.told(net::GetStatus{"kv"});
   EXPECT_EQ(std::get<net::Status>(status.body).peers.front().term, raft::Term{2});
-  caller.send(FrameKind::peer, joined(net::encode(heartbeat_of(77, 101))));
+  net::PeerFrame known = heartbeat_of(77, 101);
+  known.message.body = raft::StaleTerm{};  // a heartbeat would show the only voter that it is an old copy
+  caller.send(FrameKind::peer, joined(net::encode(known)));
   caller.run(Duration::milliseconds(20));
   const net::Reply after = world_.told(net::GetStatus{"kv"});
   EXPECT_EQ(std::get<net::Status>(after.body).peers.front().term, raft::Term{1'000});

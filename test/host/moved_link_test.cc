@@ -64,9 +64,10 @@ class MovedLinks : public ::testing::Test {
     return {.group = group, .is_persistent = true, .query = get("x").data};
   }
   std::size_t watches_of(std::uint64_t group) { return world_.host().find_peer({{group}, {101}})->watches(); }
-  static Bytes heartbeat(std::uint64_t group, std::uint64_t term) {
+  // It only raises the term.
+  static Bytes later_term(std::uint64_t group, std::uint64_t term) {
     return net::test::join(net::encode(net::PeerFrame{
-        .group = {group}, .message = {.from = {102}, .to = {101}, .term = {term}, .body = raft::Heartbeat{}}}));
+        .group = {group}, .message = {.from = {102}, .to = {101}, .term = {term}, .body = raft::StaleTerm{}}}));
   }
   raft::Term term_of(std::uint64_t group) { return world_.host().find_peer({{group}, {101}})->node().core().term(); }
 
@@ -167,10 +168,10 @@ TEST_F(MovedLinks, OfHostsCarryTheMessagesOfAllShards) {
   create("other", 79);
   Caller host(world_);
   host.greet(net::Hello::Role::host);
-  host.send(node::FrameKind::peer, heartbeat(77, 1'000));
+  host.send(node::FrameKind::peer, later_term(77, 1'000));
   host.run(Duration::milliseconds(20));
   EXPECT_EQ(moved(), 1U);
-  for (const std::uint64_t group : {77U, 79U, 80U}) host.send(node::FrameKind::peer, heartbeat(group, 2'000));
+  for (const std::uint64_t group : {77U, 79U, 80U}) host.send(node::FrameKind::peer, later_term(group, 2'000));
   host.run(Duration::milliseconds(20));
   EXPECT_EQ(term_of(77), raft::Term{2'000});
   EXPECT_EQ(term_of(79), raft::Term{2'000});
@@ -185,7 +186,7 @@ TEST_F(MovedLinks, OfHostsCarryFramesThatSeveralShardsShare) {
   host.greet(net::Hello::Role::host);
   for (const std::uint64_t term : {1'000U, 2'000U}) {  // before and after the move
     Bytes body;
-    for (const std::uint64_t group : {77U, 79U}) Encoder(body).bytes(heartbeat(group, term));
+    for (const std::uint64_t group : {77U, 79U}) Encoder(body).bytes(later_term(group, term));
     host.send(node::FrameKind::peers, body);
     host.run(Duration::milliseconds(20));
     EXPECT_EQ(moved(), 1U);
@@ -203,7 +204,7 @@ TEST_F(MovedLinks, FreeTheirPlacesWhenEitherSideCloses) {
   Caller wrong(world_, world_.world.add_host("c2"));
   move(wrong);
   leaving.hang_up();
-  wrong.send(node::FrameKind::peer, heartbeat(77, 1'000));
+  wrong.send(node::FrameKind::peer, later_term(77, 1'000));
   wrong.run();
   EXPECT_TRUE(wrong.is_closed());
   EXPECT_LT(term_of(77), raft::Term{1'000}) << "a client cannot speak for a member";
@@ -271,12 +272,12 @@ TEST_F(MovedLinks, CannotPileUpFramesForTheHost) {
   move(client);
   Caller host(world_, world_.world.add_host("n2"));
   host.greet(net::Hello::Role::host);
-  host.send(node::FrameKind::peer, heartbeat(77, 1'000));
+  host.send(node::FrameKind::peer, later_term(77, 1'000));
   host.run();
   world_.world.pause(world_.id, Duration::milliseconds(50));
   for (std::uint64_t id = 1; id <= 200; ++id) {
     client.request(id, net::GetStatus{});
-    host.send(node::FrameKind::peer, heartbeat(79, 1'000));
+    host.send(node::FrameKind::peer, later_term(79, 1'000));
   }
   host.run();
   EXPECT_TRUE(client.is_closed());

@@ -74,10 +74,24 @@ class Creation : public std::enable_shared_from_this<Creation> {
         loop_.wake_at(loop_.now() + pause, [=] { self->ask(member, body, deadline, then); });
         return;
       }
+      if (reply.error.code == Code::already_present && std::holds_alternative<net::StartPeer>(body)) {
+        return accept_if_joined(member, reply.error, deadline, then);
+      }
       note(member, reply.error);
       if (reply.error.code == Code::ok) version_ = std::min(version_, reply.newest);
       then();
     });
+  }
+
+  // A node that wants the group may have joined it by itself, with another id.
+  void accept_if_joined(const raft::Member& member, const Error& refusal, Instant deadline, const Then& then) {
+    const auto judge = [=, this, self = shared_from_this()](const net::Reply& reply) {
+      const auto* const status = std::get_if<net::Status>(&reply.body);
+      const auto is_it = [&](const auto& row) { return row.group_id == group_id_ && row.peer == member.peer; };
+      if (status == nullptr || std::ranges::none_of(status->peers, is_it)) note(member, refusal);
+      then();
+    };
+    session_.ask(address_of(member), net::GetStatus{group_.name}, deadline, judge);
   }
 
   void note(const raft::Member& member, const Error& error) {

@@ -168,6 +168,8 @@ class AsyncClient {
   [[nodiscard]] const std::string& cluster_of(const std::string& host);
   // Name of the node that has answered at this address last. Empty: none has.
   [[nodiscard]] const std::string& node_at(const std::string& host);
+  // Tells the processes of two nodes with one name apart (net::Hello::run). 0: none has answered over the network.
+  [[nodiscard]] std::uint64_t run_at(const std::string& host);
   [[nodiscard]] std::size_t under_way() const { return requests_.size(); }
   [[nodiscard]] const std::vector<std::string>& hosts() const { return hosts_.all(); }  // given and learned
 

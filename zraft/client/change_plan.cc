@@ -7,6 +7,7 @@
 
 #include "zraft/base/digest.h"
 #include "zraft/base/versions.h"
+#include "zraft/client/advice.h"
 #include "zraft/client/async_admin.h"
 #include "zraft/client/copy_gate.h"
 #include "zraft/client/status_rows.h"
@@ -16,6 +17,8 @@
 
 namespace zraft::client {
 namespace {
+
+constexpr std::uint64_t random_bits = UINT32_MAX;  // of the id of a successor
 
 bool is_to_vote(const raft::Membership& membership, const raft::Member* member) {
   return member != nullptr && (is_among(membership.voters, member->id) || is_among(membership.promoting, member->id));
@@ -77,6 +80,20 @@ Result<> check_named_members(const ChangePlan& plan, const raft::Membership& now
   }
   for (const std::string& peer : needed) {
     if (member_at(now, peer) == nullptr) return fail(Code::bad_request, peer + " is not a member of " + change.group);
+  }
+  return {};
+}
+
+// The same node can have several addresses, so only the name shows that it would become a member twice.
+Result<> check_new_names(const MemberChange& change, const raft::Membership& now) {
+  for (const std::string& peer : staying_in(change)) {
+    const auto namesake = std::ranges::find_if(now.members, [&](const raft::Member& member) {
+      return net::name_in(member.peer) == net::name_in(peer) && !is_among(change.gone, member.peer);
+    });
+    if (namesake == now.members.end() || member_at(now, peer) != nullptr) continue;
+    return fail(Code::bad_request, "the node " + net::name_in(peer) + " is a member already, as " + namesake->peer +
+                                       ". To change its address, run: " +
+                                       shell_line(command_of({}, "replace", {change.group, namesake->peer, peer})));
   }
   return {};
 }
@@ -156,6 +173,8 @@ Result<> begin_plan(ChangePlan& plan, const raft::Membership& now) {
     }
   }
   if (Result<> good = check_named_members(plan, now); !good) return good;
+  if (Result<> good = check_new_names(change, now); !good) return good;
+  plan.first = now;
   if (change.keeps_kinds) keep_kinds(change, now);
   find_renewals(plan, now);
   const auto is_new_voter = [&plan](const std::string& peer) { return !plan.renewed.contains(peer); };
@@ -235,13 +254,59 @@ void erase_member(raft::Membership& membership, raft::NodeId id) {
   std::erase_if(membership.members, [id](const raft::Member& one) { return one.id == id; });
 }
 
-raft::NodeId successor_of(raft::NodeId old, bool is_to_vote) {
-  return {mix(old.value, is_to_vote ? "voter" : "learner") | 1};
+raft::NodeId successor_of(raft::NodeId old, bool is_to_vote, std::uint64_t random) {
+  return {(mix(old.value, is_to_vote ? "voter" : "learner") & ~random_bits) | (random & random_bits) | 1};
+}
+
+bool is_successor(raft::NodeId id, raft::NodeId old, bool is_to_vote) {
+  return id == successor_of(old, is_to_vote, id.value);
+}
+
+raft::Membership with_successor(raft::Membership now, raft::NodeId lost, raft::Member successor) {
+  const raft::NodeId id = successor.id;
+  if (is_to_vote(now, now.find(lost))) let_catch_up(now, id);
+  successor.priority = now.find(lost)->priority;
+  if (const auto note = now.notes.extract(lost)) now.notes[id] = note.mapped();
+  erase_member(now, lost);
+  now.members.insert(std::ranges::lower_bound(now.members, id, {}, &raft::Member::id), std::move(successor));
+  // The successor may have been the only one that is allowed to lead.
+  if (std::ranges::none_of(now.voters, [&now](raft::NodeId voter) { return now.find(voter)->priority > 0; })) {
+    for (raft::Member& member : now.members) member.priority += now.is_voter(member.id) ? 1U : 0U;
+  }
+  return now;
+}
+
+std::optional<std::string> rival_of(const ChangePlan& plan, const raft::Membership& now) {
+  const auto is_replaced = [&](const std::string& peer) {
+    return is_to_vote(plan.first, member_at(plan.first, peer)) && member_at(now, peer) == nullptr;
+  };
+  if (plan.change.voters.empty() || std::ranges::none_of(plan.change.gone, is_replaced)) return std::nullopt;
+  for (const raft::NodeId id : now.voters) {
+    const std::string& peer = now.find(id)->peer;
+    const auto is_its_node = [&](const raft::Member& member) {
+      return net::name_in(member.peer) == net::name_in(peer) && is_to_vote(plan.first, &member);
+    };
+    if (!is_among(plan.change.voters, peer) && std::ranges::none_of(plan.first.members, is_its_node)) return peer;
+  }
+  return std::nullopt;
+}
+
+raft::Membership without_new_voters(const ChangePlan& plan, raft::Membership now) {
+  for (const std::string& peer : plan.change.voters) {
+    const raft::Member* const member = member_at(now, peer);
+    const raft::Member* const before = member_at(plan.first, peer);
+    if (member == nullptr || is_to_vote(plan.first, before)) continue;
+    std::erase(now.voters, member->id);
+    std::erase(now.promoting, member->id);
+    if (before == nullptr) erase_member(now, member->id);
+  }
+  return now;
 }
 
 raft::Membership with_promised_votes(raft::Membership now, const std::vector<net::PeerStatus>& rows) {
   for (const raft::Member& member : now.members) {
-    const bool is_promised = std::ranges::count(rows, successor_of(member.id, true), &net::PeerStatus::self) != 0;
+    const bool is_promised =
+        std::ranges::any_of(rows, [&member](const auto& row) { return is_successor(row.self, member.id, true); });
     if (is_promised && !is_among(now.voters, member.id)) let_catch_up(now, member.id);
   }
   return now;

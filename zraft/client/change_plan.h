@@ -21,6 +21,7 @@ struct ChangePlan {
   MemberChange change = {};
   std::map<std::string, std::string> moves = {};  // from the old peer of a node to its new one
   IdsOfPeers renewed = {};                        // members that are made anew, and their old ids; 0: it has none
+  raft::Membership first = {};                    // as begin_plan() has found it
 
   [[nodiscard]] bool is_to_stay(const std::string& peer) const;
 };
@@ -51,7 +52,16 @@ void erase_member(raft::Membership& membership, raft::NodeId id);
 
 // The id of the member that takes the place of `old` at its node. No membership can list both, and `old` must lose its
 // vote first. So the successor is started before that, and its id tells a later attempt whether it is to vote.
-[[nodiscard]] raft::NodeId successor_of(raft::NodeId old, bool is_to_vote);
+// A part of the id is random, so that no two directories get the same one.
+[[nodiscard]] raft::NodeId successor_of(raft::NodeId old, bool is_to_vote, std::uint64_t random);
+[[nodiscard]] bool is_successor(raft::NodeId id, raft::NodeId old, bool is_to_vote);
+// `now`, with a learner in the place of the member `lost`. The learner gets its priority and its note, and also its
+// vote when it has caught up.
+[[nodiscard]] raft::Membership with_successor(raft::Membership now, raft::NodeId lost, raft::Member successor);
+// The voter by which somebody else, such as the leader with a spare, has replaced one that this change replaces too.
+[[nodiscard]] std::optional<std::string> rival_of(const ChangePlan& plan, const raft::Membership& now);
+// Takes back the members and the votes that this change has added.
+[[nodiscard]] raft::Membership without_new_voters(const ChangePlan& plan, raft::Membership now);
 // `now`, in which each learner whose successor is to vote is among `promoting`.
 [[nodiscard]] raft::Membership with_promised_votes(raft::Membership now, const std::vector<net::PeerStatus>& rows);
 

@@ -24,6 +24,8 @@ const std::string& AsyncClient::node_at(const std::string& host) {
   return local != nullptr && local->has_address(host) ? local->hello().name : connection(host).node();
 }
 
+std::uint64_t AsyncClient::run_at(const std::string& host) { return connection(host).run(); }
+
 net::Hello AsyncClient::Connection::hello() const {
   return net::hello_of_client(session_.settings_.name, session_.settings_.origin);
 }
@@ -161,6 +163,7 @@ Result<> AsyncClient::Connection::greet(node::FrameKind kind, const SharedBytes&
   newest_ = theirs->version;
   cluster_ = theirs->cluster;
   node_ = theirs->name;
+  run_ = theirs->run;
   may_be_wrong_ = !theirs->address.empty() && theirs->address != host_;
   const auto proved = net::check_identity(*theirs, link_->principal());
   if (!proved) return fail(proved.error().code, host_ + ": " + proved.error().text);

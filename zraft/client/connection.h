@@ -25,6 +25,7 @@ class AsyncClient::Connection final : private node::LinkHandler {
   [[nodiscard]] const std::string& cluster() const { return cluster_; }  // see AsyncClient::cluster_of()
   [[nodiscard]] bool is_usable(Instant now) const { return usable_from_ <= now && !is_silent(now) && !suspected_at_; }
   [[nodiscard]] const std::string& node() const { return node_; }         // its name, from the newest hello
+  [[nodiscard]] std::uint64_t run() const { return run_; }
   [[nodiscard]] std::size_t queued_bytes() const { return link_ == nullptr ? 0 : link_->queued_bytes(); }
 
   // Connects, unless connected or connecting.
@@ -81,6 +82,7 @@ class AsyncClient::Connection final : private node::LinkHandler {
   std::uint16_t newest_ = 0;                   // the newest version that the host supports
   std::string cluster_;
   std::string node_;
+  std::uint64_t run_ = 0;
   bool may_be_wrong_ = false;  // the node listens on another address than `host_`
   std::optional<Instant> suspected_at_;
   Duration pause_{};

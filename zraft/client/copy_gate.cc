@@ -64,6 +64,12 @@ bool has_majority(const Reports& rows, raft::GroupId group, const raft::Membersh
   return !of.voters.empty() && raft::is_quorum(of, [&](raft::NodeId id) { return is_working(rows, group, id); });
 }
 
+bool can_go_on_alone(const net::PeerStatus& member, raft::NodeId lost) {
+  const raft::Membership& now = member.membership;
+  return member.has_had_leader && can_vote(member) && !now.is_joint() && now.voters.size() == 2 &&
+         now.is_voter(member.self) && now.is_voter(lost);
+}
+
 bool has_newer_log(const net::PeerStatus& member, const net::PeerStatus& other) {
   const bool has_terms = member.last_term != raft::Term{} && other.last_term != raft::Term{};
   if (has_terms && member.last_term != other.last_term) return other.last_term < member.last_term;

@@ -28,6 +28,9 @@ constexpr const char* founding_role = "founding";
 // True if a majority of these voters is working.
 [[nodiscard]] bool has_majority(const std::vector<net::PeerStatus>& rows, raft::GroupId group,
                                 const raft::Membership& of);
+// True if this member and `lost` are the only voters, and it can replace `lost` without a leader (raft/replacement.cc).
+[[nodiscard]] bool can_go_on_alone(const net::PeerStatus& member, raft::NodeId lost);
+
 // True if `member` would win an election against `other`. Nodes before version 13 tell only the length of the log.
 [[nodiscard]] bool has_newer_log(const net::PeerStatus& member, const net::PeerStatus& other);
 // The member of this group that knows most: the leader of the latest term, or the one with the newest log. Null: none

@@ -21,7 +21,7 @@ namespace zraft::client {
 namespace {
 
 constexpr Duration pause_between_looks = Duration::milliseconds(50);
-constexpr int refusals_max = 3;  // of a deletion
+constexpr int refusals_max = 3;  // of a deletion, or of a start
 
 using Rows = std::vector<MemberStatus>;
 
@@ -119,6 +119,7 @@ class Changing final : public Looking {
     }
     if (change_.is_dry_run) return finish(try_out(plan_, leader.status, rows));
     if (now.is_joint()) return wait("the previous change is being completed");
+    if (const auto rival = has_removed_ ? std::nullopt : rival_of(plan_, now)) return give_way(rows, leader, *rival);
     if (!plan_.renewed.empty()) {
       const auto [peer, id] = *plan_.renewed.begin();
       return renew(rows, leader, peer, id);
@@ -137,7 +138,14 @@ class Changing final : public Looking {
         if (member == nullptr && !started_.contains(peer)) return check_and_start(leader, peer);
       }
     }
-    const raft::Membership wanted = next_towards_goal(change_, now, started_);
+    // A node that has moved without its data is never listed twice.
+    raft::Membership before = now;
+    for (const auto& [old, peer] : plan_.moves) {
+      const raft::Member* member = member_at(now, old);
+      const bool is_lost = member != nullptr && !is_running(statuses_in(rows), leader.status.group_id, member->id);
+      if (is_lost) erase_member(before, member->id);
+    }
+    const raft::Membership wanted = next_towards_goal(change_, before, started_);
     if (wanted != now) return change_voters(rows, leader, wanted);
     // A learner of another change may never catch up.
     const auto catches_up = [&now](const std::string& peer) {
@@ -147,6 +155,14 @@ class Changing final : public Looking {
       return wait("the new members catch up", fetching_of(rows, now));
     if (!has_changed_) return check_members(rows, leader);
     confirm(rows, leader);
+  }
+
+  // Both replacements together would add a voter.
+  void give_way(const Rows& rows, const MemberStatus& leader, const std::string& rival) {
+    raft::Membership wanted = without_new_voters(plan_, leader.status.membership);
+    if (wanted != leader.status.membership) return change_voters(rows, leader, std::move(wanted));
+    finish(fail(Code::peers_changed, "another change, or the leader with a spare, has replaced the member by " + rival +
+                                         " meanwhile. This change has added no voter: check the members"));
   }
 
   // The membership was as desired from the start. Reports an error if a desired member does not run.
@@ -301,44 +317,43 @@ class Changing final : public Looking {
                    if (may_pass(reply.error)) return look_again(peer + ": " + reply.error.text);
                    const Result<> good = check_clusters(session_, {leader.address, address});
                    if (!good) return end(good.error());
-                   if (const auto* status = std::get_if<net::Status>(&reply.body)) use_started(*status, leader, peer);
-                   start_peer(leader, peer);
+                   const auto* status = std::get_if<net::Status>(&reply.body);
+                   start_peer(leader, peer, id_for(status == nullptr ? net::Status() : *status, leader, peer));
                  });
   }
 
-  // An interrupted change may have started this peer without adding it to the group. It keeps its id.
-  void use_started(const net::Status& status, const MemberStatus& leader, const std::string& peer) {
+  // An interrupted change may have started this peer without adding it to the group. It keeps its id. Otherwise each
+  // attempt draws a new id, because an earlier attempt may have reached another directory of the node.
+  [[nodiscard]] raft::NodeId id_for(const net::Status& status, const MemberStatus& leader, const std::string& peer) {
+    const raft::NodeId old = plan_.renewed.contains(peer) ? plan_.renewed.at(peer) : raft::NodeId{};
     for (const net::PeerStatus& there : status.peers) {
-      const bool is_one = there.peer == peer && there.group_id == leader.status.group_id &&
-                          (!plan_.renewed.contains(peer) || there.self != plan_.renewed.at(peer));
-      if (is_one && !is_among(leader.status.membership.removed, there.self)) ids_.try_emplace(peer, there.self);
+      const bool is_one = there.peer == peer && there.group_id == leader.status.group_id && there.self != old;
+      if (is_one && !is_among(leader.status.membership.removed, there.self)) return there.self;
     }
+    if (old == raft::NodeId{}) return {random_.next() | 1};
+    return successor_of(old, is_among(change_.voters, peer), random_.next());
   }
 
   // The node refuses a peer with another name than its own. Whether it has the peer already is left to StartPeer, which
   // accepts the retry of a lost request.
-  void start_peer(const MemberStatus& leader, const std::string& peer) {
+  void start_peer(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     session_.ask(net::parse_peer(peer)->address,
                  net::CheckPeer{.group = group_, .peer = peer, .backend = leader.status.backend}, deadline_,
-                 [self = shared_from_this(), this, leader, peer](const net::Reply& reply) {
+                 [self = shared_from_this(), this, leader, peer, id](const net::Reply& reply) {
                    if (reply.error.code == Code::bad_request) return end(reply.error);
                    if (may_pass(reply.error)) return look_again(peer + ": " + reply.error.text);
-                   start_checked(leader, peer);
+                   start_checked(leader, peer, id);
                  });
   }
 
-  void start_checked(const MemberStatus& leader, const std::string& peer) {
-    const auto old = plan_.renewed.find(peer);
-    const bool succeeds = old != plan_.renewed.end() && old->second != raft::NodeId{};
-    if (succeeds) ids_.try_emplace(peer, successor_of(old->second, is_among(change_.voters, peer)));
+  void start_checked(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     net::StartPeer body{.group = group_,
                         .group_id = leader.status.group_id,
                         .backend = leader.status.backend,
-                        .self = ids_.try_emplace(peer, raft::NodeId{random_.next() | 1}).first->second,
+                        .self = id,
                         .peer = peer,
                         .membership = leader.status.membership,
                         .version = leader.status.version};
-    const raft::NodeId id = body.self;
     session_.ask(net::parse_peer(peer)->address, std::move(body), deadline_,
                  [self = shared_from_this(), this, peer, id](const net::Reply& reply) {
                    const Code code = reply.error.code;
@@ -346,8 +361,10 @@ class Changing final : public Looking {
                      started_[peer] = id;
                      return look();
                    }
+                   // The node itself, or another attempt, may just have started a member that this change can use.
+                   const bool may_be_usable = code == Code::already_present && ++refused_starts_ < refusals_max;
                    const std::string text = peer + ": " + reply.error.text;
-                   if (may_pass(reply.error)) return look_again(text);
+                   if (may_pass(reply.error) || may_be_usable) return look_again(text);
                    end({code, text});
                  });
   }
@@ -361,10 +378,15 @@ class Changing final : public Looking {
   void change_to(const MemberStatus& leader, raft::Membership wanted) {
     tell({"changing the members", {}});
     has_changed_ = true;
+    const bool removes = std::ranges::any_of(change_.gone, [&](const std::string& peer) {
+      return member_at(leader.status.membership, peer) != nullptr && member_at(wanted, peer) == nullptr;
+    });
     ask_leader(leader, net::ChangeMembers{group_, leader.status.membership_index, std::move(wanted)},
-               [this](const net::Reply& reply) {
+               [this, removes](const net::Reply& reply) {
                  const Code code = reply.error.code;
-                 has_taken_step_ = has_taken_step_ || code == Code::ok || code == Code::timeout_unknown_outcome;
+                 const bool may_hold = code == Code::ok || code == Code::timeout_unknown_outcome;
+                 has_taken_step_ = has_taken_step_ || may_hold;
+                 has_removed_ = has_removed_ || (removes && (may_hold || code == Code::leader_changed));
                  has_committed_ = code == Code::ok;
                  if (code == Code::ok) return look();
                  const bool is_final = code == Code::bad_request || code == Code::unsupported ||
@@ -406,12 +428,12 @@ class Changing final : public Looking {
   MoveOnlyFunction<void(Result<>)> done_;
   bool is_begun_ = false;
   int refusals_ = 0;
+  int refused_starts_ = 0;
+  bool has_removed_ = false;                     // this operation may have removed a peer of `gone`
   bool has_changed_ = false;                     // this operation has asked for a change of the membership
   bool has_committed_ = false;                   // the last one has succeeded
   bool has_taken_step_ = false;                  // one may have taken effect, or it has deleted data
   std::vector<std::string> emptied_;             // peers whose nodes will not start the old member again
-  // One id for each new peer, so that starting it again after a lost answer succeeds.
-  IdsOfPeers ids_;
   IdsOfPeers started_;
   std::vector<std::string> taken_in_;  // peers that have become members
   Waiting told_;

@@ -287,7 +287,8 @@ net::PeerStatus Group::status(Instant now) const {
       .version = parts_.machine->version(),
       .program_version = parts_.machine->program_version(),
       .last_term = core.log().last().term,
-      .memory_needed = parts_.room == nullptr ? 0 : parts_.room->memory_needed()};
+      .memory_needed = parts_.room == nullptr ? 0 : parts_.room->memory_needed(),
+      .has_had_leader = core.has_had_leader()};
   rules_->add_to(status);
   return status;
 }

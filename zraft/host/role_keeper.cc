@@ -255,6 +255,7 @@ void Host::RoleKeeper::take(const Rows& rows) {
     if (best == nullptr || rank(best->status) < rank(copy)) best = &row;
   }
   if (best == nullptr) {
+    is_replacing_ = false;
     told_ = {.has_no_leader = true};
     if (own_.state == State::off && has_ended(rows)) set_open();
     return end_look();
@@ -275,10 +276,8 @@ void Host::RoleKeeper::take(const Rows& rows) {
   if (is_new && own_.state == State::off && !had_member_ && std::ranges::none_of(rows, is_silent_keeper)) {
     set_guarded({});
   }
-  if (group.is(net::MemberRole::leader)) {
-    if (own_.state == State::off) join(copies);
-    return read_at(*best);
-  }
+  if (own_.state == State::off && !is_new) join(copies);
+  if (group.is(net::MemberRole::leader)) return read_at(*best);
   told_ = std::move(found);
   told_.has_no_leader = true;
   end_look();
@@ -286,10 +285,26 @@ void Host::RoleKeeper::take(const Rows& rows) {
 
 void Host::RoleKeeper::join(const std::vector<net::PeerStatus>& copies) {
   const Wish wish{.group = roles::roles_group, .node = host_.options_.name, .address = host_.address()};
-  const Step step = next_step(wish, {.others = copies, .destroyed = host_.formations_->destroyed(wish.group)});
-  if (const auto* joining = std::get_if<Join>(&step)) {
+  if (own_id_ == raft::NodeId{}) own_id_ = draw_own_id(host_.random_, wish.node, loop_.now());
+  const Step step = next_step(wish, {.others = copies,
+                                     .destroyed = host_.formations_->destroyed(wish.group),
+                                     .own_id = own_id_,
+                                     .is_called = !host_.callers().hosts.empty()});
+  const bool is_listed = std::ranges::any_of(copies, [this](const auto& row) { return row.membership.find(own_id_); });
+  // The next look repeats a step that has failed.
+  const auto* const replacing = std::get_if<Replace>(&step);
+  is_replacing_ = replacing != nullptr || (is_replacing_ && std::holds_alternative<Wait>(step) && is_listed);
+  if (replacing != nullptr) {
+    own_id_ = replacing->id;
+    client().ask(net::address_in(replacing->through.peer), replacing->change, loop_.now() + client().attempt_timeout(),
+                 [this](const net::Reply& reply) {
+                   if (reply.error.code == Code::bad_request) own_id_ = {};
+                   is_replacing_ = is_replacing_ && reply.error.code == Code::ok;
+                 });
+  } else if (const auto* joining = std::get_if<Join>(&step)) {
     publish();
-    host_.serve({.body = joining->start}, [](const net::Reply& /*reply*/) {});  // the next look repeats it
+    own_id_ = {};
+    host_.serve({.body = joining->start}, [](const net::Reply& /*reply*/) {});
   }
 }
 
@@ -386,6 +401,9 @@ void Host::RoleKeeper::set_open() {
 Result<> Host::RoleKeeper::check_start(const net::RequestBody& request) const {
   const raft::Membership& members = roles::membership_in(request);
   const auto* const start = std::get_if<net::StartPeer>(&request);
+  if (start != nullptr && start->group == roles::roles_group && is_replacing_) {
+    return fail(Code::loading, "the node " + host_.options_.name + " is getting its member of _roles by itself");
+  }
   if ((start == nullptr && members.members.empty()) || roles::group_of(request) == roles::roles_group) return {};
   const std::string& self = host_.options_.name;
   if (rival_) return fail(Code::busy, "the node " + self + " " + has_rival);

@@ -6,7 +6,7 @@
 //   1. It asks at its start, before it starts a member, and when an unknown node or group calls it.
 //   2. If one of them has the group, the node is guarded, and notes that in the file `zraft.guarded`.
 //   3. A guarded node reads the roles at the group's leader, again and again. Without a leader, they are unknown.
-//   4. If the group lists a member that the node has lost, the node starts it again.
+//   4. If the group lists a member that the node has lost, the node has it replaced by a new one.
 //   5. The node stays guarded until it sees that an operator has destroyed the group.
 //   6. An empty node is open, so a client can give it a `_roles` of its own. If a larger group with this name then
 //      counts on the node, the roles are unknown, and the node starts no member.
@@ -54,7 +54,7 @@ class Host::RoleKeeper {
   [[nodiscard]] bool can_look() const { return may_ask_ && !host_.is_loading(); }
   void after_look(node::Task task);  // Requires: can_look()
 
-  // Refuses a member of a group whose nodes may have other roles. Errors: busy.
+  // Refuses a member of a group whose nodes may have other roles. Errors: busy, loading.
   [[nodiscard]] Result<> check_start(const net::RequestBody& request) const;
   // Adds a node to the group `_roles`, as a learner. Returns the refusal of a change that needs it there.
   [[nodiscard]] Error enrol(const raft::Member& member);
@@ -93,8 +93,10 @@ class Host::RoleKeeper {
   std::set<std::string> asked_;    // in the last look
   std::map<raft::GroupId, std::set<std::string>> roots_;  // no entry: authentication is off
   std::optional<roles::KnownRoles> rival_;                // see 6
+  raft::NodeId own_id_;                                   // see Survey::own_id
   Instant looked_at_;
-  bool had_member_ = false;  // as in the file
+  bool had_member_ = false;    // as in the file
+  bool is_replacing_ = false;  // the group may be about to list own_id_, so no other member of it may start here
   bool is_starting_ = false;
   bool is_looking_ = false;
   bool is_due_ = false;                    // another look must follow the present one

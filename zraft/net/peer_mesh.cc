@@ -111,7 +111,8 @@ class PeerMesh::HostLink {
   [[nodiscard]] std::optional<node::Room> room() const { return room_; }
   [[nodiscard]] std::uint64_t run() const { return run_; }
   void beat(Beat beat);
-  // Returns true if the process at the other side was lost, came back or was restarted since the last call.
+  // Returns true if the process at the other side was lost, came back or was restarted since the last call, or if
+  // it was reached anew and sends no beats.
   [[nodiscard]] bool review();
   // Returns nothing if the host was lost at the last review().
   [[nodiscard]] std::optional<Instant> heard() const;
@@ -176,6 +177,7 @@ class PeerMesh::HostLink {
   std::uint64_t run_ = 0;            // `run` of the process at the other side, while the link is up
   std::uint16_t version_ = 0;        // the latest that the other side supports, while the link is up
   std::uint64_t lives_as_ = 0;       // `run` of the process that was alive at the last review(); 0: none
+  std::uint64_t reviewed_attempt_ = 0;  // the attempt whose connection was up at a review()
   Instant often_from_;
   std::optional<node::Room> room_;  // of that process, or of the last one that was alive
   node::RoomHistory room_history_;
@@ -417,7 +419,9 @@ bool PeerMesh::HostLink::review() {
     room_->age = room_history_.note(room_->total, run_, mesh_.loop_.now());
   }
   const std::uint64_t before = std::exchange(lives_as_, lives ? run_ : 0);
-  return before != lives_as_;
+  // A node sends no beats to a node that its members do not know. That is suspicious, so the groups must talk.
+  const bool is_new_link = is_up() && std::exchange(reviewed_attempt_, status_.attempts) != status_.attempts;
+  return before != lives_as_ || (is_new_link && !lives);
 }
 
 std::optional<Instant> PeerMesh::HostLink::heard() const {

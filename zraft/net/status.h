@@ -124,6 +124,7 @@ struct PeerStatus {
   bool has_alarm = false;           // of etcd, with which the store refuses writes
   std::uint64_t memory_needed = 0;  // with so many bytes, a node holds the stores of this one well; 0: unknown
   std::vector<raft::NodeId> too_small = {};  // of a leader: the members whose nodes have too little memory
+  bool has_had_leader = false;               // since the member has started. Since version 14
 
   // True if the member has one of these roles.
   [[nodiscard]] bool is(std::same_as<MemberRole> auto... roles) const { return ((role == name_of(roles)) || ...); }

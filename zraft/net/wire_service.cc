@@ -222,6 +222,7 @@ struct ServiceFields {
       if (version < versions::v13) continue;
       fields(peer.last_term, peer.serves_only_peers, peer.is_being_destroyed, peer.has_alarm);
       fields(peer.memory_needed, peer.too_small);
+      if (version >= versions::v14) fields(peer.has_had_leader);
     }
   }
 };

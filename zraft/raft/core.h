@@ -179,6 +179,7 @@ class Core {
   [[nodiscard]] std::optional<NodeId> successor(const std::function<bool(NodeId)>& is_allowed = nullptr) const;
   // When this member last heard a leader.
   [[nodiscard]] Instant leader_heard() const { return leader_heard_; }
+  [[nodiscard]] bool has_had_leader() const { return has_had_leader_; }
   [[nodiscard]] const HardState& hard_state() const { return hard_; }
   [[nodiscard]] Term term() const { return hard_.term; }
   [[nodiscard]] Index commit() const { return commit_; }

@@ -44,6 +44,13 @@ void Core::replace_without_leader(const Reconfigure& input) {
   Membership wanted = input.wanted;
   wanted.removed = membership().removed;
   keep_notes(membership(), wanted);
+  // The changes of a founder all have one index, so `expected` does not tell them apart.
+  const auto is_as_expected = [&](const Member& one) {
+    return (wanted.find(one.id) == nullptr) == (one.id == input.lost);
+  };
+  if (membership().find(input.lost) == nullptr || !std::ranges::all_of(membership().members, is_as_expected)) {
+    return refuse(Code::peers_changed);
+  }
   const bool fits = is_founder ? wanted.is_voter(config_.self) : drops_only_lost(input);
   if (!fits || wanted.is_joint() || !wanted.valid() || names_removed(wanted)) return refuse(Code::bad_request);
 
@@ -61,8 +68,15 @@ void Core::replace_without_leader(const Reconfigure& input) {
   adopt(role, single_step(membership(), std::move(wanted)));
 }
 
-// The entry belongs to the first entries of the group, which no leader has sent. So it has their term.
+// The entry belongs to the first entries of the group, which no leader has sent. So it has their term. It overwrites
+// the founder's previous change: a follower that got only that one could be elected by a member that was replaced.
 void Core::append_as_founder(const Membership& wanted) {
+  if (const Index previous = log_.membership_index(); std::max(commit_, Index{1}) < previous) {
+    log_.truncate_from(previous);
+    promises_.truncated_from(previous);
+    erase_entries_from(write().entries, previous);
+    write().truncate_from = previous;
+  }
   Bytes payload;
   encode(wanted, payload);
   const Position position{hard_.term, next(log_.last().index)};

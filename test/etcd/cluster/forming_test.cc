@@ -30,6 +30,7 @@ Candidacy node_with_data(std::size_t number, std::uint64_t term, std::uint64_t i
 
 using host::Found;
 using host::Join;
+using host::Replace;
 using host::Step;
 using host::Wait;
 
@@ -38,7 +39,8 @@ net::PeerStatus waiting(const Candidacy& node, bool is_founding = false) {
 }
 
 Step next_step(const Candidacy& own, host::Statuses others, std::optional<net::PeerStatus> member = {}) {
-  return host::next_step(wish_of(own, "kv").value(), {.others = std::move(others), .member = std::move(member)});
+  return host::next_step(wish_of(own, "kv").value(),
+                         {.others = std::move(others), .member = std::move(member), .own_id = {99}});
 }
 
 bool gives_way(const net::PeerStatus& member, host::Statuses others) {
@@ -114,13 +116,37 @@ TEST(Forming, AMemberThatStillLoadsKeepsAMajorityOfEmptyNodesFromFounding) {
   EXPECT_TRUE(why_it_waits(next_step(empty_node(0), {waiting(empty_node(1)), loading})).contains("loading"));
 }
 
-TEST(Forming, AfterAnElectionANodeJoinsWithoutAVote) {
-  const net::PeerStatus first = founder(empty_node(0), empty_node(1));
-  EXPECT_FALSE(std::get<Join>(next_step(empty_node(1), {first})).start.is_incomplete);
-  const Join join = std::get<Join>(next_step(empty_node(1), {waiting(empty_node(2)), elected(first)}));
-  EXPECT_TRUE(join.start.is_incomplete);
-  EXPECT_EQ(join.start.self.value, empty_node(1).self.id);
-  EXPECT_EQ(join.start.membership.voters.size(), 2U);
+TEST(Forming, AnEmptyNodeGetsANewMemberThatClientsKnowByTheOldId) {
+  net::PeerStatus first = founder(empty_node(0), empty_node(1));
+  const Replace early = std::get<Replace>(next_step(empty_node(1), {first}));
+  EXPECT_EQ(early.change.wanted.voters.size(), 3U);
+  EXPECT_EQ(public_id_of(early.change.wanted, early.id), empty_node(1).self.id);
+
+  first = elected(first);
+  first.membership = std::get<Replace>(next_step(empty_node(1), {waiting(empty_node(2)), first})).change.wanted;
+  EXPECT_EQ(first.membership.voters.size(), 2U);
+  EXPECT_EQ(find_by_public_id(first.membership, empty_node(1).self.id)->id, early.id);
+  EXPECT_EQ(std::get<Join>(next_step(empty_node(1), {first})).start.self, early.id);
+}
+
+TEST(Forming, OnlyTheFirstDirectoryGetsTheIdOfAnAddedMember) {
+  net::PeerStatus leader = elected(founder(empty_node(0), empty_node(1)));
+  leader.version_newest = versions::v13;
+  ASSERT_TRUE(put_member(leader.membership, {.id = 5, .peer_urls = {"http://d:1"}}, "", /*awaits_vote=*/true));
+  const Candidacy own{.node = "d", .self = {.name = "d", .peer_urls = {"http://d:1"}}, .joins_only = true};
+  const Replace claim = std::get<Replace>(next_step(own, {leader}));
+  EXPECT_EQ(claim.id, raft::NodeId{5});
+  leader.membership = claim.change.wanted;
+  EXPECT_TRUE(why_it_waits(next_step(own, {leader})).contains("member remove"));
+}
+
+TEST(Forming, InItsOwnModeANodeFindsItsMemberByNameWhateverItsSettingsSay) {
+  const net::PeerStatus leader = elected(founder(empty_node(0), empty_node(1)));
+  const std::string name = empty_node(1).node;
+  Candidacy edited = candidacy_of({.initial_cluster = name + "=http://elsewhere:1,x=http://x:1"}, name).value();
+  EXPECT_FALSE(std::holds_alternative<Replace>(next_step(edited, {leader})));
+  edited.takes_commands = true;
+  EXPECT_EQ(std::get<Replace>(next_step(edited, {leader})).change.lost.value, empty_node(1).self.id);
 }
 
 TEST(Forming, ANodeThatStartedWithAMemberSaysHowToAddItAgain) {
@@ -131,7 +157,7 @@ TEST(Forming, ANodeThatStartedWithAMemberSaysHowToAddItAgain) {
 TEST(Forming, AnEmptyNodeJoinsAGroupThatWasRestoredWithItsAddress) {
   net::PeerStatus restored = elected(founder(empty_node(0), empty_node(1)));
   restored.membership.notes.clear();
-  EXPECT_TRUE(std::get<Join>(next_step(empty_node(2), {restored})).start.is_incomplete);
+  EXPECT_TRUE(std::holds_alternative<Replace>(next_step(empty_node(2), {restored})));
 }
 
 TEST(Forming, EmptyNodesFoundNothingBesideARestoredGroupThatNoLongerListsThem) {
@@ -177,7 +203,7 @@ TEST(Forming, EmptyNodesFindAnImportedClusterThatHasAnotherIdThanTheirSettingsGi
   first.initial_id = first.cluster_id;
   first.cluster_id = second.cluster_id = 4711;
   const Step step = next_step(empty_node(1), {waiting(empty_node(2)), elected(founder(first, second))});
-  EXPECT_TRUE(std::holds_alternative<Join>(step));
+  EXPECT_TRUE(std::holds_alternative<Replace>(step));
 }
 
 TEST(Forming, ANodeFoundsNothingAloneWhileAnotherClusterCountsOnIt) {
@@ -213,7 +239,7 @@ TEST(Forming, ALaterLogOfEtcdJoinsOnlyIfNothingAcknowledgedIsLost) {
   EXPECT_TRUE(std::get<Error>(next_step(late, {elected(first)})).text.contains("acknowledged"));
   late.committed = {800};
   EXPECT_TRUE(why_it_waits(next_step(late, {first})).contains("longer here"));
-  EXPECT_TRUE(std::holds_alternative<Join>(next_step(late, {elected(first)})));
+  EXPECT_TRUE(std::holds_alternative<Replace>(next_step(late, {elected(first)})));
 }
 
 TEST(Forming, AnUnusedMemberGivesWayOnlyToAGroupOfTheSameData) {
@@ -233,7 +259,7 @@ TEST(Forming, AForcedNodeFoundsAloneUnlessTheOthersWereFirst) {
   EXPECT_EQ(std::get<Found>(alone).start.membership.members.size(), 1U);
   EXPECT_TRUE(std::get<Found>(alone).is_hasty) << "it first listens for a member that still runs etcd";
   const net::PeerStatus first = elected(founder(node_with_data(0, 5, 800), node_with_data(1, 5, 700)));
-  EXPECT_TRUE(std::holds_alternative<Join>(next_step(forced, {first})));
+  EXPECT_TRUE(std::holds_alternative<Replace>(next_step(forced, {first})));
 }
 
 TEST(Forming, ASnapshotThatIsRestoredAgainDoesNotJoinTheGroupOfItsFirstRestore) {
@@ -252,7 +278,7 @@ TEST(Forming, ASnapshotThatIsRestoredAgainDoesNotJoinTheGroupOfItsFirstRestore) 
 TEST(Forming, ARestoredDirectoryJoinsOnlyAGroupThatBeganWithTheSameSnapshot) {
   Candidacy restored = node_with_data(2, 1, 3);
   const net::PeerStatus same = elected(founder(node_with_data(0, 1, 3), node_with_data(1, 1, 3)));
-  EXPECT_TRUE(std::holds_alternative<Join>(next_step(restored, {same})));
+  EXPECT_TRUE(std::holds_alternative<Replace>(next_step(restored, {same})));
   ++restored.store_bytes;
   for (const net::PeerStatus& other : {same, elected(founder(empty_node(0), empty_node(1))),
                                        elected(founder(node_with_data(0, 5, 800), node_with_data(1, 5, 700)))}) {

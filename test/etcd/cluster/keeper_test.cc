@@ -178,7 +178,7 @@ TEST(ClusterKeeper, AnEmptyNodeDoesNotElectAMemberThatLacksWrites) {
   cluster.start(1);
   cluster.start(2);
   cluster.run_ms(5'000);
-  EXPECT_EQ(cluster.status(1).role, "incomplete");
+  EXPECT_EQ(cluster.status(1).role, "forming");
   EXPECT_EQ(cluster.status(2).leader, "");
   EXPECT_TRUE(cluster.nodes[1].waits().contains("--force-new-cluster"));
   ASSERT_TRUE(cluster.becomes_ready());

@@ -15,6 +15,7 @@
 #include "zraft/etcd/calls/node_health.h"
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/cluster/member.h"
+#include "zraft/etcd/group/notes.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/rpc.pb.h"
 #include "zraft/net/wire.h"
@@ -43,8 +44,8 @@ std::vector<pb::AlarmMember> alarms_of(const GroupClient& group) {
   };
   for (const std::uint64_t member : group.reads().alarms()) add_alarm(member, pb::NOSPACE);
   const Health::Alarm own = alarm_of(group);
-  if (own == Health::Alarm::corrupt) add_alarm(group.status().member().self.value, pb::CORRUPT);
-  if (own == Health::Alarm::no_space && alarms.empty()) add_alarm(group.status().member().self.value, pb::NOSPACE);
+  if (own == Health::Alarm::corrupt) add_alarm(group.status().member_id(), pb::CORRUPT);
+  if (own == Health::Alarm::no_space && alarms.empty()) add_alarm(group.status().member_id(), pb::NOSPACE);
   return alarms;
 }
 
@@ -57,7 +58,7 @@ void tell_status(const GroupClient& group, kv::Revision revision, const Reply<pb
   answer.set_storageversion("3.6.0");
   answer.mutable_downgradeinfo();  // etcd always sends it
   for (const raft::Member& one : member.membership.members) {
-    if (one.peer == member.leader) answer.set_leader(one.id.value);
+    if (one.peer == member.leader) answer.set_leader(public_id_of(member.membership, one.id));
   }
   if (answer.leader() == 0) answer.add_errors("etcdserver: no leader");
   if (group.status().leader_problem().empty() && !group.status().problem().empty())
@@ -137,7 +138,7 @@ void alarms(GroupClient& group, const pb::AlarmRequest& request, const Reply<pb:
 
 void move_leader(GroupClient& group, const pb::MoveLeaderRequest& request, const Reply<pb::MoveLeaderResponse>& reply) {
   if (!group.status().leads()) return reply.refuse(statuses::not_leader);
-  const raft::Member* target = group.status().member().membership.find({request.targetid()});
+  const raft::Member* target = find_by_public_id(group.status().member().membership, request.targetid());
   if (target == nullptr) return reply.refuse(statuses::bad_target);
   const std::string& name = group.options().name;
   group.callers().check(reply.caller(), net::TransferLeadership{.group = name, .target = target->id},

@@ -8,6 +8,7 @@
 
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/cluster/membership_edit.h"
+#include "zraft/etcd/group/notes.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/rpc.pb.h"
 
@@ -36,7 +37,8 @@ template <class Answer>
 Answer with_members(const Roster& roster, const raft::Membership& membership, Answer answer = {}) {
   roster.group.complete(*answer.mutable_header());
   for (Member& member : members_of(membership, roster.group.options().tls != nullptr ? "https://" : "http://")) {
-    const std::string url = member.client_urls.empty() ? roster.urls.url_of(*membership.find({member.id})) : "";
+    const std::string url =
+        member.client_urls.empty() ? roster.urls.url_of(*find_by_public_id(membership, member.id)) : "";
     if (!url.empty()) member.client_urls = {url};
     describe(member, *answer.add_members());
   }
@@ -123,7 +125,8 @@ void member_add(const Roster& roster, const pb::MemberAddRequest& request, const
 void member_remove(const Roster& roster, const pb::MemberRemoveRequest& request,
                    const Reply<pb::MemberRemoveResponse>& reply) {
   const auto change = [id = request.id()](const net::PeerStatus& leader, const ChangeRules& rules, bool was_sent) {
-    return was_sent && leader.membership.find({id}) == nullptr ? leader.membership : with_removed(leader, id, rules);
+    const bool is_done = was_sent && find_by_public_id(leader.membership, id) == nullptr;
+    return is_done ? leader.membership : with_removed(leader, id, rules);
   };
   change_members(roster, change, {}, reply);
 }

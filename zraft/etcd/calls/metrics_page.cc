@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "zraft/etcd/cluster/member.h"
+#include "zraft/etcd/group/notes.h"
 #include "zraft/http/metrics_text.h"
 #include "zraft/monitoring/host_metrics.h"
 
@@ -24,9 +25,8 @@ constexpr std::array<const char*, CallCounts::codes> grpc_code_names = {
     "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
     "DataLoss", "Unauthenticated"};
 
-std::string label_of(raft::NodeId id) {
-  std::array<char, 16> digits{};
-  return {digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), id.value, 16).ptr};
+std::string label_of(const raft::Membership& membership, raft::NodeId id) {
+  return text_of_id(public_id_of(membership, id));
 }
 
 void add_gauge(Metrics& metrics, const char* name, std::string_view help, std::uint64_t value,
@@ -62,7 +62,7 @@ void add_member_metrics(Metrics& metrics, const net::PeerStatus& member) {
   const raft::Member* self = member.membership.find(member.self);
   const bool is_learner = self == nullptr || member_of(member.membership, *self).is_learner;
   add_gauge(metrics, "etcd_server_id", "The id of the member, in its label.", 1,
-            {{"server_id", label_of(member.self)}});
+            {{"server_id", label_of(member.membership, member.self)}});
   add_gauge(metrics, "etcd_server_is_learner", "1 if the member is a learner.", is_learner ? 1 : 0);
   add_gauge(metrics, "etcd_server_proposals_committed_total", "Index of the last committed log entry.",
             member.commit.value);
@@ -76,7 +76,7 @@ void add_member_metrics(Metrics& metrics, const net::PeerStatus& member) {
   add_gauge(metrics, "etcd_server_quota_backend_bytes", "Quota of the store.", member.quota_bytes);
 }
 
-void add_load_metrics(Metrics& metrics, const monitoring::MemberLoad& load) {
+void add_load_metrics(Metrics& metrics, const raft::Membership& members, const monitoring::MemberLoad& load) {
   add_counter(metrics, "etcd_server_leader_changes_seen_total", "Terms in which the member has known a leader.",
               load.leaders_seen);
   add_gauge(metrics, "etcd_debugging_mvcc_keys_total", "Keys in the store.", load.store.keys);
@@ -88,11 +88,17 @@ void add_load_metrics(Metrics& metrics, const monitoring::MemberLoad& load) {
   metrics.begin("etcd_disk_wal_fsync_duration_seconds", "histogram", "Durable writes to the log.");
   metrics.sample({}, load.log_syncs);
   metrics.begin("etcd_network_peer_sent_bytes_total", "counter", "Size of the Raft messages to a member.");
-  for (const auto& [id, traffic] : load.others) metrics.sample({{"To", label_of(id)}}, traffic.sent_bytes);
+  for (const auto& [id, traffic] : load.others) {
+    metrics.sample({{"To", label_of(members, id)}}, traffic.sent_bytes);
+  }
   metrics.begin("etcd_network_peer_sent_failures_total", "counter", "Raft messages to a member that were dropped.");
-  for (const auto& [id, traffic] : load.others) metrics.sample({{"To", label_of(id)}}, traffic.dropped);
+  for (const auto& [id, traffic] : load.others) {
+    metrics.sample({{"To", label_of(members, id)}}, traffic.dropped);
+  }
   metrics.begin("etcd_network_peer_received_bytes_total", "counter", "Size of the Raft messages from a member.");
-  for (const auto& [id, traffic] : load.others) metrics.sample({{"From", label_of(id)}}, traffic.received_bytes);
+  for (const auto& [id, traffic] : load.others) {
+    metrics.sample({{"From", label_of(members, id)}}, traffic.received_bytes);
+  }
 }
 
 Labels labels_of(const CountedMethod& method, Labels first = {}) {
@@ -149,9 +155,12 @@ std::string metrics_page(const MetricValues& values) {
   Metrics metrics;
   add_node_metrics(metrics, values);
   if (values.member) add_member_metrics(metrics, *values.member);
-  if (values.load) add_load_metrics(metrics, *values.load);
+  const raft::Membership members = values.member ? values.member->membership : raft::Membership();
+  if (values.load) add_load_metrics(metrics, members, *values.load);
   metrics.begin("etcd_network_peer_round_trip_time_seconds", "histogram", "Empty requests to the node of a member.");
-  for (const auto& [id, reading] : values.round_trips) metrics.sample({{"To", label_of(id)}}, reading);
+  for (const auto& [id, reading] : values.round_trips) {
+    metrics.sample({{"To", label_of(members, id)}}, reading);
+  }
   add_call_metrics(metrics, values.methods);
   if (values.memory != nullptr) monitoring::add_memory(metrics, *values.memory);
   http::add_process(metrics, values.process);

@@ -7,8 +7,10 @@
 #include <utility>
 
 #include "zraft/etcd/cluster/initial_cluster.h"
+#include "zraft/etcd/cluster/member_changes.h"
 #include "zraft/etcd/group/notes.h"
 #include "zraft/net/address.h"
+#include "zraft/net/peer_name.h"
 #include "zraft/net/url.h"
 
 namespace zraft::etcd {
@@ -19,6 +21,9 @@ using host::Wait;
 using For = Wait::For;
 
 constexpr raft::Term restored_term{1};  // the term of a directory that etcdutl has made
+
+constexpr const char* advice_without_majority =
+    "If too few of them have their data, restart one that has it with --force-new-cluster";
 
 // True if the URLs may name the same socket. A host name may resolve to any address.
 bool may_be_same(const std::string& url, const std::string& other) {
@@ -37,6 +42,29 @@ bool has_same_origin(const Candidacy& own, const ClusterNote& note) {
   return note.first_term == restored_term && note.imported_bytes == own.store_bytes;
 }
 
+bool has_started(const raft::Membership& membership, const raft::Member& member) {
+  return !member_note_of(membership, member).name.empty();
+}
+
+void set_public_id(raft::Membership& membership, raft::NodeId id, std::uint64_t public_id) {
+  MemberNote note = member_note_of(membership, *membership.find(id));
+  note.id = public_id;
+  membership.notes[id] = encode(note);
+}
+
+// A note can have the id only since version 14. A founder does not know its version before it has applied its log, so
+// it puts the ids into the first notes.
+void keep_public_ids(Step& step) {
+  if (auto* found = std::get_if<host::Found>(&step); found != nullptr && found->start.version >= versions::v14) {
+    raft::Membership& first = found->start.membership;
+    for (const raft::Member& member : first.members) set_public_id(first, member.id, member.id.value);
+  }
+  auto* const replace = std::get_if<host::Replace>(&step);
+  if (replace == nullptr || replace->through.version < versions::v14) return;
+  if (!replace->change.wanted.notes.contains(replace->id)) return;
+  set_public_id(replace->change.wanted, replace->id, public_id_of(replace->through.membership, replace->change.lost));
+}
+
 class EtcdCustoms final : public host::Customs {
  public:
   explicit EtcdCustoms(Candidacy own) : own_(std::move(own)) {}
@@ -48,12 +76,20 @@ class EtcdCustoms final : public host::Customs {
     const ClusterNote note = cluster_note_of(row);
     if (own_.has_data) return note.id == own_.cluster_id && has_same_origin(own_, note) && !is_restored_again(row);
     return own_.joins_only || note.id == own_.cluster_id || note.initial_id == own_.cluster_id ||
-           !row.membership.notes.contains({});
+           !row.membership.notes.contains({}) || (own_.takes_commands && own_member(row, own_.node) != nullptr);
   }
 
   [[nodiscard]] bool is_own_member(const raft::Membership& membership, const raft::Member& member,
                                    const std::string& /*node*/) const override {
-    if (own_.has_data) return member.id.value == own_.self.id;
+    if (own_.has_data) return public_id_of(membership, member.id) == own_.self.id;
+    // In zraft's own mode, the URL only finds a member that has no name yet, because etcdctl has just added it.
+    const auto has_own_name = [&](const raft::Member& one) {
+      return net::name_in(one.peer) == own_.node || member_note_of(membership, one).name == own_.self.name;
+    };
+    if (own_.takes_commands &&
+        (std::ranges::any_of(membership.members, has_own_name) || has_started(membership, member))) {
+      return has_own_name(member);
+    }
     const auto is_same = [](const auto& one, const auto& other) {
       return address_of_url(one) == address_of_url(other);
     };
@@ -73,6 +109,7 @@ class EtcdCustoms final : public host::Customs {
   }
 
   [[nodiscard]] Step amend(Step step, const host::Survey& survey) const override {
+    keep_public_ids(step);
     const auto* const wait = std::get_if<Wait>(&step);
     if (auto* why = std::get_if<Error>(&step)) {
       why->text =
@@ -80,7 +117,8 @@ class EtcdCustoms final : public host::Customs {
           "a snapshot";
     }
     if (const auto* join = std::get_if<host::Join>(&step)) return amend_join(step, join->through);
-    if (wait != nullptr && (wait->what == For::addition || wait->what == For::second_addition)) {
+    if (const auto* replace = std::get_if<host::Replace>(&step)) return amend_join(step, replace->through);
+    if (wait != nullptr && !survey.member && !wait->about.membership.members.empty() && wait->what != For::destroyed) {
       return amend_join(step, wait->about);
     }
     if (wait != nullptr && survey.member) return amend_for_member(*wait, *survey.member);
@@ -97,6 +135,18 @@ class EtcdCustoms final : public host::Customs {
     return own_.last.term == restored_term && self != nullptr && !member_of(row.membership, *self).client_urls.empty();
   }
 
+  // No directory has the id of a member that etcdctl has added and that has not started. The node whose introduction
+  // the leader accepts may take that id, in a group of any version.
+  [[nodiscard]] std::optional<host::Replace> claim_of(const net::PeerStatus& row, const raft::Member& member) const {
+    if (!row.is(net::MemberRole::leader) || row.membership.is_joint()) return std::nullopt;
+    if (has_started(row.membership, member) || row.membership.is_voter(member.id)) return std::nullopt;
+    Member self = own_.self;
+    self.id = public_id_of(row.membership, member.id);
+    Changed started = with_started(row, self, own_.node);
+    if (!started || *started == row.membership) return std::nullopt;
+    return host::Replace{{row.group, row.membership_index, std::move(*started)}, row, member.peer, member.id};
+  }
+
   [[nodiscard]] Step amend_join(Step step, const net::PeerStatus& row) const {
     const ClusterNote note = cluster_note_of(row);
     if (own_.has_data && note.first_index < own_.committed) {
@@ -109,10 +159,20 @@ class EtcdCustoms final : public host::Customs {
               "nodes and move their data away. Then start this node with --force-new-cluster, and add them again "
               "with etcdctl member add"};
     }
-    if (const auto* join = std::get_if<host::Join>(&step)) {
-      if (join->start.is_incomplete || own_.last <= raft::Position{note.first_term, note.first_index}) return step;
+    auto* const wait = std::get_if<Wait>(&step);
+    if (wait == nullptr && !host::has_seen_election(*this, row) &&
+        raft::Position{note.first_term, note.first_index} < own_.last) {
       return Wait{For::answer,
                   "etcd's log is longer here than at " + row.peer + ", so another node must join it first"};
+    }
+    if (std::holds_alternative<host::Join>(step)) return step;
+    if (const raft::Member* const own = own_member(row, own_.node)) {
+      if (auto claim = claim_of(row, *own)) return std::move(*claim);
+      if (wait != nullptr && !own_.takes_commands) {
+        wait->advice = wait->what == For::leader ? advice_without_majority
+                                                 : "Upgrade the leader, or run etcdctl member remove and member add";
+      }
+      return step;
     }
     if (own_.has_data && row.is(net::MemberRole::leader)) return removal_of(own_.places);
     if (own_.takes_commands && !own_.has_data) return step;
@@ -127,9 +187,7 @@ class EtcdCustoms final : public host::Customs {
   [[nodiscard]] Wait amend_for_member(Wait wait, const net::PeerStatus& member) const {
     if (own_.takes_commands) return wait;
     if (wait.what == For::removed) wait.advice.clear();  // see removal_of()
-    if (wait.what == For::leader) {
-      wait.advice = "If too few of them have their data, restart one that has it with --force-new-cluster";
-    }
+    if (wait.what == For::leader) wait.advice = advice_without_majority;
     if (wait.what != For::choice) return wait;
     const ClusterNote theirs = cluster_note_of(wait.about);
     if (theirs.id != cluster_note_of(member).id || theirs.is_imported) wait.why = "cluster ID mismatch: " + wait.why;

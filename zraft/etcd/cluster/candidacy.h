@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Turns the settings and the data of etcd into a wish for the group `kv` (host/forming/forming.h). What etcd adds to
-// the rules: the ids of the cluster and its members follow from the settings, a member is known by its URLs, and nodes
-// with data of etcd found the group with the newest log. Its operators also get the advice that their tools understand.
+// the rules: the ids of the cluster and its members follow from the settings, and nodes with data of etcd found
+// the group with the newest log. With etcd's flags, a member is known by its URLs, and operators get the advice that
+// their tools understand.
 #pragma once
 
 #include <cstdint>

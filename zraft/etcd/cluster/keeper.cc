@@ -12,6 +12,7 @@
 #include "zraft/base/versions.h"
 #include "zraft/etcd/cluster/membership_edit.h"
 #include "zraft/etcd/group/notes.h"
+#include "zraft/etcd/group/statuses.h"
 #include "zraft/host/forming/formations.h"
 #include "zraft/raft/lineage.h"
 
@@ -111,17 +112,11 @@ void ClusterKeeper::prepare(const host::Found& step, GoOn go_on) {
   imported ? go_on({}) : prepare(imported.error(), std::move(go_on));
 }
 
-// Other members accept this node's messages only if they know its name. Without a leader, keep() introduces it later.
 void ClusterKeeper::prepare(const host::Join& step, GoOn go_on) {
   options_.log(LogLevel::info, "this node joins the cluster " + text_of_id(cluster_note_of(step.through).id) +
-                                   " as the member " + text_of_id(step.start.self.value));
-  const auto leader = net::parse_peer(step.through.leader);
-  if (!leader || step.through.membership.find(step.start.self)->peer == step.start.peer) return go_on({});
-  introduce(leader->address, step.start.self,
-            [then = std::make_shared<GoOn>(std::move(go_on))](const Changed& changed) {
-              const bool is_gone = !changed && changed.error().code == Status::Code::not_found;
-              (*then)(is_gone ? fail(Code::busy, "its member has just been removed") : Result<>());
-            });
+                                   " as the member " +
+                                   text_of_id(public_id_of(step.through.membership, step.start.self)));
+  go_on({});
 }
 
 void ClusterKeeper::prepare(const host::Wait& step, GoOn go_on) {
@@ -161,7 +156,18 @@ void ClusterKeeper::keep(const net::PeerStatus& member) {
     return is_due ? compare(member) : look_at_change(has_rival_ ? answer_time() : reminder_pause);
   }
   if (is_introduced_) return await_ready(member);
-  introduce(options_.own_address, member.self, [this](const Changed& changed) {
+  introduce(member);
+}
+
+void ClusterKeeper::introduce(const net::PeerStatus& member) {
+  const auto change = [self = options_.own.self, node = options_.own.node, id = member.self](
+                          const net::PeerStatus& leader, bool /*was_sent*/) mutable -> Changed {
+    if (leader.membership.find(id) == nullptr) return std::unexpected(statuses::member_not_found);
+    self.id = public_id_of(leader.membership, id);
+    return with_started(leader, self, node);
+  };
+  MembershipEdit edit{.address = options_.own_address, .deadline = loop_.now() + answer_time() * 3, .change = change};
+  edit_membership(loop_, client_, std::move(edit), [this](const Changed& changed) {
     // A group of an earlier version cannot store the introduction, so the member continues without it.
     is_introduced_ = changed || changed.error().code == Status::Code::unimplemented;
     if (!is_introduced_) return warn("the others do not know of this member yet: " + changed.error().text);
@@ -210,16 +216,6 @@ void ClusterKeeper::look_for_rivals(const net::PeerStatus& member, host::Statuse
                         "lacks, and start them with --initial-cluster-state existing";
   options_.log(has_rival_ ? LogLevel::error : LogLevel::info, has_rival_ ? problem : "the second cluster has gone");
   options_.at_host([group = group_, problem](host::Host& host) { host.set_problem(group, problem); });
-}
-
-void ClusterKeeper::introduce(const std::string& address, raft::NodeId id, std::function<void(const Changed&)> then) {
-  Member self = options_.own.self;
-  self.id = id.value;
-  const auto change = [self, node = options_.own.node](const net::PeerStatus& leader, bool /*was_sent*/) {
-    return with_started(leader, self, node);
-  };
-  edit_membership(loop_, client_, {.address = address, .deadline = loop_.now() + answer_time() * 3, .change = change},
-                  std::move(then));
 }
 
 void ClusterKeeper::configure_store(const net::PeerStatus& member) {

@@ -77,7 +77,7 @@ class ClusterKeeper {
   void keep(const net::PeerStatus& member);
   void compare(const net::PeerStatus& member);
   void look_for_rivals(const net::PeerStatus& member, host::Statuses rows);
-  void introduce(const std::string& address, raft::NodeId id, std::function<void(const Changed&)> then);
+  void introduce(const net::PeerStatus& member);
   void configure_store(const net::PeerStatus& member);
   void await_ready(const net::PeerStatus& member);
 

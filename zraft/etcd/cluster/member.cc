@@ -43,7 +43,7 @@ Member member_of(const raft::Membership& membership, const raft::Member& member,
     note.peer_urls = {net::to_text(net::Url{.address = address_of(member), .has_tls = scheme == "https://"})};
   }
   const bool will_vote = note.awaits_vote || std::ranges::binary_search(membership.promoting, member.id);
-  return {.id = member.id.value,
+  return {.id = note.id != 0 ? note.id : member.id.value,
           .name = std::move(note.name),
           .peer_urls = std::move(note.peer_urls),
           .client_urls = std::move(note.client_urls),
@@ -56,22 +56,25 @@ std::vector<Member> members_of(const raft::Membership& membership, std::string_v
     if (std::ranges::binary_search(membership.leaving, member.id)) continue;
     members.push_back(member_of(membership, member, scheme));
   }
+  std::ranges::sort(members, {}, &Member::id);
   return members;
 }
 
 Result<> put_member(raft::Membership& membership, const Member& member, std::string_view node, bool awaits_vote) {
   const auto address = address_of_urls(member.peer_urls);
   if (!address) return fail(address);
+  const raft::Member* const present = find_by_public_id(membership, member.id);
   Bytes note = encode(MemberNote{.name = member.name,
                                  .peer_urls = member.peer_urls,
                                  .client_urls = member.client_urls,
-                                 .awaits_vote = awaits_vote});
+                                 .awaits_vote = awaits_vote,
+                                 .id = present == nullptr ? 0 : member_note_of(membership, *present).id});
   if (note.size() > raft::note_bytes_max) {
     return fail(Code::bad_request, "the name and the URLs of a member may have " +
                                        std::to_string(raft::note_bytes_max) + " bytes: use fewer or shorter ones");
   }
   if (node.empty()) node = net::is_name(member.name) ? std::string_view(member.name) : "unnamed";
-  const raft::NodeId id{member.id};
+  const raft::NodeId id = present == nullptr ? raft::NodeId{member.id} : present->id;
   auto place = std::ranges::lower_bound(membership.members, id, {}, &raft::Member::id);
   if (membership.find(id) == nullptr) place = membership.members.insert(place, {.id = id, .peer = {}});
   place->peer = std::string(node) + "@" + *address;

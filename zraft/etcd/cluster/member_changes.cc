@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "zraft/client/change_plan.h"
 #include "zraft/etcd/group/notes.h"
 #include "zraft/etcd/group/statuses.h"
 
@@ -24,14 +25,14 @@ struct Voters {
   std::size_t in_contact = 0;
 };
 
-std::optional<std::uint64_t> contact_ms(const net::PeerStatus& from, std::uint64_t id) {
-  const auto contact = std::ranges::find(from.contacts, raft::NodeId{id}, &net::Contact::id);
+std::optional<std::uint64_t> contact_ms(const net::PeerStatus& from, raft::NodeId id) {
+  const auto contact = std::ranges::find(from.contacts, id, &net::Contact::id);
   return contact == from.contacts.end() ? std::nullopt : std::optional(contact->since_ms);
 }
 
 // A member that the leader has only just reached runs, although `here` may not have connected to it yet.
-bool runs(std::uint64_t id, const net::PeerStatus& leader, const net::PeerStatus& here) {
-  return id == here.self.value || contact_ms(here, id) ||
+bool runs(raft::NodeId id, const net::PeerStatus& leader, const net::PeerStatus& here) {
+  return id == here.self || contact_ms(here, id) ||
          contact_ms(leader, id).value_or(steady_contact_ms) < steady_contact_ms;
 }
 
@@ -39,10 +40,11 @@ Voters voters_of(const raft::Membership& membership, const net::PeerStatus& here
   Voters voters;
   for (const Member& member : members_of(membership)) {
     if (member.is_learner || member.id == except) continue;
-    const bool is_steady = contact_ms(here, member.id).value_or(0) >= steady_contact_ms;
+    const raft::NodeId id = find_by_public_id(membership, member.id)->id;
+    const bool is_steady = contact_ms(here, id).value_or(0) >= steady_contact_ms;
     ++voters.all;
     voters.started += member.name.empty() ? 0U : 1U;
-    voters.in_contact += is_steady || member.id == here.self.value ? 1U : 0U;
+    voters.in_contact += is_steady || id == here.self ? 1U : 0U;
   }
   return voters;
 }
@@ -73,7 +75,7 @@ Changed with_member(raft::Membership membership, const Member& member, std::stri
 
 Changed with_added(const net::PeerStatus& leader, const Member& member, const ChangeRules& rules) {
   const raft::Membership& now = leader.membership;
-  if (now.find({member.id}) != nullptr) return now;  // an earlier attempt has added it
+  if (find_by_public_id(now, member.id) != nullptr) return now;  // an earlier attempt has added it
   if (!address_of_urls(member.peer_urls)) return std::unexpected(statuses::bad_urls);
   const Voters voters = voters_of(now, rules.here);
   if (rules.is_strict && voters.all > 1) {
@@ -90,31 +92,29 @@ Changed with_added(const net::PeerStatus& leader, const Member& member, const Ch
 
 Changed with_removed(const net::PeerStatus& leader, std::uint64_t id, const ChangeRules& rules) {
   raft::Membership wanted = leader.membership;
-  const raft::Member* member = wanted.find({id});
+  const raft::Member* member = find_by_public_id(wanted, id);
   if (member == nullptr) return std::unexpected(statuses::member_not_found);
   if (rules.is_strict && !member_of(wanted, *member).is_learner) {
     const Voters others = voters_of(wanted, rules.here, id);
     if (others.started < majority_of(others.all)) return std::unexpected(statuses::not_enough_started);
-    if (runs(id, leader, rules.here) && voters_of(wanted, rules.here).in_contact <= majority_of(others.all)) {
+    if (runs(member->id, leader, rules.here) && voters_of(wanted, rules.here).in_contact <= majority_of(others.all)) {
       return std::unexpected(statuses::unhealthy);
     }
   }
-  std::erase(wanted.voters, raft::NodeId{id});
-  std::erase(wanted.promoting, raft::NodeId{id});
-  std::erase_if(wanted.members, [id](const raft::Member& one) { return one.id.value == id; });
+  client::erase_member(wanted, member->id);
   if (wanted.voters.empty()) return std::unexpected(statuses::not_enough_started);
   return wanted;
 }
 
 Changed with_promoted(const net::PeerStatus& leader, std::uint64_t id, const ChangeRules& rules) {
   raft::Membership wanted = leader.membership;
-  const raft::Member* member = wanted.find({id});
+  const raft::Member* member = find_by_public_id(wanted, id);
   if (member == nullptr) return std::unexpected(statuses::member_not_found);
   if (!member_of(wanted, *member).is_learner) return std::unexpected(statuses::not_learner);
   const auto progress = std::ranges::find(leader.followers, member->id, &net::FollowerStatus::id);
   const bool is_in_step = progress != leader.followers.end() && progress->is_replicating &&
                           progress->match.value >= leader.commit.value - leader.commit.value / missing_share;
-  if (!is_in_step || !contact_ms(leader, id)) return std::unexpected(statuses::learner_not_ready);
+  if (!is_in_step || !contact_ms(leader, member->id)) return std::unexpected(statuses::learner_not_ready);
   const Voters voters = voters_of(wanted, rules.here);
   if (rules.is_strict && voters.started + 1 < majority_of(voters.all + 1)) {
     return std::unexpected(statuses::not_enough_started);
@@ -125,7 +125,7 @@ Changed with_promoted(const net::PeerStatus& leader, std::uint64_t id, const Cha
 
 Changed with_peer_urls(const net::PeerStatus& leader, std::uint64_t id, std::vector<std::string> urls) {
   const raft::Membership& now = leader.membership;
-  const raft::Member* present = now.find({id});
+  const raft::Member* present = find_by_public_id(now, id);
   if (present == nullptr) return std::unexpected(statuses::member_not_found);
   Member member = member_of(now, *present);
   member.peer_urls = std::move(urls);
@@ -137,7 +137,7 @@ Changed with_peer_urls(const net::PeerStatus& leader, std::uint64_t id, std::vec
 
 Changed with_started(const net::PeerStatus& leader, const Member& member, const std::string& node) {
   raft::Membership wanted = leader.membership;
-  const raft::Member* present = wanted.find({member.id});
+  const raft::Member* present = find_by_public_id(wanted, member.id);
   if (present == nullptr) return std::unexpected(statuses::member_not_found);
   const bool has_tls = !member.peer_urls.empty() && member.peer_urls.front().starts_with("https");
   Member started = member_of(wanted, *present, has_tls ? "https://" : "http://");

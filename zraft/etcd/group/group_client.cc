@@ -249,7 +249,7 @@ void GroupClient::take_outcome(const client::Outcome& outcome, Instant deadline,
   const auto* refusal = std::get_if<kv::Refusal>(&*result);
   const bool needs_alarm = options_.raises_alarm && refusal != nullptr && refusal->why == kv::Refusal::Why::no_space;
   if (!needs_alarm) return then(std::move(*result));
-  const kv::SetAlarm alarm{.member = status_.member().self.value, .is_raised = true};
+  const kv::SetAlarm alarm{.member = status_.member_id(), .is_raised = true};
   send(nullptr, callers_.identify(nullptr), encode(kv::RevisionCommand(alarm)), deadline, nullptr,
        [this, alarm, result = std::move(*result), then = std::move(then)](const auto& raised) mutable {
          if (raised) reads_.note_alarm(alarm.member);

@@ -59,7 +59,7 @@ class GroupClient {
   template <class Header>
   void complete(Header& header) const {
     header.set_cluster_id(status_.cluster_id());
-    header.set_member_id(status_.member().self.value);
+    header.set_member_id(status_.member_id());
     header.set_raft_term(status_.term().value);
   }
   // Returns an id for a new lease. The id is random, so a client cannot renew another cluster's lease with it.

@@ -95,6 +95,7 @@ bool MemberStatus::take(const net::Reply& reply) {
   member_ = there;
   leaderless_since_ = there.leader.empty() ? std::optional(leaderless_since_.value_or(loop_.now())) : std::nullopt;
   cluster_id_ = cluster_note_of(there).id;
+  member_id_ = public_id_of(there.membership, there.self);
   if (reply.leader.empty()) client_.learn(*status);  // otherwise the leader is not where the membership says
   return true;
 }

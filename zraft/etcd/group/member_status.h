@@ -54,6 +54,7 @@ class MemberStatus {
     return member_.has_revisions && member_.version >= version;
   }
   [[nodiscard]] std::uint64_t cluster_id() const { return cluster_id_; }
+  [[nodiscard]] std::uint64_t member_id() const { return member_id_; }  // as clients see it
   // At least the term of every answer so far.
   [[nodiscard]] raft::Term term() const { return std::max(member_.term, client_.term()); }
   // Increases when the group is replaced by another group with the same name.
@@ -90,6 +91,7 @@ class MemberStatus {
   net::PeerStatus member_;
   std::optional<std::string> absence_ = "";  // empty: this node runs a member
   std::uint64_t cluster_id_ = 0;
+  std::uint64_t member_id_ = 0;
   std::uint64_t generation_ = 0;
   std::optional<Instant> silent_since_;  // since when no member tells its status
   std::optional<Instant> leaderless_since_;

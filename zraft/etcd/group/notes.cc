@@ -24,4 +24,16 @@ MemberNote member_note_of(const raft::Membership& membership, const raft::Member
   return {.name = member.peer.substr(0, member.peer.find('@'))};
 }
 
+std::uint64_t public_id_of(const raft::Membership& membership, raft::NodeId id) {
+  MemberNote note;
+  return decode_fields<OwnFields>(raft::note_of(membership, id), note) && note.id != 0 ? note.id : id.value;
+}
+
+const raft::Member* find_by_public_id(const raft::Membership& membership, std::uint64_t id) {
+  for (const raft::Member& member : membership.members) {
+    if (public_id_of(membership, member.id) == id) return &member;
+  }
+  return nullptr;
+}
+
 }  // namespace zraft::etcd

@@ -32,7 +32,13 @@ struct MemberNote {
   std::vector<std::string> peer_urls = {};
   std::vector<std::string> client_urls = {};
   bool awaits_vote = false;  // the member was added as a voter, but is a learner until it starts
-  static void list(auto& self, auto& fields) { fields(self.name, self.peer_urls, self.client_urls, self.awaits_vote); }
+  // Since version 14. The id that clients see, which stays when a new member takes the place of a lost one. 0: its own.
+  std::uint64_t id = 0;
+
+  static void list(auto& self, auto& fields) {
+    fields(self.name, self.peer_urls, self.client_urls, self.awaits_vote);
+    fields.endings(self.id);
+  }
 };
 
 [[nodiscard]] Bytes encode(const ClusterNote& note);
@@ -41,5 +47,8 @@ struct MemberNote {
 [[nodiscard]] ClusterNote cluster_note_of(const net::PeerStatus& member);
 // Returns the member's note. Without a note, the name is the node's name, and there are no URLs.
 [[nodiscard]] MemberNote member_note_of(const raft::Membership& membership, const raft::Member& member);
+// The id by which clients know this member, and the member that they know by this id. Null: there is none.
+[[nodiscard]] std::uint64_t public_id_of(const raft::Membership& membership, raft::NodeId id);
+[[nodiscard]] const raft::Member* find_by_public_id(const raft::Membership& membership, std::uint64_t id);
 
 }  // namespace zraft::etcd

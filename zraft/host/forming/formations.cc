@@ -32,6 +32,32 @@ auto while_formed(const std::shared_ptr<Formation>& formation, auto then) {
   };
 }
 
+std::string words_of(const Step& step) {
+  if (const auto* wait = std::get_if<Wait>(&step)) return wait->why + (wait->advice.empty() ? "" : ". " + wait->advice);
+  if (std::holds_alternative<Found>(step)) return "it founds the group";
+  if (std::holds_alternative<Replace>(step)) return "it asks the group for a new member";
+  if (std::holds_alternative<Join>(step)) return "it joins the group";
+  return std::holds_alternative<GiveWay>(step) ? "its member gives way" : "";
+}
+
+// A member without a leader tells the address under which it is listed, and not the one at which it has answered.
+std::string peer_as_reached(const Survey& survey, const net::PeerStatus& member) {
+  const auto is_it = [&member](const auto& row) { return row.group_id == member.group_id && row.self == member.self; };
+  for (const auto& [address, rows] : survey.at) {
+    if (std::ranges::any_of(rows, is_it)) return net::name_in(member.peer) + "@" + address;
+  }
+  return member.peer;
+}
+
+bool is_hasty(const Step& step) {
+  return std::visit(
+      [](const auto& any) {
+        if constexpr (requires { any.is_hasty; }) return any.is_hasty;
+        return false;
+      },
+      step);
+}
+
 Wish wish_of(const net::EnsureGroup& body, const Host& host) {
   Wish wish{.group = body.group,
             .backend = body.backend,
@@ -55,7 +81,7 @@ Wish wish_of(const net::EnsureGroup& body, const Host& host) {
 
 void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetStatus& question,
                   const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster,
-                  std::optional<Duration> patience) {
+                  std::optional<Duration> patience, const net::Hello& asker) {
   if (addresses.empty()) return then({}, {});
   struct Round {
     std::size_t missing = 0;
@@ -64,13 +90,19 @@ void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetS
   };
   const auto round = std::make_shared<Round>(Round{.missing = addresses.size()});
   for (const std::string& address : addresses) {
-    const auto take = [round, address, then, &client, cluster](net::Reply reply) {
+    const auto take = [round, address, then, &client, cluster, asker](net::Reply reply) {
       const auto agreed = net::agree({.cluster = cluster}, {.cluster = client.cluster_of(address)});
       if (!agreed) reply = reply_of(agreed.error());
       auto* const status = std::get_if<net::Status>(&reply.body);
       Statuses rows = status == nullptr ? Statuses() : std::move(status->peers);
-      if (status == nullptr && reply.error.code != Code::not_found) {
+      const bool is_silent = status == nullptr && reply.error.code != Code::not_found;
+      const bool has_own_name = !is_silent && asker.run != 0 && client.node_at(address) == asker.name;
+      const bool is_own = has_own_name && client.run_at(address) == asker.run;
+      if (has_own_name) (is_own ? round->survey.own_at : round->survey.twin_at).insert(address);
+      if (is_silent) {
         round->silent.insert(address);
+      } else if (is_own) {
+        rows.clear();
       } else if (std::ranges::all_of(rows, is_candidate)) {
         round->survey.without.push_back(client.node_at(address) + "@" + address);  // the address may have changed hands
       }
@@ -228,6 +260,7 @@ void Host::Formations::ask_others(const Shared& formation, std::optional<net::Pe
     announced_.try_emplace(wish.group, candidate_of(wish));
     if (destroyed_.find(wish.group) && !formation->may_begin_again) announced_.erase(wish.group);
     addresses.insert(wish.addresses.begin(), wish.addresses.end());
+    if (wish.self != raft::NodeId{}) addresses.insert(wish.address);
     addresses.insert(callers.hosts.begin(), callers.hosts.end());
     addresses.insert(formation->used_at.begin(), formation->used_at.end());
     for (const std::string& spare : host_.options_.spares) {
@@ -241,39 +274,39 @@ void Host::Formations::ask_others(const Shared& formation, std::optional<net::Pe
     survey.destroyed = destroyed_.find(it->wish.group);
     survey.may_begin_again = it->may_begin_again;
     survey.calling_etcd = callers.etcd;
+    survey.is_called = !callers.hosts.empty();
     note_groups_in_use(it->wish, survey, it->used_at);
     survey.used_at = it->used_at;
     survey.uptime = loop_.now() - started_at_;
     survey.new_id = client::draw_group_id(host_.random_);
+    if (it->own_id == raft::NodeId{}) it->own_id = draw_own_id(host_.random_, it->wish.node, loop_.now());
+    survey.own_id = it->own_id;
     decide(it, survey);
   };
-  survey_nodes(loop_, current_client(), {wish.group}, addresses, while_formed(formation, then), host_.options_.cluster);
+  formation->asked = addresses;
+  survey_nodes(loop_, current_client(), {wish.group}, addresses, while_formed(formation, then), host_.options_.cluster,
+               std::nullopt, host_.hello());
 }
 
 void Host::Formations::decide(const Shared& formation, const Survey& survey) {
   const Wish& wish = formation->wish;
   for (const net::PeerStatus& row : survey.others) {
     if (const auto leader = net::parse_peer(row.leader)) formation->learnt.insert(leader->address);
-    for (const raft::Member& member : row.leader.empty() ? row.membership.members : std::vector<raft::Member>()) {
-      const auto peer = net::parse_peer(member.peer);
-      if (peer && !wish.customs->is_own_member(row.membership, member, wish.node))
-        formation->learnt.insert(peer->address);
+    for (const raft::Member& member : row.membership.members) {
+      const bool is_needed = row.leader.empty() || wish.customs->is_own_member(row.membership, member, wish.node);
+      if (const auto peer = net::parse_peer(member.peer); peer && is_needed) formation->learnt.insert(peer->address);
     }
   }
-  const Step step = next_step(wish, survey);
-  const auto* const wait = std::get_if<Wait>(&step);
+  Step step = next_step(wish, survey);
+  if (auto* const replace = std::get_if<Replace>(&step))
+    replace->through.peer = peer_as_reached(survey, replace->through);
   const auto* const found = std::get_if<Found>(&step);
-  const auto* const join = std::get_if<Join>(&step);
-  const std::string words = wait != nullptr    ? wait->why + (wait->advice.empty() ? "" : ". " + wait->advice)
-                            : found != nullptr ? "it founds the group"
-                            : join != nullptr  ? "it joins the group"
-                                               : "";
+  const std::string words = words_of(step);
   if (std::exchange(formation->step, words) != words) {
     formation->step_since = loop_.now();
     formation->told_at.reset();
   }
-  const bool is_hasty = (found != nullptr && found->is_hasty) || (join != nullptr && join->is_hasty);
-  if (is_hasty && loop_.now() - formation->step_since < forming_patience) return take(formation, Wait{});
+  if (is_hasty(step) && loop_.now() - formation->step_since < forming_patience) return take(formation, Wait{});
   if (found != nullptr) announced_[wish.group] = candidate_of(wish, /*is_founding=*/true);
   if (const auto* why = std::get_if<Error>(&step)) return take(formation, *why);
   auto go_on = while_formed(formation, [this, step](const Shared& it, const Result<>& prepared) {
@@ -288,6 +321,7 @@ void Host::Formations::start(const Shared& formation, const net::StartPeer& peer
   if (is_started || is_held(peer.group)) return look_later(formation, {Code::timeout, formation->step});
   host_.serve({.body = peer}, while_formed(formation, [this](const Shared& it, const net::Reply& reply) {
                 const Code code = reply.error.code;
+                if (code == Code::ok) it->own_id = {};
                 if (code == Code::ok && !it->prepare) say(*it, LogLevel::info, "this node" + it->step.substr(2));
                 // Somebody else may have started this member, or may have undone its creation.
                 const bool goes_on = code == Code::ok || code == Code::already_present || code == Code::conflict;
@@ -296,9 +330,28 @@ void Host::Formations::start(const Shared& formation, const net::StartPeer& peer
               }));
 }
 
+// A twin may run at the address under which the group lists this node, so that address is asked first.
+void Host::Formations::take(const Shared& formation, const Replace& step) {
+  if (!formation->asked.contains(net::address_in(step.lost_peer))) return look(formation);
+  const auto then = [this, step](const Shared& it, const net::Reply& reply) {
+    const Code code = reply.error.code;
+    if (code == Code::ok) {
+      it->own_id = step.id;
+      return look(it);
+    }
+    if (code == Code::bad_request) it->own_id = {};  // the group may have removed this id already
+    const bool needs_operator = code == Code::bad_request || code == Code::denied || code == Code::unsupported;
+    const std::string why = step.through.peer + " has not replaced its member: " + reply.error.text;
+    take(it, Wait{Wait::For::answer, why, needs_operator ? "See zraft health" : ""});
+  };
+  client::AsyncClient& client = current_client();
+  client.ask(net::address_in(step.through.peer), step.change, loop_.now() + client.attempt_timeout(),
+             while_formed(formation, then));
+}
+
 void Host::Formations::take(const Shared& formation, const GiveWay& step) {
   const net::PeerStatus& member = step.member;
-  say(*formation, LogLevel::info, member.peer + " gives way, because its group cannot get its first leader");
+  say(*formation, LogLevel::info, member.peer + " gives way, because its group cannot use it. It has had no data");
   if (!step.address.empty()) formation->learnt = {step.address};
   host_.serve({.body = net::DestroyPeer{member.group, member.group_id, member.self, false, member.last}},
               while_formed(formation, [this](const Shared& it, const net::Reply& /*reply*/) { take(it, Wait{}); }));
@@ -306,6 +359,7 @@ void Host::Formations::take(const Shared& formation, const GiveWay& step) {
 
 void Host::Formations::take(const Shared& formation, const Wait& step) {
   using For = Wait::For;
+  const std::string words = step.why.empty() ? formation->step : words_of(step);
   // Only a leader is sure to know the members.
   const bool is_sure = step.about.is(net::MemberRole::leader);
   const bool is_on_purpose =
@@ -320,19 +374,18 @@ void Host::Formations::take(const Shared& formation, const Wait& step) {
   if (announced != announced_.end()) {
     announced->second = candidate_of(formation->wish);
     if (!formation->used_at.empty()) announced->second.group_id = {};  // so that no founder counts this node
-    announced->second.problem =
-        "it waits to join its cluster" + (formation->step.empty() ? "" : ": " + formation->step);
+    announced->second.problem = "it waits to join its cluster" + (words.empty() ? "" : ": " + words);
   }
   // A front end tells at once, because its operator watches the log. Most waits of a program end within a moment.
-  const bool is_early = (!formation->prepare && !is_on_purpose) || step.what == For::leader;
+  const bool is_early = (!formation->prepare && !is_on_purpose) || step.what == For::leader || words != formation->step;
   const bool is_due = formation->told_at ? !is_on_purpose && loop_.now() - *formation->told_at >= wait_reminder
                                          : !is_early || loop_.now() - formation->step_since >= forming_patience * 3;
   if (step.what != For::moment && is_due) {
     const bool warns = formation->told_at || !step.advice.empty();
-    say(*formation, warns ? LogLevel::warning : LogLevel::info, "this node waits: " + formation->step);
+    say(*formation, warns ? LogLevel::warning : LogLevel::info, "this node waits: " + words);
     formation->told_at = loop_.now();
   }
-  look_later(formation, {is_on_purpose ? Code::not_found : Code::timeout, formation->step});
+  look_later(formation, {is_on_purpose ? Code::not_found : Code::timeout, words});
 }
 
 void Host::Formations::take(const Shared& formation, const Error& why) {

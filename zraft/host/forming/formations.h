@@ -20,11 +20,11 @@ namespace zraft::host {
 
 // Asks these nodes for their members of a group. The `peer` of a member with a leader has the address at which it has
 // answered, because a copy still names that of its original. `silent`: the nodes that did not answer in time, or belong
-// to another cluster than `cluster`.
+// to another cluster than `cluster`. With the hello of the `asker`, its own answers only count for Survey::own_at.
 using TakeSurvey = std::function<void(Survey survey, std::set<std::string> silent)>;
 void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetStatus& question,
                   const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster = {},
-                  std::optional<Duration> patience = {});
+                  std::optional<Duration> patience = {}, const net::Hello& asker = {});
 
 class Host::Formations {
  public:
@@ -66,6 +66,8 @@ class Host::Formations {
     Prepare prepare = nullptr;
     std::optional<Instant> until = {};  // nothing: the wish is this node's own, and lasts
     bool may_begin_again = false;
+    raft::NodeId own_id = {};            // see Survey
+    std::set<std::string> asked = {};    // addresses, in this round
     std::vector<Answer> answers = {};    // for the next step
     std::set<std::string> learnt = {};   // addresses of members, from the answers of others
     std::set<std::string> used_at = {};  // see note_groups_in_use()
@@ -83,6 +85,7 @@ class Host::Formations {
   void ask_others(const Shared& formation, std::optional<net::PeerStatus> member);
   void decide(const Shared& formation, const Survey& survey);
   void take(const Shared& formation, const Found& step) { start(formation, step.start); }
+  void take(const Shared& formation, const Replace& step);
   void take(const Shared& formation, const Join& step) { start(formation, step.start); }
   void take(const Shared& formation, const GiveWay& step);
   void take(const Shared& formation, const Wait& step);

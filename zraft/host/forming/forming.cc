@@ -8,9 +8,11 @@
 #include <utility>
 
 #include "zraft/client/advice.h"
+#include "zraft/client/change_plan.h"
 #include "zraft/client/first_ids.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/lineage.h"
+#include "zraft/raft/quorum.h"
 
 namespace zraft::host {
 namespace {
@@ -41,13 +43,88 @@ bool do_all_show(const Survey& survey, const net::PeerStatus& member, raft::Node
   });
 }
 
+bool runs_elsewhere(const Survey& survey, raft::GroupId group, raft::NodeId id) {
+  return std::ranges::any_of(survey.others, [&](const net::PeerStatus& row) {
+    return row.group_id == group && row.self == id && !row.is(MemberRole::removed);
+  });
+}
+
 // --- without a member ---
 
+Wait wait_for_twin(const std::string& address) {
+  return {For::answer, "another node with its name answers at " + address, "Stop that node, or rename this one"};
+}
+
+// The id begins like the first id of this node. So among the removed members, it shows that the node was a member.
+raft::NodeId id_in(raft::GroupId group, const Wish& wish, raft::NodeId random) {
+  constexpr std::uint64_t random_bits = (std::uint64_t{1} << 40) - 1;
+  return {(client::first_id_of(group, wish.node).value & ~random_bits) | (random.value & random_bits)};
+}
+
+Join join_as(const Wish& wish, const net::PeerStatus& row, const raft::Member& self) {
+  return {.start = start_of_joiner(row, self.id, wish.node + "@" + address_in(self.peer)), .through = row};
+}
+
+// Has a member with the own id of this node put in the place of `lost`.
+Step step_over(const Wish& wish, const Survey& survey, const net::PeerStatus& row, const raft::Member& lost) {
+  const raft::Membership& now = row.membership;
+  const bool is_founder = is_unelected_founder(wish, row);
+  if (now.voters == std::vector{lost.id}) {
+    return Error{Code::conflict, "this node was the only voter of " + wish.group +
+                                     ", and has lost its data. Recover the group from a learner, or restore a backup"};
+  }
+  // The founder of an earlier release expects the first members to take the ids that it has given them.
+  if (is_founder && row.version_newest < versions::v14) return join_as(wish, row, lost);
+  if (!is_founder && !row.is(MemberRole::leader) && !client::can_go_on_alone(row, lost.id)) {
+    if (!row.leader.empty()) return Wait{For::answer, "the leader " + row.leader + " does not answer"};
+    return Wait{For::leader, "it has no data, so it can join only when the other members have elected a leader",
+                "If its disk is not mounted, mount it. If this lasts, see zraft health", row};
+  }
+  if (row.version_newest < versions::v14) {
+    return Wait{For::replacement, "it has no data, and the release of " + row.peer + " cannot replace its member",
+                "Upgrade the leader, or run: " +
+                    client::shell_line(client::renewal_of(address_in(row.peer), wish.group, lost.peer)),
+                row};
+  }
+  if (now.is_joint()) return Wait{};
+
+  const bool has_moved = wish.self != raft::NodeId{} && survey.own_at.contains(wish.address) &&
+                         !survey.own_at.contains(address_in(lost.peer));
+  // A node behind a NAT may not reach its own address, but the others do.
+  if (!has_moved && !survey.own_at.contains(address_in(lost.peer)) && !survey.is_called) {
+    return Wait{For::answer, "the group lists it as " + lost.peer + ", and that address does not lead to this node",
+                "Stop this node if it is a second one with that name. If it has moved, correct its own address"};
+  }
+  // The creator of a restored group starts the other members itself, with the ids that the founder lists.
+  const bool is_restored = is_founder && !is_blank(row) && !row.membership.notes.contains({});
+  const auto runs = [&](raft::NodeId id) { return runs_elsewhere(survey, row.group_id, id); };
+  if (is_restored && raft::is_quorum(now, runs)) return Wait{};
+
+  const raft::Member own{id_in(row.group_id, wish, survey.own_id),
+                         wish.node + "@" + (has_moved ? wish.address : address_in(lost.peer))};
+  net::ChangeMembers change{wish.group, row.membership_index,
+                            client::with_successor(client::with_promised_votes(now, survey.others), lost.id, own),
+                            lost.id, is_founder ? row.term : raft::Term{}};
+  if (is_founder && now.is_voter(lost.id)) {
+    std::vector<raft::NodeId>& voters = change.wanted.voters;
+    voters.insert(std::ranges::lower_bound(voters, own.id), own.id);
+    std::erase(change.wanted.promoting, own.id);
+  }
+  return Replace{std::move(change), row, lost.peer, own.id, /*is_hasty=*/is_restored};
+}
+
 Step step_into(const Wish& wish, const Survey& survey, const net::PeerStatus& row) {
+  for (const raft::NodeId id : {id_in(row.group_id, wish, survey.own_id), survey.own_id}) {
+    const raft::Member* const own = row.membership.find(id);
+    if (own == nullptr) continue;
+    // A learner would keep the entries of a leader whose change is rolled back.
+    const bool is_sure = row.membership.is_voter(own->id) || row.membership_index <= row.commit;
+    return is_sure ? Step(join_as(wish, row, *own)) : Wait{};
+  }
   const raft::Member* self = wish.customs->own_member(row, wish.node);
   if (self == nullptr) {
     const bool was_member =
-        raft::was_removed(row.membership, client::first_id_of(row.group_id, wish.node)) ||
+        std::ranges::any_of(row.membership.removed, [&](auto id) { return id == id_in(row.group_id, wish, id); }) ||
         raft::was_removed(row.membership, client::founder_id_of(row.group_id, wish.node, first_entries.term));
     return Wait{was_member ? For::second_addition : For::addition,
                 was_member ? "its member was removed from the group " + wish.group
@@ -64,30 +141,11 @@ Step step_into(const Wish& wish, const Survey& survey, const net::PeerStatus& ro
                     client::shell_line(client::renewal_of(address_in(row.peer), wish.group, self->peer)),
                 row};
   }
-  for (const net::PeerStatus& other : survey.others) {
-    if (other.group_id != row.group_id || other.self != id) continue;
+  if (runs_elsewhere(survey, row.group_id, id)) {
     return Wait{For::answer, "another node runs its member " + self->peer, "Stop that node, or rename this one"};
   }
-  // A group whose members all began with a log may have elected without the one that answers.
-  const auto is_unelected = [&wish](const net::PeerStatus& one) { return !has_seen_election(*wish.customs, one); };
-  const bool is_incomplete = !is_unelected(row);
-  const bool has_founder = is_unelected_founder(wish, row);
-  // The name counts, because the address may lead to another node.
-  const auto is_empty = [&survey](const raft::Member& voter) {
-    return std::ranges::any_of(survey.others, [&voter](const net::PeerStatus& one) {
-      return is_candidate(one) && name_in(one.peer) == name_in(voter.peer);
-    });
-  };
-  if (!is_incomplete && !has_founder && !do_all_show(survey, row, id, is_unelected, is_empty)) {
-    return Wait{For::nodes, row.peer + " has not heard of a leader yet, and some members do not answer"};
-  }
-  net::StartPeer start = start_of_joiner(row, id, wish.node + "@" + address_in(self->peer));
-  start.is_incomplete = is_incomplete;
-  if (start.membership.voters.empty()) {
-    return Error{Code::conflict, "this node was the only voter of " + wish.group +
-                                     ", and has lost its data. Recover the group from a learner, or restore a backup"};
-  }
-  return Join{.start = std::move(start), .through = row, .is_hasty = row.leader.empty() && !has_founder};
+  if (survey.twin_at.contains(address_in(self->peer))) return wait_for_twin(address_in(self->peer));
+  return step_over(wish, survey, row, *self);
 }
 
 // Chooses the member through which to join: preferably a leader, then one whose group lists this node, then the longest
@@ -174,6 +232,7 @@ Step elect_founder(const Wish& wish, const Survey& survey, const Statuses& candi
 }
 
 Step step_of_candidate(const Wish& wish, const Survey& survey) {
+  if (survey.twin_at.contains(wish.address)) return wait_for_twin(wish.address);
   Statuses members;
   Statuses candidates;
   for (const net::PeerStatus& row : survey.others) {
@@ -208,8 +267,40 @@ bool is_left_out(const net::PeerStatus& member, const net::PeerStatus& row) {
   return client::was_left_out(member, row) && (row.group_id == member.group_id || !campaigns);
 }
 
+// True if the group has another member for this node, and has never used this one. A change by an operator may be about
+// to put a successor in its place.
+bool is_superseded(const Wish& wish, const Survey& survey, const net::PeerStatus& member, const net::PeerStatus& row) {
+  const bool decides = row.is(MemberRole::leader) || is_unelected_founder(wish, row);
+  if (!decides || row.group_id != member.group_id || row.membership.find(member.self) != nullptr) return false;
+  const raft::Member* const listed = wish.customs->own_member(row, wish.node);
+  return listed != nullptr && !runs_elsewhere(survey, row.group_id, listed->id) &&
+         !client::is_successor(member.self, listed->id, true) && !client::is_successor(member.self, listed->id, false);
+}
+
+// True if a creator has started too few of the members, and the other nodes are empty. Without a founder, only a leader
+// could give them members.
+bool is_half_created(const Wish& wish, const Survey& survey, const net::PeerStatus& member) {
+  const auto is_unelected = [&wish](const net::PeerStatus& row) {
+    return !has_seen_election(*wish.customs, row) && !is_unelected_founder(wish, row);
+  };
+  // The name counts, because the address may lead to another node.
+  const auto is_empty = [&survey](const raft::Member& voter) {
+    return std::ranges::any_of(survey.others, [&voter](const net::PeerStatus& row) {
+      return is_candidate(row) && name_in(row.peer) == name_in(voter.peer);
+    });
+  };
+  const auto runs = [&](raft::NodeId id) { return id == member.self || runs_elsewhere(survey, member.group_id, id); };
+  return member.last != raft::Index{} && is_unelected(member) && !raft::is_quorum(member.membership, runs) &&
+         do_all_show(survey, member, member.self, is_unelected, is_empty);
+}
+
 Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatus& member) {
   const auto any = [&survey](const auto& holds) { return std::ranges::any_of(survey.others, holds); };
+  const bool is_fresh = member.is(MemberRole::learner, MemberRole::follower, MemberRole::candidate) &&
+                        member.leader.empty() && is_blank(member) && !has_seen_election(*wish.customs, member);
+  if (is_fresh && any([&](const auto& row) { return is_superseded(wish, survey, member, row); }))
+    return GiveWay{member};
+  if (is_fresh && is_half_created(wish, survey, member)) return GiveWay{.member = member, .is_hasty = true};
   if (member.is(MemberRole::removed) || any([&](const auto& row) { return is_left_out(member, row); })) {
     if (client::is_beyond_recovery(member, survey.others)) {
       return Wait{For::removed, "the group " + wish.group + " was recovered from an older copy than " + member.peer,
@@ -243,7 +334,9 @@ Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatu
            std::ranges::any_of(survey.others, [&voter](const auto& row) { return row.peer == voter.peer; });
   };
   if (!member.is(MemberRole::incomplete)) {
-    const bool is_orphaned = is_empty(member) && do_all_show(survey, member, member.self, is_empty, is_gone);
+    const auto has_log = [&](const net::PeerStatus& row) { return row.group_id == member.group_id && !is_empty(row); };
+    const bool is_orphaned =
+        is_empty(member) && !any(has_log) && do_all_show(survey, member, member.self, is_empty, is_gone);
     return is_orphaned ? Step(GiveWay{member}) : Wait{};
   }
   return Wait{For::leader, "it may have lost data, so it does not vote until the other members have elected a leader",
@@ -299,12 +392,14 @@ void note_groups_in_use(const Wish& wish, const Survey& survey, std::set<std::st
 // The membership only tells the member whom to answer. It is valid only if some voter may lead.
 net::StartPeer start_of_joiner(const net::PeerStatus& through, raft::NodeId id, std::string peer) {
   raft::Membership others = through.membership;
-  std::erase_if(others.members, [id](const raft::Member& member) { return member.id == id; });
-  for (auto* ids : {&others.voters, &others.outgoing, &others.promoting, &others.leaving}) std::erase(*ids, id);
-  others.notes.erase(id);
+  for (const raft::Member& own : through.membership.members) {
+    if (own.id != id && own.peer != peer) continue;
+    std::erase(others.members, own);
+    for (auto* ids : {&others.voters, &others.outgoing, &others.promoting, &others.leaving}) std::erase(*ids, own.id);
+    others.notes.erase(own.id);
+  }
   for (raft::Member& member : others.members) member.priority = std::max(member.priority, 1U);
-  return {through.group,   through.group_id,  through.backend, id,
-          std::move(peer), std::move(others), through.version, /*is_incomplete=*/true};
+  return {through.group, through.group_id, through.backend, id, std::move(peer), std::move(others), through.version};
 }
 
 // The status has an empty membership, so that nobody mistakes a candidate for a member.
@@ -326,6 +421,10 @@ bool has_seen_election(const Customs& customs, const net::PeerStatus& member) {
   return customs.first_term(member).value_or(first_entries.term) < member.term;
 }
 
-bool is_blank(const net::PeerStatus& member) { return member.last <= first_entries.index; }
+// A founder appends the changes of its first members in the first term.
+bool is_blank(const net::PeerStatus& member) {
+  return member.last <= first_entries.index ||
+         (member.first == raft::Index{1} && member.last_term == first_entries.term);
+}
 
 }  // namespace zraft::host

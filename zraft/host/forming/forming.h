@@ -3,8 +3,9 @@
 // How a node comes to have its member of a group. One pure function gives the next step from what the node wants, what
 // its disk remembers, and what the other nodes answer. formations.h performs the steps.
 //
-//   1. A node that finds the group joins it, and gets all data from its leader. If the group has had an election, the
-//      node may have voted there before it lost its disk. So it does not vote until it has caught up.
+//   1. A node that finds the group joins it, and gets all data from its leader. It only ever takes an id that it has
+//      drawn itself, since its start, because another directory may have the one that the group lists. So it first has
+//      that member replaced (raft/replacement.cc). This also holds for the first members, except for the founder.
 //   2. Otherwise the nodes tell each other where the data ends that they bring. As in an election, the newest data
 //      among a majority has every acknowledged write. Its node founds the group; without data, a fixed one does.
 //   3. Only a founder has a log, so only it can become the first leader, and it needs the votes of a majority. A node
@@ -57,20 +58,31 @@ struct Survey {
   std::set<std::string> used_at = {};                  // see note_groups_in_use()
   Duration uptime = forming_patience;                  // of this node
   raft::GroupId new_id = {1};                          // random
+  raft::NodeId own_id = {};                            // random; it stays until this node has started a member with it
+  std::set<std::string> own_at = {};                   // the addresses that lead to this node
+  bool is_called = true;                               // another node has connected to this one, for a member
+  std::set<std::string> twin_at = {};                  // those that lead to another node with the same name
 };
 
 struct Found {
   net::StartPeer start = {};
   bool is_hasty = false;  // a slow node may still answer, so the step must be the same for forming_patience
 };
+struct Replace {
+  net::ChangeMembers change = {};
+  net::PeerStatus through = {};  // the member that decides on the change
+  std::string lost_peer = {};    // as the group lists this node
+  raft::NodeId id = {};          // the own id of this node, once the change has succeeded
+  bool is_hasty = false;         // the creator of the group may be about to start the listed member
+};
 struct Join {
   net::StartPeer start = {};
   net::PeerStatus through = {};  // a member of the group
-  bool is_hasty = false;         // the creator of the group may be about to start this member
 };
 struct GiveWay {
   net::PeerStatus member = {};
   std::string address = {};  // of a member of the other group; empty: there is none
+  bool is_hasty = false;     // the creator of the group may be about to start the other members
 };
 struct Wait {
   enum class For : std::uint8_t {
@@ -81,7 +93,8 @@ struct Wait {
     group,            // that this node does not found
     addition,         // the group has no member for this node
     second_addition,  // the same, because it has removed one
-    leader,           // this member does not vote until the others have one
+    replacement,      // by an operator, because the leader has a version before 14
+    leader,           // this node gets no vote until the others have one
     choice,           // between this member's data and another group
     removed,          // this member was removed
     destroyed,
@@ -93,7 +106,7 @@ struct Wait {
 };
 struct Formed {};  // the member of this node knows a leader
 // An Error means that the node cannot have its member.
-using Step = std::variant<Found, Join, GiveWay, Wait, Formed, Error>;
+using Step = std::variant<Found, Replace, Join, GiveWay, Wait, Formed, Error>;
 
 // What a front end that stores facts about the group and its members adds to the rules. These are the library's own.
 class Customs {
@@ -142,7 +155,12 @@ void note_groups_in_use(const Wish& wish, const Survey& survey, std::set<std::st
   return destroyed == member || destroyed == directories::PeerKey{member.first, {}};
 }
 
-// Starts a member that the group of `through` lists, and that may have run before and lost its data.
+// For Survey::own_id. It also differs between nodes and starts that have the same seed.
+[[nodiscard]] inline raft::NodeId draw_own_id(Random& random, std::string_view node, Instant now) {
+  return {mix(mix(random.next(), node), static_cast<std::uint64_t>(now.ns)) | 1};
+}
+
+// Starts an empty member in the group of `through`. Requires: no other directory has had this id.
 [[nodiscard]] net::StartPeer start_of_joiner(const net::PeerStatus& through, raft::NodeId id, std::string peer);
 // The status that a node without a member reports. `is_founding`: it has decided to found the group.
 [[nodiscard]] net::PeerStatus candidate_of(const Wish& wish, bool is_founding = false);

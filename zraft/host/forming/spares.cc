@@ -6,8 +6,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/client/change_plan.h"
 #include "zraft/host/forming/forming.h"
 #include "zraft/net/peer_name.h"
+#include "zraft/raft/lineage.h"
 
 namespace zraft::host {
 namespace {
@@ -51,7 +53,7 @@ Replacement next_replacement(const net::PeerStatus& leader, raft::NodeId dead, c
     raft::Membership wanted = now;
     std::ranges::replace(wanted.voters, dead, member->id);
     std::ranges::sort(wanted.voters);
-    std::erase(wanted.promoting, member->id);
+    wanted.promoting.clear();
     std::ranges::find(wanted.members, member->id, &raft::Member::id)->priority = now.find(dead)->priority;
     std::erase_if(wanted.members, [dead](const raft::Member& one) { return one.id == dead; });
     next.wanted.push_back(std::move(wanted));
@@ -124,47 +126,80 @@ void Host::Spares::replace(const net::PeerStatus& leader, raft::NodeId dead) {
   const std::set<raft::NodeId> silent = silent_members(leader, options.election_timeout);
   Led& led = led_[leader.group_id];
   const std::string peer = leader.membership.find(dead)->peer;
+  const auto silence_of = [&](raft::NodeId id) {
+    return led.silent_since.contains(id) ? loop_.now() - led.silent_since.at(id) : Duration{};
+  };
+  for (const raft::NodeId id : leader.membership.promoting) {
+    if (silence_of(id) >= options.spare_after) continue;
+    return tell(leader, peer + " is silent. No spare replaces it while " + leader.membership.find(id)->peer +
+                            " is about to become a voter");
+  }
   Replacement next = next_replacement(leader, dead, silent, options.spares);
-  const auto since = led.silent_since.find(dead);
-  const Duration silence = since == led.silent_since.end() ? Duration{} : loop_.now() - since->second;
-  if (silence < options.spare_after * (std::ssize(next.wanted) + 1)) next.to_add.clear();
+  if (silence_of(dead) < options.spare_after * (std::ssize(next.wanted) + 1)) next.to_add.clear();
   const std::size_t steps = next.to_add.size() + next.wanted.size();
   if (steps == 0) return tell(leader, peer + " is silent, and no spare can replace it now");
   const std::size_t step = led.attempts++ % steps;
   if (step < next.to_add.size()) return add(leader, next.to_add[step]);
-  change(leader, next.wanted[step - next.to_add.size()],
+  change(leader, {leader.group, leader.membership_index, next.wanted[step - next.to_add.size()]},
          "a spare has replaced " + peer + ", which was silent for too long");
 }
 
-// The group lists the spare before its member starts. So a leader that takes over, or finds that the spare has lost its
-// disk, only starts the same member again.
+// The member of the spare starts before the group lists it, always with a new id. A leader that takes over finds that
+// member, and goes on with it.
 void Host::Spares::add(const net::PeerStatus& leader, const std::string& spare) {
-  if (!client_) client_.emplace(loop_, host_.seams_.front().network, host_.client_settings(), host_.random_.fork());
-  const auto listed = std::ranges::find(leader.membership.members, spare, &raft::Member::peer);
-  const bool is_listed = listed != leader.membership.members.end();
-  net::RequestBody request = net::CheckPeer{leader.group, spare, leader.backend};
-  if (is_listed) {
-    net::StartPeer start = start_of_joiner(leader, listed->id, spare);
-    start.version = std::max(start.version, versions::v10);  // for is_incomplete
-    request = std::move(start);
-  }
-  const auto then = [this, leader, spare, is_listed](const net::Reply& reply) {
-    end_change(leader.group_id);
-    if (reply.error.code != Code::ok) return tell(leader, "the spare " + spare + ": " + reply.error.text);
-    if (is_listed) return;
-    raft::Membership wanted = leader.membership;
-    const raft::Member learner{.id = {host_.random_.next() | 1}, .peer = spare};
-    wanted.members.insert(std::ranges::lower_bound(wanted.members, learner.id, {}, &raft::Member::id), learner);
-    led_[leader.group_id].attempts = 0;  // so it is started soon
-    change(leader, wanted, "the spare " + spare + " becomes a learner, because a voter is silent");
+  const auto then = [this, leader, spare](const net::Reply& reply) {
+    const auto* const status = std::get_if<net::Status>(&reply.body);
+    const bool was_destroyed = std::holds_alternative<net::Data>(reply.body);
+    const bool is_listed = client::member_at(leader.membership, spare) != nullptr;
+    if (status == nullptr && (reply.error.code != Code::not_found || (was_destroyed && is_listed))) {
+      return give_up(leader, spare, was_destroyed ? "its member was destroyed on purpose" : reply.error.text);
+    }
+    for (const net::PeerStatus& row : status == nullptr ? Statuses() : status->peers) {
+      const bool is_new = row.group_id == leader.group_id && row.peer == spare && row.last == raft::Index{} &&
+                          leader.membership.find(row.self) == nullptr &&
+                          !raft::was_removed(leader.membership, row.self);
+      if (is_new) return enlist(leader, {row.self, spare});
+      if (is_listed && row.peer == spare) return end_change(leader.group_id);  // it runs, or joins by itself
+    }
+    const raft::NodeId id = draw_own_id(host_.random_, spare, loop_.now());
+    if (client_->node_at(net::address_in(spare)) != net::name_in(spare)) {
+      return give_up(leader, spare, "the node at its address is named " + client_->node_at(net::address_in(spare)));
+    }
+    ask(spare, start_of_joiner(leader, id, spare), [this, leader, spare, id](const net::Reply& started) {
+      started.error.code == Code::ok ? enlist(leader, {id, spare}) : give_up(leader, spare, started.error.text);
+    });
   };
   changing_.insert(leader.group_id);
-  client_->ask(net::address_in(spare), std::move(request), loop_.now() + client_->attempt_timeout() * 5, then);
+  ask(spare, net::GetStatus{leader.group}, then);
+}
+
+void Host::Spares::ask(const std::string& spare, net::RequestBody request,
+                       std::function<void(const net::Reply&)> then) {
+  if (!client_) client_.emplace(loop_, host_.seams_.front().network, host_.client_settings(), host_.random_.fork());
+  client_->ask(net::address_in(spare), std::move(request), loop_.now() + client_->attempt_timeout() * 5,
+               std::move(then));
+}
+
+void Host::Spares::give_up(const net::PeerStatus& leader, const std::string& spare, const std::string& why) {
+  end_change(leader.group_id);
+  tell(leader, "the spare " + spare + ": " + why);
+}
+
+void Host::Spares::enlist(const net::PeerStatus& leader, const raft::Member& spare) {
+  net::ChangeMembers request{leader.group, leader.membership_index, leader.membership};
+  if (const raft::Member* const lost = client::member_at(leader.membership, spare.peer)) {
+    request.wanted = client::with_successor(leader.membership, lost->id, spare);
+    request.lost = lost->id;
+    return change(leader, request, "the spare " + spare.peer + " has lost its data, and gets a new member");
+  }
+  std::vector<raft::Member>& members = request.wanted.members;
+  members.insert(std::ranges::lower_bound(members, spare.id, {}, &raft::Member::id), spare);
+  change(leader, request, "the spare " + spare.peer + " becomes a learner, because a voter is silent");
 }
 
 // The leader refuses if the members have changed, if a new voter has not caught up, or if too few voters answer. In an
 // idle group nobody has answered lately. The request wakes it, so it is repeated before the group is idle again.
-void Host::Spares::change(const net::PeerStatus& leader, const raft::Membership& wanted, const std::string& news,
+void Host::Spares::change(const net::PeerStatus& leader, const net::ChangeMembers& wanted, const std::string& news,
                           bool may_repeat) {
   changing_.insert(leader.group_id);
   const auto then = [this, life = lifetime_.watch(), leader, wanted, news, may_repeat](const net::Reply& reply) {
@@ -178,7 +213,7 @@ void Host::Spares::change(const net::PeerStatus& leader, const raft::Membership&
     end_change(leader.group_id);
     tell(leader, reply.error.code == Code::ok ? news : "a spare cannot take over yet: " + reply.error.text);
   };
-  host_.serve({.body = net::ChangeMembers{leader.group, leader.membership_index, wanted}}, then);
+  host_.serve({.body = wanted}, then);
 }
 
 void Host::Spares::tell(const net::PeerStatus& leader, const std::string& text) {

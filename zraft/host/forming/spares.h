@@ -6,7 +6,9 @@
 //   2. When it has caught up, one change gives it the vote and removes the silent voter.
 // So the number of voters never changes. If the voter returns between the steps, the learner stays for the next time.
 // Each time that spare_after passes again without step 2, another spare is added. A silent voter that is a spare itself
-// may have lost its disk, so its member is started again.
+// may have lost its disk, so it gets a new member.
+// An operator may be replacing the same voter. So no spare acts while a learner is about to become a voter. If that
+// learner is silent for spare_after too, the spare wins, and the learner stays a learner.
 // Each leader measures the silence by itself. All methods run on the loop of the host.
 #pragma once
 
@@ -58,7 +60,10 @@ class Host::Spares {
   void replace(const net::PeerStatus& leader, raft::NodeId dead);
   void end_change(raft::GroupId group);
   void add(const net::PeerStatus& leader, const std::string& spare);
-  void change(const net::PeerStatus& leader, const raft::Membership& wanted, const std::string& news,
+  void ask(const std::string& spare, net::RequestBody request, std::function<void(const net::Reply&)> then);
+  void give_up(const net::PeerStatus& leader, const std::string& spare, const std::string& why);
+  void enlist(const net::PeerStatus& leader, const raft::Member& spare);
+  void change(const net::PeerStatus& leader, const net::ChangeMembers& wanted, const std::string& news,
               bool may_repeat = true);
   void tell(const net::PeerStatus& leader, const std::string& text);
 
