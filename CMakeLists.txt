@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 cmake_minimum_required(VERSION 3.25)
 # The version is defined only here. test/layers_test.py compares it with the newest one in CHANGELOG.md.
-project(zraft VERSION 0.6.0 LANGUAGES C CXX)
+project(zraft VERSION 0.7.0 LANGUAGES C CXX)
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
