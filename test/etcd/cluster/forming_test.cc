@@ -149,6 +149,15 @@ TEST(Forming, InItsOwnModeANodeFindsItsMemberByNameWhateverItsSettingsSay) {
   EXPECT_EQ(std::get<Replace>(next_step(edited, {leader})).change.lost.value, empty_node(1).self.id);
 }
 
+TEST(Forming, InItsOwnModeTheOnlyVoterGoesOnRunningWithoutItsData) {
+  net::PeerStatus learner = elected(founder(empty_node(0), empty_node(1)));
+  learner.membership.voters = {{empty_node(1).self.id}};
+  Candidacy own = empty_node(1);
+  EXPECT_TRUE(std::holds_alternative<Error>(next_step(own, {learner})));
+  own.takes_commands = true;
+  EXPECT_TRUE(why_it_waits(next_step(own, {learner})).contains("only voter"));
+}
+
 TEST(Forming, ANodeThatStartedWithAMemberSaysHowToAddItAgain) {
   const Candidacy own{.node = "d", .joins_only = true};
   EXPECT_TRUE(why_it_waits(next_step(own, {elected(founder(empty_node(0), empty_node(1)))})).contains("member add"));

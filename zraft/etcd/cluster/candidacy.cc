@@ -112,6 +112,7 @@ class EtcdCustoms final : public host::Customs {
     keep_public_ids(step);
     const auto* const wait = std::get_if<Wait>(&step);
     if (auto* why = std::get_if<Error>(&step)) {
+      if (own_.takes_commands) return Wait{For::choice, why->text, "See zraft health"};  // it may have other groups
       why->text =
           "this node was the only voter, and has lost its data. Restart a learner with --force-new-cluster, or restore "
           "a snapshot";
