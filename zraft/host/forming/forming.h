@@ -29,6 +29,7 @@
 #include <variant>
 #include <vector>
 
+#include "zraft/base/random.h"
 #include "zraft/client/copy_gate.h"
 #include "zraft/client/first_ids.h"
 #include "zraft/directories/catalogue.h"
