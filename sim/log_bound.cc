@@ -49,7 +49,9 @@ std::string LogBound::look(Instant now, SimHost& host, std::size_t shard) {
   const std::uint64_t allowed =
       spare_segments + ((bytes_max_ + (segments_for_one_of_entries * its.entry_bytes())) / segment_size_);
   // A member that lacks entries keeps the damaged files, because they may be the only copy.
-  const bool has_damage = std::ranges::count(its.quarantine().problems(), Code::corrupt, &Error::code) > 0;
+  const bool has_damage = std::ranges::any_of(its.members().all(), [](const auto& row) {
+    return row.second.damage() != nullptr && row.second.damage()->code == Code::corrupt;
+  });
   const std::pair key(host.process(), shard);
   if (log.newest < log.oldest || log.newest - log.oldest <= allowed || has_damage) {
     overdue_.erase(key);

@@ -275,8 +275,9 @@ void Nemesis::tend(SimHost& host) {
   watch_terms(host);
   if (host.is_loaded() && refusals_.empty()) {
     for (const auto& shard : host.host()->shards()) {
-      for (const Error& problem : shard->quarantine().problems()) {
-        if (problem.code == Code::corrupt && !is_damaged(host, problem)) judge(host, problem);
+      for (const auto& [id, member] : shard->members().all()) {
+        const Error* const problem = member.damage();
+        if (problem != nullptr && problem->code == Code::corrupt && !is_damaged(host, *problem)) judge(host, *problem);
       }
     }
   }

@@ -13,6 +13,7 @@
 #include "zraft/host/local/handle.h"
 #include "zraft/raft/describe.h"
 #include "zraft/storage/directory.h"
+#include "zraft/storage/recovery.h"
 
 namespace zraft::sim {
 
@@ -207,7 +208,9 @@ std::weak_ptr<host::LocalMember::State> SimHost::open_handle(const std::string& 
 void SimHost::look() {
   if (!is_up() || !world_.is_alive(process_)) return;
   for (const auto& shard : host_->shards()) {
-    for (const auto& [group, member] : shard->quarantine().with_gaps()) {
+    for (const auto& [id, row] : shard->members().all()) {
+      if (row.repair == nullptr || !storage::has_gap(row.repair->log())) continue;
+      const auto [group, member] = row.key();
       if (const auto found = checkers_.find(group); found != checkers_.end()) found->second.on_gap(member);
     }
     for (const auto& [key, group] : shard->peers()) {
@@ -267,7 +270,7 @@ const host::Group* leader_of(const std::vector<std::unique_ptr<SimHost>>& hosts,
       for (const auto& [key, peer] : shard->peers()) {
         const raft::Core& core = peer->node().core();
         if (key.first != group || !core.is_leader()) continue;
-        if (found == nullptr || found->node().core().term() < core.term()) found = peer.get();
+        if (found == nullptr || found->node().core().term() < core.term()) found = peer;
       }
     }
   }

@@ -59,7 +59,7 @@ class SimHost : private host::Watcher {
     // If it is longer than the election timeout of `host`, each start draws one between the two, and a heartbeat
     // interval that is up to a quarter shorter.
     Duration election_timeout_max{};
-    std::uint64_t snapshot_overhead = 0;  // see host::Shard::Seams
+    std::uint64_t snapshot_overhead = 0;  // see host::ShardSeams
 
     [[nodiscard]] Duration longest_timeout() const { return std::max(host.election_timeout, election_timeout_max); }
   };

@@ -81,7 +81,7 @@ class HostWorld {
   };
   Mounted mounted{&disk, &disk, &disk};
   std::size_t shards = 1;
-  bool names_nodes = false;  // see Shard::Seams
+  bool names_nodes = false;  // see ShardSeams
   Options options;
   Backends backends;
   Watcher* watcher = nullptr;

@@ -31,7 +31,8 @@ class Shards : public ::testing::Test {
   // The shard that runs the group; 99: none.
   std::size_t shard_of(std::uint64_t id) {
     for (std::size_t number = 0; number < world_.host().shards().size(); ++number) {
-      if (world_.host().shards()[number]->peers().contains({{id}, {101}})) return number;
+      if (world_.host().shards()[number]->members().running({raft::GroupId{id}, raft::NodeId{101}}) != nullptr)
+        return number;
     }
     return 99;
   }

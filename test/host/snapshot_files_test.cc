@@ -249,14 +249,14 @@ TEST_F(SnapshotFiles, P58_P90_OfAPeerThatWasRemovedDuringAWriteAreRemovedWhenItI
     const std::uint64_t goes = world.leader() == 1 ? 2 : 1;
     const std::string directory = world.directory(goes);
     const directories::PeerKey key{{77}, world.member(goes).id};
-    const auto& peers = world.host(1).host().shards().front()->peers();
+    const MemberTable& table = world.host(1).host().shards().front()->members();
     world.host(1).host().serve({.id = 1,
                                 .timeout_ms = 1'000,
                                 .body = net::ChangeMembers{"kv", world.status(3 - goes).membership_index,
                                                            world.members({3 - goes})}},
                                [](const net::Reply&) {});
-    while (peers.contains(key)) {
-      peers.at(key)->node().save_snapshot([](const Result<raft::SnapshotMeta>&) {});
+    while (Group* const member = table.running(key)) {
+      member->node().save_snapshot([](const Result<raft::SnapshotMeta>&) {});
       world.run(Duration::microseconds(100));
     }
     EXPECT_EQ(world.host(1).told(net::DestroyPeer{"kv", {77}, key.second}).error.code, Code::ok);

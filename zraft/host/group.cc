@@ -592,8 +592,8 @@ void Group::on_stopped(const Error& why) {
   watches_.end_all({Code::stopped, why.text});
   if (log_sink_) log_sink_(LogLevel::error, "group " + entry_.group + ": " + entry_.peer + " has stopped: " + why.text);
   const raft::Core& core = node_.core();
-  bystander_ = std::make_unique<Bystander>(loop_, *parts_.transport, entry_.self, core.log().memberships().back(),
-                                           core.config().election_timeout, [this] { on_removed(); });
+  probe_ = std::make_unique<RemovalProbe>(loop_, *parts_.transport, entry_.self, core.log().memberships().back(),
+                                          core.config().election_timeout, [this] { on_removed(); });
   told_stopped_(why);
 }
 

@@ -15,10 +15,10 @@
 #include "zraft/base/log_sink.h"
 #include "zraft/base/move_only_function.h"
 #include "zraft/directories/catalogue.h"
-#include "zraft/host/bystander.h"
 #include "zraft/host/group_view.h"
 #include "zraft/host/host_memory.h"
 #include "zraft/host/machine_rules.h"
+#include "zraft/host/members/removal_probe.h"
 #include "zraft/host/options.h"
 #include "zraft/host/status_changes.h"
 #include "zraft/monitoring/leader_history.h"
@@ -102,7 +102,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   Group(const Group&) = delete;
   Group& operator=(const Group&) = delete;
 
-  void receive(raft::Message message) { bystander_ ? bystander_->receive(message) : node_.receive(std::move(message)); }
+  void receive(raft::Message message) { probe_ ? probe_->receive(message) : node_.receive(std::move(message)); }
   // Answers all requests and completes the log, because this object is about to be destroyed while its host lives.
   void end();
   // Asks the member to drop its log up to `index`. Returns false if it is unlikely to do that soon.
@@ -233,7 +233,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
           ? nullptr
           : std::make_unique<MemberMemory>(parts_.memory, loop_, node_, *parts_.machine, rules_->usage(), watches_);
   std::unique_ptr<roles::RoleReader> role_reader_;  // null: this is not the group `_roles`
-  std::unique_ptr<Bystander> bystander_;            // null: the node has not stopped
+  std::unique_ptr<RemovalProbe> probe_;             // null: the node has not stopped
   raft::Index asked_to_free_;
   std::map<raft::NodeId, Instant> doomed_;  // until then
   bool leads_ = false;

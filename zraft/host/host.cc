@@ -10,12 +10,13 @@
 #include "zraft/base/versions.h"
 #include "zraft/client/async_client.h"
 #include "zraft/host/forming/formations.h"
+#include "zraft/host/forming/spares.h"
 #include "zraft/host/inbound.h"
 #include "zraft/host/links/link_rules.h"
 #include "zraft/host/links/link_watches.h"
 #include "zraft/host/links/moved_link.h"
 #include "zraft/host/role_keeper.h"
-#include "zraft/host/forming/spares.h"
+#include "zraft/host/store/store_keeper.h"
 #include "zraft/net/address.h"
 #include "zraft/roles/access.h"
 
@@ -41,6 +42,12 @@ Options with_defaults(Options options) {
   if (versions::is_unreleased(options.version)) options.version = versions::v5;
   if (options.quiesce_after.ns == 0) options.quiesce_after = options.election_timeout * 2;
   return options;
+}
+
+std::shared_ptr<SharedRoom> room_of(const Options& options) {
+  if (options.quota_bytes == 0) return nullptr;
+  return std::make_shared<SharedRoom>(options.quota_bytes,
+                                      options.memory == nullptr ? nullptr : options.memory->account);
 }
 
 }  // namespace
@@ -76,15 +83,14 @@ std::vector<Error> problems_of(const Options& options) {
 }
 
 Host::Host(std::vector<Seams> seams, Options options, Backends backends, LogSink log_sink, Watcher* watcher)
-    : seams_(std::move(seams)),
-      options_(with_defaults(std::move(options))),
-      backends_(std::move(backends)),
-      log_sink_(std::move(log_sink)),
-      watcher_(watcher),
-      random_(options_.seed),
-      run_(random_.next() | 1),
+    : context_{.seams = std::move(seams),
+               .options = with_defaults(options),
+               .backends = std::move(backends),
+               .log_sink = std::move(log_sink),
+               .watcher = watcher,
+               .room = room_of(options)},
       moved_(seams_.size()),
-      audit_(seams_.front().loop, options_.audit, log_sink_),
+      audit_(seams_.front().loop, options_.audit, context_.log_sink),
       bulk_rate_(seams_.front().loop, options_.snapshot_rate),
       last_told_(seams_.size()) {}
 
@@ -173,34 +179,27 @@ Result<> Host::check_shards() const {
 }
 
 Result<> Host::open_shards() {
-  Shard::Surroundings around{.options = options_,
-                             .backends = backends_,
-                             .log_sink = log_sink_,
-                             .watcher = watcher_,
-                             .run = run_,
-                             .shards = seams_.size()};
-  const std::shared_ptr<node::MemoryAccount> account = options_.memory == nullptr ? nullptr : options_.memory->account;
-  if (options_.quota_bytes != 0) around.room = std::make_shared<SharedRoom>(options_.quota_bytes, account);
   for (std::size_t number = 0; number < seams_.size(); ++number) {
-    const auto failed = [this, number, life = lifetime_.watch()](const Error& why) {
+    ShardEvents events;
+    events.failed = [this, number, life = lifetime_.watch()](const Error& why) {
       at_home(number, life, [this, why] { on_failed(why); });
     };
-    const auto turned_away = [this, number, life = lifetime_.watch()](std::uint64_t link, net::TurnedAway told) {
+    events.turn_away = [this, number, life = lifetime_.watch()](std::uint64_t link, net::TurnedAway told) {
       at_home(number, life, [this, link, told = std::move(told)] { turn_away(link, told); });
     };
-    const auto tell_watch = [this, number](const WatchTold& told) { LinkWatches::deliver(*this, number, told); };
-    around.roles_read = [this, number, life = lifetime_.watch()](roles::KnownRoles roles) {
+    events.tell_watch = [this, number](const WatchTold& told) { LinkWatches::deliver(*this, number, told); };
+    events.roles_read = [this, number, life = lifetime_.watch()](roles::KnownRoles roles) {
       at_home(number, life, [this, roles = std::move(roles)]() mutable { role_keeper_->on_report(std::move(roles)); });
     };
-    around.roots_read = [this, number, life = lifetime_.watch()](raft::GroupId group, std::vector<Bytes> users) {
+    events.roots_read = [this, number, life = lifetime_.watch()](raft::GroupId group, std::vector<Bytes> users) {
       at_home(number, life, [this, group, users = std::move(users)] { role_keeper_->on_roots(group, users); });
     };
-    around.member_runs = [this, number, life = lifetime_.watch()](const std::string& group, KeyFinder keys) {
+    events.member_runs = [this, number, life = lifetime_.watch()](const std::string& group, KeyFinder keys) {
       at_home(number, life, [this, group, keys] {
         if (const auto place = places_.find(group); place != places_.end()) place->second.keys = keys;
       });
     };
-    auto opened = Shard::open(seams_[number], around, random_.fork(), failed, turned_away, tell_watch);
+    auto opened = Shard::open(context_, number, random_.fork(), std::move(events));
     if (!opened) return fail(opened);
     shards_.push_back(std::move(*opened));
   }
@@ -284,7 +283,7 @@ net::Hello Host::hello() const {
           .cluster = options_.cluster,
           .name = options_.name,
           .address = parsed && parsed->port != 0 ? here : std::string(),
-          .run = run_,
+          .run = context_.run,
           .bulk_address = bulk_address()};
 }
 
@@ -295,21 +294,19 @@ client::Settings Host::client_settings() const {
           .origin = net::Origin::node};
 }
 
-void Host::say(LogLevel level, const std::string& text) const {
-  if (log_sink_) log_sink_(level, text);
-}
+void Host::say(LogLevel level, const std::string& text) const { context_.say(level, text); }
 
 std::map<directories::PeerKey, const Group*> Host::peers() const {
   std::map<directories::PeerKey, const Group*> all;
   for (const auto& shard : shards_) {
-    for (const auto& [key, group] : shard->peers()) all.emplace(key, group.get());
+    for (const auto& [key, group] : shard->peers()) all.emplace(key, group);
   }
   return all;
 }
 
 const Group* Host::find_peer(directories::PeerKey key) const {
   for (const auto& shard : shards_) {
-    if (const auto found = shard->peers().find(key); found != shard->peers().end()) return found->second.get();
+    if (const Group* const member = shard->members().running(key)) return member;
   }
   return nullptr;
 }
@@ -513,7 +510,6 @@ void Host::add_ports(net::Reply& reply) const {
   for (net::PeerStatus& peer : status->peers) {
     if (ports_) peer.etcd_address = etcd_address_of(peer);
     peer.serves_only_peers = options_.serves_only_peers;
-    peer.is_being_destroyed = being_destroyed_.contains({peer.group_id, peer.self});
     if (!peer.problem.empty() || peer.is(net::MemberRole::removed)) continue;
     if (const auto known = problems_.find(peer.group); known != problems_.end()) peer.problem = known->second;
     if (peer.problem.empty() && ports_) peer.problem = ports_->problem;
@@ -556,8 +552,8 @@ void Host::change(std::size_t number, const std::string& group, Change change, A
                    answer = std::move(answer)](net::Reply reply) mutable {
       // The name stays with this shard until its former state machine has ended: no other shard waits for that.
       if (is_counted && !shard_life.is_over()) {
-        shard.when_settled(group, [this, number, group, life, &shard] {
-          at_home(number, life, [this, group, there = shard.ids_of(group)] { settle(group, there); });
+        shard.members().when_settled(group, [this, number, group, life, &shard] {
+          at_home(number, life, [this, group, there = shard.members().ids_of(group)] { settle(group, there); });
         });
       }
       at_home(number, life,

@@ -40,7 +40,7 @@ constexpr std::size_t host_links_max = 8'000;  // connections from other hosts: 
 
 class Host {
  public:
-  using Seams = Shard::Seams;
+  using Seams = ShardSeams;
 
   // Locks the directories, reads the catalogues (blocking), listens, and starts to load the groups. Options::on_loaded
   // is called at the end; until then requests get the answer `loading`. If a directory is damaged or belongs to another
@@ -53,7 +53,7 @@ class Host {
   Host(const Host&) = delete;
   Host& operator=(const Host&) = delete;
 
-  using Answer = Shard::Answer;
+  using Answer = host::Answer;
   // Serves one request from the network or from this process. The caller sets the id of the reply.
   // Watches need a connection.
   void serve(net::Request&& request, Answer answer);
@@ -164,7 +164,7 @@ class Host {
   void restore(net::RestorePeer body, std::uint64_t link, std::shared_ptr<const node::Principal> outsider,
                Answer answer);
   void fetch_over(std::uint64_t link, std::size_t shard, snapshots::SnapshotFetcher::Wanted wanted,
-                  Shard::Fetched fetched);
+                  Creations::Fetched fetched);
   void add_transfers(net::Reply& reply) const;
   void add_forming(const std::string& group, net::Reply& reply) const;
   void add_ports(net::Reply& reply) const;
@@ -202,6 +202,7 @@ class Host {
   void serve_of_all(net::Request request, Answer answer);
   void serve_at(std::size_t shard, net::Request request, Answer answer);
   void destroy(net::Request request, Answer answer);
+  void mark_as_being_destroyed(directories::PeerKey key, bool is_marked);
   void check_deletion(const net::DestroyPeer& body, std::uint32_t timeout_ms,
                       MoveOnlyFunction<void(const Result<>&)> then);
   void ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
@@ -212,13 +213,11 @@ class Host {
   void settle(const std::string& group, std::set<raft::GroupId> there);
   [[nodiscard]] std::size_t claim(const std::string& group, raft::GroupId id);
 
-  const std::vector<Seams> seams_;
-  const Options options_;
-  const Backends backends_;
-  const LogSink log_sink_;
-  Watcher* const watcher_;
-  Random random_;
-  const std::uint64_t run_;  // a random number that identifies this run of the process
+  HostContext context_;
+  const std::vector<Seams>& seams_ = context_.seams;
+  const Options& options_ = context_.options;
+  const Backends& backends_ = context_.backends;
+  Random& random_ = context_.random;
   std::size_t loading_ = 0;  // shards that are still loading
   bool has_failed_ = false;
   const std::shared_ptr<LocalPort> port_ = std::make_shared<LocalPort>();
@@ -233,7 +232,6 @@ class Host {
   bool will_shed_clients_ = false;
   std::optional<Ports> ports_;
   std::unique_ptr<Formations> formations_;
-  std::set<directories::PeerKey> being_destroyed_;
   std::unique_ptr<client::AsyncClient> checker_;  // asks the other members before a deletion
   std::unique_ptr<Spares> spares_;  // null: there are none
   std::map<std::string, std::string> problems_;  // by group

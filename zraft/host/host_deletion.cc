@@ -21,9 +21,9 @@ const Error needs_root{Code::denied,
                        "certificate of root"};
 
 // True if the member was removed, or is damaged.
-bool is_at_rest(const Shard& shard, const net::DestroyPeer& body) {
-  const auto is_it = [&body](const auto& entry) { return entry.group_id == body.group_id && entry.self == body.self; };
-  return !shard.peers().contains({body.group_id, body.self}) && std::ranges::any_of(shard.catalogue(), is_it);
+bool is_at_rest(Shard& shard, const net::DestroyPeer& body) {
+  const MemberRow* const member = shard.members().find({body.group_id, body.self});
+  return member != nullptr && member->is<members::Removed, members::Damaged>();
 }
 
 }  // namespace
@@ -45,7 +45,7 @@ void Host::destroy(net::Request request, Answer answer) {
       return destroy(std::move(request), std::move(answer));
     }
     Answer told = [this, life = lifetime_.watch(), body, answer = std::move(answer)](net::Reply reply) mutable {
-      if (!life.is_over()) being_destroyed_.erase({body.group_id, body.self});
+      if (!life.is_over()) mark_as_being_destroyed({body.group_id, body.self}, false);
       answer(std::move(reply));
     };
     formations_->on(body, [this, body, request = std::move(request), told = std::move(told)](Result<> saved) mutable {
@@ -70,15 +70,21 @@ void Host::destroy(net::Request request, Answer answer) {
   body.is_checked ? check_deletion(body, request.timeout_ms, std::move(go_on)) : go_on({});
 }
 
+void Host::mark_as_being_destroyed(directories::PeerKey key, bool is_marked) {
+  at(shard_of(key.first), [key, is_marked](Shard& shard) {
+    if (MemberRow* const member = shard.members().find(key)) member->is_being_destroyed = is_marked;
+  });
+}
+
 // The member shows first that it is being destroyed, and only then are the others asked. So of two members that are
 // destroyed at the same time, at least one sees the other.
 void Host::check_deletion(const net::DestroyPeer& body, std::uint32_t timeout_ms,
                           MoveOnlyFunction<void(const Result<>&)> then) {
   const directories::PeerKey key{body.group_id, body.self};
-  being_destroyed_.insert(key);
+  mark_as_being_destroyed(key, true);
   const auto judged = std::make_shared<MoveOnlyFunction<void(const Result<>&)>>(std::move(then));
   const auto end = [this, key, judged](const Result<>& may) {
-    if (!may) being_destroyed_.erase(key);
+    if (!may) mark_as_being_destroyed(key, false);
     (*judged)(may);
   };
   const auto with_copy = [this, group = body.group, key, end](raft::NodeId doomed, const auto& use) {

@@ -209,7 +209,7 @@ void Host::restore(net::RestorePeer body, std::uint64_t link, std::shared_ptr<co
   snapshots::SnapshotFetcher::Wanted wanted{
       .group = body.group_id, .self = body.self, .from = {}, .address = {}, .target = {}, .backend = body.backend};
   auto fetch = [this, number, link, life = lifetime_.watch(), wanted](std::string directory,
-                                                                      Shard::Fetched fetched) mutable {
+                                                                      Creations::Fetched fetched) mutable {
     wanted.target = std::make_shared<snapshots::SnapshotDirectory>(seams_[number].snapshot_files, std::move(directory));
     at_home(number, life, [this, number, link, wanted, fetched = std::move(fetched)]() mutable {
       fetch_over(link, number, std::move(wanted), std::move(fetched));
@@ -225,7 +225,7 @@ void Host::restore(net::RestorePeer body, std::uint64_t link, std::shared_ptr<co
 }
 
 void Host::fetch_over(std::uint64_t link, std::size_t number, snapshots::SnapshotFetcher::Wanted wanted,
-                      Shard::Fetched fetched) {
+                      Creations::Fetched fetched) {
   auto told = [this, number, life = lifetime_.watch(),
                fetched = std::move(fetched)](Result<storage::SnapshotManifest> result) mutable {
     if (life.is_over()) return;

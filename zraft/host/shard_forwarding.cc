@@ -72,7 +72,7 @@ bool Shard::may_forward(const net::Request& request) const {
 void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answer answer) {
   const std::optional<raft::NodeId> leader = group.node().core().leader();
   const directories::PeerKey key{group.entry().group_id, group.entry().self};
-  if (!leader || !mesh_->can_forward(key, *leader)) {
+  if (!leader || !context_.mesh->can_forward(key, *leader)) {
     group.node().wake();
     return answer(reply_of({Code::not_leader, "this member reaches no leader"}));
   }
@@ -87,9 +87,9 @@ void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answ
     if (*answer == nullptr) return;
     reply.is_early() ? (*answer)(std::move(reply)) : std::exchange(*answer, nullptr)(std::move(reply));
   };
-  auto on_reply = [this, life = lifetime_.watch(), key, is_write, restricts, deadline, pass_on](net::Reply reply) {
+  auto on_reply = [this, life = watch(), key, is_write, restricts, deadline, pass_on](net::Reply reply) {
     if (life.is_over()) return;
-    Group* const member = find(key);
+    Group* const member = members_.running(key);
     // An idle group does not notice by itself that its leader is gone while the leader's host lives.
     if (translate_refusal(reply) && member != nullptr) member->node().wake();
     const raft::Index index = is_write ? last_written(reply) : raft::Index{};
@@ -101,7 +101,7 @@ void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answ
   // Otherwise a session would expire while its keep-alive waits behind large writes.
   const bool is_urgent = std::holds_alternative<net::KeepAlive>(request.body) || group.rules().is_urgent(request.body);
   const net::Forwarder::Lane lane = is_urgent ? net::Forwarder::Lane::control : net::Forwarder::Lane::entries;
-  mesh_->forward(key, *leader, lane, std::move(request), std::move(on_reply));
+  context_.mesh->forward(key, *leader, lane, std::move(request), std::move(on_reply));
 }
 
 }  // namespace zraft::host

@@ -5,9 +5,9 @@
 #include <tuple>
 #include <utility>
 
-#include "zraft/host/creations.h"
+#include "zraft/host/members/member_parts.h"
 #include "zraft/host/shard.h"
-#include "zraft/net/peer_mesh.h"
+#include "zraft/host/store/store_keeper.h"
 #include "zraft/raft/lineage.h"
 
 namespace zraft::host {
@@ -33,13 +33,12 @@ bool is_host_of(const Shard::Sender& sender, std::string_view peer) {
 // Sends one heartbeat to each other host, on behalf of all groups. If another host is lost or has come back, wakes the
 // members that depend on that host.
 void Shard::beat() {
-  const auto room = around_.room == nullptr ? std::nullopt : std::optional(around_.room->now());
-  if (room) own_room_.note(room->total, 0, seams_.loop.now());
-  for (const directories::PeerKey& key : mesh_->beat(room)) to_wake_.insert(key);
+  const auto room = context_.host.room == nullptr ? std::nullopt : std::optional(context_.host.room->now());
+  if (room) context_.own_room.note(room->total, 0, loop_.now());
+  for (const directories::PeerKey& key : context_.mesh->beat(room)) to_wake_.insert(key);
   if (wake_timer_ == node::TimerId{}) wake_some();
   relieve_memory();
-  beat_timer_ =
-      seams_.loop.wake_at(seams_.loop.now() + options_.election_timeout / beats_per_timeout, [this] { beat(); });
+  beat_timer_ = loop_.wake_at(loop_.now() + options_.election_timeout / beats_per_timeout, [this] { beat(); });
 }
 
 // Wakes the waiting members in batches. Woken groups send heartbeats and may elect a leader; thousands at once would
@@ -49,43 +48,38 @@ void Shard::wake_some() {
   wake_timer_ = {};
   for (std::size_t n = 0; n < woken_at_once && !to_wake_.empty(); ++n) {
     const auto key = to_wake_.extract(to_wake_.begin()).value();
-    if (const auto found = peers_.find(key); found != peers_.end()) found->second->node().wake();
+    if (Group* const member = members_.running(key)) member->node().wake();
   }
   if (to_wake_.empty()) return;
-  wake_timer_ = seams_.loop.wake_at(seams_.loop.now() + wake_pause, [this, due = seams_.loop.now() + wake_pause] {
-    const Duration late = seams_.loop.now() - due;
+  wake_timer_ = loop_.wake_at(loop_.now() + wake_pause, [this, due = loop_.now() + wake_pause] {
+    const Duration late = loop_.now() - due;
     if (late <= wake_pause) return wake_some();
-    wake_timer_ = seams_.loop.wake_at(seams_.loop.now() + late * rest_after_late, [this] { wake_some(); });
+    wake_timer_ = loop_.wake_at(loop_.now() + late * rest_after_late, [this] { wake_some(); });
   });
 }
 
 std::optional<monitoring::MemberLoad> Shard::load_of(const std::string& group) {
-  const Group* const found = find(group);
+  const Group* const found = members_.running(group);
   if (found == nullptr) return std::nullopt;
-  return found->load(mesh_->links());
+  return found->load(context_.mesh->links());
 }
 
 void Shard::heard_at(const Sender& sender) {
-  if (mesh_ != nullptr) mesh_->heard_at(sender.address, sender.name);
+  if (context_.mesh != nullptr) context_.mesh->heard_at(sender.address, sender.name);
 }
 
 void Shard::heard_beat(const net::Beat& beat) {
-  if (mesh_ != nullptr) mesh_->heard_beat(beat);
-}
-
-Group* Shard::find(directories::PeerKey key) const {
-  const auto found = std::ranges::lower_bound(by_key_, key, {}, &Keyed::first);
-  return found != by_key_.end() && found->first == key ? found->second : nullptr;
+  if (context_.mesh != nullptr) context_.mesh->heard_beat(beat);
 }
 
 void Shard::receive(net::PeerFrame frame, std::uint64_t link, const Sender& sender) {
   const directories::PeerKey key{frame.group, frame.message.to};
-  Group* const found = find(key);
+  Group* const found = members_.running(key);
   if (found == nullptr) {
-    const raft::Membership* const membership = quarantine_.membership_of(key);
-    if (membership == nullptr) return turn_away(frame, link);
-    if (!is_of_its_host(membership->find(frame.message.from), frame, link, sender)) return;
-    return quarantine_.receive(key, frame.message, sender.address, sender.bulk_address);
+    const MemberRow* const damaged = members_.find(key);
+    if (damaged == nullptr || damaged->repair == nullptr) return turn_away(frame, link);
+    if (!is_of_its_host(damaged->membership()->find(frame.message.from), frame, link, sender)) return;
+    return damaged->repair->receive(frame.message, sender.address, sender.bulk_address);
   }
   Group& peer = *found;
   const bool is_known = peer.is_known_sender({link, frame.message.from});
@@ -94,7 +88,7 @@ void Shard::receive(net::PeerFrame frame, std::uint64_t link, const Sender& send
   if (from != nullptr) peer.add_known_sender({link, frame.message.from});
   peer.count_received(frame.message.from, frame.received_bytes);
   peer.transport().hear(frame.message.from, sender.address);
-  hand_over(peer, std::move(frame.message), sender);
+  deliver(peer, std::move(frame.message), sender.address, sender.bulk_address);
 }
 
 // Turns the message away, and returns false, if the member `from` belongs to another host. Null: it is not known.
@@ -107,25 +101,11 @@ bool Shard::is_of_its_host(const raft::Member* from, const net::PeerFrame& frame
   return false;
 }
 
-// Passes a message to the member. For a snapshot offer, first records where to fetch. The sender's address in the
-// membership is preferred to its listen address, which may be unreachable or missing from its certificate.
-void Shard::hand_over(Group& peer, raft::Message message, const Sender& sender) {
-  if (std::holds_alternative<raft::OfferSnapshot>(message.body)) {
-    std::string address = sender.bulk_address;
-    if (address.empty()) {
-      const auto named = net::parse_peer(peer.peer_of(message.from));
-      address = named && peer.transport().reached_since(message.from) ? named->address : sender.address;
-    }
-    if (!address.empty()) peer.snapshots().learn(message.from, address);
-  }
-  peer.receive(std::move(message));
-}
-
 // Tells another host, at most once a second, why its messages are not accepted. Sends nothing while the addressed
 // member is still loading or starting.
 void Shard::turn_away(const net::PeerFrame& frame, std::uint64_t link, std::string why) {
   if (is_loading_) return;
-  const Instant now = seams_.loop.now();
+  const Instant now = loop_.now();
   const auto key = std::tuple(frame.group, frame.message.from, frame.message.to);
   if (turned_away_.size() >= turned_away_max) {
     std::erase_if(turned_away_, [now](const auto& one) { return turn_away_pause < now - one.second; });
@@ -134,25 +114,20 @@ void Shard::turn_away(const net::PeerFrame& frame, std::uint64_t link, std::stri
   const auto [last, is_new] = turned_away_.try_emplace(key, now);
   if (!is_new && now - last->second < turn_away_pause) return;
   last->second = now;
+  const MemberRow* const member = members_.find({frame.group, frame.message.to});
   if (!why.empty()) {
-    say(LogLevel::warning, "ignored messages: " + why);
-    return turn_away_(link, {frame.group, frame.message.from, frame.message.to, std::move(why)});
+    context_.host.say(LogLevel::warning, "ignored messages: " + why);
+  } else if (member == nullptr || member->is<members::Ending>()) {
+    why = "node " + options_.name + " has no such member: it never existed there, or it was destroyed";
+  } else if (member->is<members::Removed>()) {
+    why = member->entry.peer + " was removed from the group " + member->entry.group;
   }
-  const auto is_it = [&frame](const directories::CatalogueEntry& entry) {
-    return entry.group_id == frame.group && entry.self == frame.message.to;
-  };
-  why = "node " + options_.name + " has no such member: it never existed there, or it was " + "destroyed";
-  if (const auto entry = std::ranges::find_if(catalogue_, is_it); entry != catalogue_.end()) {
-    if (!entry->is_removed) return;
-    why = entry->peer + " was removed from the group " + entry->group;
-  } else if (std::ranges::any_of(creations_->starting(), is_it)) {
-    return;
-  }
-  turn_away_(link, {.group = frame.group, .from = frame.message.from, .to = frame.message.to, .why = std::move(why)});
+  if (!why.empty())
+    context_.events.turn_away(link, {frame.group, frame.message.from, frame.message.to, std::move(why)});
 }
 
 std::optional<std::string> Shard::notice_for(raft::GroupId former) const {
-  for (const auto& [key, peer] : by_key_) {
+  for (const auto& [key, peer] : peers()) {
     if (!raft::continues(peer->node().core().membership(), former)) continue;
     return std::string(net::group_was_continued) + ", and now runs at " + peer->entry().peer;
   }
@@ -162,18 +137,19 @@ std::optional<std::string> Shard::notice_for(raft::GroupId former) const {
 // Only a member can stop another one: the notice counts if this host has dialled the address of that member for it.
 void Shard::take_rejection(const net::TurnedAwayEvent& event) {
   const directories::PeerKey key{event.group, event.from};
-  const raft::Membership* const membership = membership_of(key);
-  if (membership == nullptr) return;
-  const directories::CatalogueEntry& entry = *entry_of(key);
-  const raft::Member* const other = membership->find(event.to);
+  const MemberRow* const member = members_.find(key);
+  if (member == nullptr || member->membership() == nullptr) return;
+  const directories::CatalogueEntry entry = member->current_entry();
+  const raft::Member* const other = member->membership()->find(event.to);
   const bool is_of_member = other != nullptr && other->peer.ends_with("@" + event.address);
   if (!is_of_member || !event.why.starts_with(net::group_was_continued)) {
-    return say(LogLevel::warning,
-               "group " + entry.group + ": " + event.address + " rejects messages of " + entry.peer + ": " + event.why);
+    return context_.host.say(LogLevel::warning, "group " + entry.group + ": " + event.address +
+                                                    " rejects messages of " + entry.peer + ": " + event.why);
   }
-  say(LogLevel::error, "group " + entry.group + ": " + entry.peer + " stops for good, so that no second group takes " +
-                           "writes: " + event.why + ", after a recovery or a forced new cluster");
-  retire(key);
+  context_.host.say(LogLevel::error, "group " + entry.group + ": " + entry.peer +
+                                         " stops for good, so that no second group takes " + "writes: " + event.why +
+                                         ", after a recovery or a forced new cluster");
+  members_.remove(key);
 }
 
 }  // namespace zraft::host

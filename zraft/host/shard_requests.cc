@@ -3,16 +3,14 @@
 // Requests of clients for a running group, its sessions and its watches. A refusal names the leader if it is known, so
 // that the client can retry there.
 #include <algorithm>
-#include <tuple>
+#include <ranges>
 #include <type_traits>
 #include <utility>
 
 #include "zraft/base/check.h"
 #include "zraft/base/versions.h"
-#include "zraft/host/creations.h"
 #include "zraft/host/links/link_rules.h"
 #include "zraft/host/shard.h"
-#include "zraft/net/peer_mesh.h"
 #include "zraft/roles/access.h"
 #include "zraft/session/entry.h"
 
@@ -56,20 +54,12 @@ node::ReadMode mode_of(net::Consistency consistency) {
   UNREACHABLE("unknown consistency");
 }
 
-// The status of a member that does not run, because it was removed or is still loading.
-net::PeerStatus status_of(const directories::CatalogueEntry& entry) {
-  net::PeerStatus status;
-  status.group = entry.group;
-  status.group_id = entry.group_id;
-  status.backend = entry.backend;
-  status.peer = entry.peer;
-  status.self = entry.self;
-  status.role = name_of(entry.is_removed ? net::MemberRole::removed : net::MemberRole::loading);
-  return status;
+bool lacks_state(const Group& group) {
+  return group.node().core().applied() == raft::Index{} && !group.node().core().leader();
 }
 
 // Removes the data of a successful answer, which clients do not need.
-Shard::Answer without_data(Shard::Answer answer) {
+Answer without_data(Answer answer) {
   return [answer = std::move(answer)](net::Reply reply) mutable {
     if (reply.error.code == Code::ok) reply.body = net::Nothing{};
     answer(std::move(reply));
@@ -77,7 +67,7 @@ Shard::Answer without_data(Shard::Answer answer) {
 }
 
 // Offers a session as many writes in flight as leave half of its room for answers free, if they are like these.
-Shard::Answer with_window(Shard::Answer answer) {
+Answer with_window(Answer answer) {
   return [answer = std::move(answer)](net::Reply&& reply) mutable {
     if (auto* results = std::get_if<net::Results>(&reply.body)) {
       std::size_t largest = 1;
@@ -113,15 +103,26 @@ void take_marks_of_forwarder(net::Request& request) {
   }
 }
 
+// The host or the connection serves these requests, so they never get to a shard over the network.
+Error misrouted(const net::CancelWatch&) {
+  return {Code::bad_request, "a watch must be cancelled over the connection on which it was set"};
+}
+Error misrouted(const net::RestorePeer&) {
+  return {Code::bad_request, "RestorePeer must be sent over the connection that supplies the snapshot"};
+}
+Error misrouted(const net::EnsureGroup&) {
+  return {Code::bad_request, "EnsureGroup is served by the host, not by a shard"};
+}
+
 }  // namespace
 
 void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
   const std::uint32_t timeout_ms = std::min(request.timeout_ms, timeout_ms_max);
   const Duration timeout = timeout_ms == 0 ? options_.request_timeout : Duration::milliseconds(timeout_ms);
-  const Instant deadline = seams_.loop.now() + timeout;
+  const Instant deadline = loop_.now() + timeout;
   take_marks_of_forwarder(request);
   if (may_forward(request)) {
-    Group* const own = find(roles::group_of(request.body));
+    Group* const own = members_.running(roles::group_of(request.body));
     if (own != nullptr && !own->node().core().is_leader() && !own->node().stopped()) {
       return forward(*own, std::move(request), deadline, std::move(answer));
     }
@@ -139,12 +140,21 @@ void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
   }
   std::visit(
       [&](auto& body) {
-        if constexpr (std::is_same_v<std::decay_t<decltype(body)>, net::Watch>) {
-          watch(std::move(body), {link, request.id}, deadline, std::move(answer));
-        } else if constexpr (requires { creations_->on(std::move(body), std::move(answer)); }) {
-          creations_->on(std::move(body), std::move(answer));
-        } else {
+        constexpr bool is_watch = std::is_same_v<std::decay_t<decltype(body)>, net::Watch>;
+        if constexpr (is_watch || requires(Group& group) { on(group, std::move(body), deadline, nullptr); }) {
+          Group* const group = members_.running(body.group);
+          if (group == nullptr) return answer(refusal(body.group));
+          if constexpr (is_watch) {
+            watch(*group, std::move(body), {link, request.id}, deadline, std::move(answer));
+          } else {
+            on(*group, std::move(body), deadline, std::move(answer));
+          }
+        } else if constexpr (requires { on(std::move(body), deadline, nullptr); }) {
           on(std::move(body), deadline, std::move(answer));
+        } else if constexpr (requires { creations_.on(body, nullptr); }) {
+          creations_.on(body, std::move(answer));
+        } else {
+          answer(reply_of(misrouted(body)));
         }
       },
       request.body);
@@ -156,26 +166,14 @@ void Shard::serve_after(MachineRules::Check check, net::Request request, Instant
                         std::uint64_t link) {
   const bool ends_member =
       std::holds_alternative<net::DestroyPeer>(request.body) || std::holds_alternative<net::UndoPeer>(request.body);
-  auto go_on = [this, life = lifetime_.watch(), request = std::move(request), answer = std::move(answer),
+  auto go_on = [this, life = watch(), request = std::move(request), answer = std::move(answer),
                 link](const Result<>& may) mutable {
     if (life.is_over()) return;
     may ? serve(std::move(request), std::move(answer), link) : answer(reply_of(may.error()));
   };
   if (!ends_member) return check(deadline, std::move(go_on));
-  check(deadline, [&loop = seams_.loop, go_on = std::move(go_on)](Result<> may) mutable {
+  check(deadline, [&loop = loop_, go_on = std::move(go_on)](Result<> may) mutable {
     loop.post([go_on = std::move(go_on), may = std::move(may)]() mutable { go_on(may); });
-  });
-}
-
-// If several members of a group are here, prefers the leader, and then the one with the latest term. Another one may
-// have been removed from the group without knowing it, and would name a former leader.
-Group* Shard::find(const std::string& group) {
-  const auto named = by_name_.find(group);
-  if (named == by_name_.end()) return nullptr;
-  const std::vector<Group*>& all = named->second;
-  return *std::ranges::max_element(all, {}, [](const Group* peer) {
-    const raft::Core& core = peer->node().core();
-    return std::tuple(core.is_leader(), core.term(), core.leader().has_value(), core.commit());
   });
 }
 
@@ -183,37 +181,38 @@ Group* Shard::find(const std::string& group) {
 Group* Shard::member_for(const net::RequestBody& request) {
   const auto by_id = [this](const auto& body) -> Group* {
     if constexpr (requires { body.group_id; }) {
-      const auto next = peers_.lower_bound({body.group_id, {}});
-      if (next != peers_.end() && next->second->entry().group_id == body.group_id) return next->second.get();
+      const auto next = std::ranges::lower_bound(peers(), body.group_id, {}, [](auto& one) { return one.first.first; });
+      if (next != peers().end() && next->first.first == body.group_id) return next->second;
     }
     return nullptr;
   };
   Group* const group = std::visit(by_id, static_cast<const net::AnyRequest&>(request));
-  return group != nullptr ? group : find(roles::group_of(request));
+  return group != nullptr ? group : members_.running(roles::group_of(request));
 }
 
 std::optional<KeyFinder> Shard::keys_of(const std::string& group) {
-  const Group* found = find(group);
+  const Group* found = members_.running(group);
   return found == nullptr ? std::nullopt : std::optional(found->keys());
 }
 
-Error Shard::not_here(const std::string& group) const {
-  std::string here;
-  for (const directories::CatalogueEntry& entry : catalogue_) {
-    if (entry.group != group) continue;
-    if (entry.is_removed) return {Code::not_found, entry.peer + " was removed from the group " + group};
-    if (const Error* why = quarantine_.find({entry.group_id, entry.self})) {
-      return {Code::stopped, entry.peer + " cannot run: " + why->text};
+Error Shard::not_here(const std::string& group) {
+  if (const auto listed = members_.listed(group); !listed.empty() && !group.empty()) {
+    const MemberRow& member = *listed.front();
+    if (const auto* const removed = std::get_if<members::Removed>(&member.state)) {
+      const std::string reason = removed->reason.empty() ? "" : ": " + removed->reason;
+      return {Code::not_found, member.entry.peer + " was removed from the group " + group + reason};
     }
+    if (const Error* why = member.damage()) return {Code::stopped, member.entry.peer + " cannot run: " + why->text};
     return {Code::loading, "node " + options_.name + " is loading the group " + group + "; try again"};
   }
-  if (around_.shards > 1) {
+  if (context_.host.seams.size() > 1) {
     return {Code::not_found, "node " + options_.name + " has no group " + group + "; create it first"};
   }
+  std::string here;
   std::size_t told = 0;
-  for (const auto& [name, peers] : by_name_) {
+  for (const auto& [name, peers] : members_.by_name()) {
     if (told == names_told_max) {
-      here += ", and " + std::to_string(by_name_.size() - told) + " more";
+      here += ", and " + std::to_string(members_.by_name().size() - told) + " more";
       break;
     }
     here += (told++ == 0 ? "" : ", ") + name;
@@ -223,79 +222,76 @@ Error Shard::not_here(const std::string& group) const {
 }
 
 // A client that knows only hosts whose members were removed goes on at one of the others. Each answer names the next
-// one, because some may be down.
+// one, because some may be down. An empty `group` means any.
 std::string Shard::next_of_left(const std::string& group) {
-  const auto left = left_.find(group);
-  if (left == left_.end()) return {};
-  std::ranges::rotate(left->second, left->second.begin() + 1);
-  return left->second.back();
+  for (const auto listed = members_.listed(group); MemberRow* const member : listed | std::views::reverse) {
+    if (!member->kept) continue;
+    std::vector<raft::Member> others = member->kept->membership.members;
+    std::erase_if(others, [member](const raft::Member& one) { return one.id == member->entry.self; });
+    if (!others.empty()) return others[member->kept->hints_given++ % others.size()].peer;
+  }
+  return {};
 }
 
 net::Reply Shard::refusal(const std::string& group) {
   net::Reply reply = reply_of(not_here(group));
-  if (reply.error.code == Code::not_found) reply.leader = next_of_left(group);
+  if (reply.error.code == Code::not_found && !group.empty()) reply.leader = next_of_left(group);
   return reply;
 }
 
 // The member may be gone when the node replies.
 node::Done Shard::reply_later(const Group& group, Answer answer) {
   const directories::PeerKey key{group.entry().group_id, group.entry().self};
-  return [this, key, life = lifetime_.watch(), answer = std::move(answer)](node::Reply&& reply) mutable {
+  return [this, key, life = watch(), answer = std::move(answer)](node::Reply&& reply) mutable {
     if (life.is_over()) return;
-    const auto found = reply.error.code == Code::ok ? peers_.end() : peers_.find(key);  // to name the leader
-    answer(reply_of(std::move(reply), found == peers_.end() ? nullptr : found->second.get()));
+    const MemberRow* const member = reply.error.code == Code::ok ? nullptr : members_.find(key);  // to name the leader
+    answer(reply_of(std::move(reply), member == nullptr ? nullptr : member->group.get()));
   };
 }
 
-void Shard::on(net::Propose&& body, Instant deadline, Answer answer) {
-  Group* group = find(body.group);
-  if (group == nullptr) return answer(refusal(body.group));
-  group->writes().propose(raft::EntryType::command, std::move(body.data), deadline,
-                          reply_later(*group, std::move(answer)));
+void Shard::on(Group& group, net::Propose&& body, Instant deadline, Answer answer) {
+  group.writes().propose(raft::EntryType::command, std::move(body.data), deadline,
+                         reply_later(group, std::move(answer)));
 }
 
 void Shard::propose_in_term(const std::string& name, Bytes command, node::Binding binding, Duration timeout,
                             Answer answer) {
-  Group* group = find(name);
+  Group* group = members_.running(name);
   const bool leads = group != nullptr && !group->node().stopped() && group->node().core().is_leader();
   if (!leads || group->node().core().term() != binding.term || group->node().core().config().group != binding.group) {
     return answer(reply_of({Code::not_leader, "this member does not lead in term " +
                                                   std::to_string(binding.term.value) + "; nothing was changed"}));
   }
-  group->writes().propose(raft::EntryType::command, std::move(command), seams_.loop.now() + timeout,
+  group->writes().propose(raft::EntryType::command, std::move(command), loop_.now() + timeout,
                           reply_later(*group, std::move(answer)), {}, std::move(binding));
 }
 
-void Shard::on(net::Query&& body, Instant deadline, Answer answer) {
-  Group* group = find(body.group);
-  if (group == nullptr) return answer(refusal(body.group));
-  if (body.consistency == net::Consistency::after && group->needs_leader_for(body.after)) {
+void Shard::on(Group& group, net::Query&& body, Instant deadline, Answer answer) {
+  if (body.consistency == net::Consistency::after && group.needs_leader_for(body.after)) {
     body.consistency = net::Consistency::follower;
   }
   const node::ReadMode mode = mode_of(body.consistency);
   if (mode == node::ReadMode::stale || mode == node::ReadMode::bounded) {
-    if (const Result<> may = group->rules().check_local_read(); !may) return answer(reply_of(may.error()));
+    if (const Result<> may = group.rules().check_local_read(); !may) return answer(reply_of(may.error()));
   }
-  group->node().query(std::move(body.data), mode, deadline, reply_later(*group, std::move(answer)),
-                      Duration::milliseconds(body.staleness_max_ms), body.after, std::move(body.is_abandoned));
+  group.node().query(std::move(body.data), mode, deadline, reply_later(group, std::move(answer)),
+                     Duration::milliseconds(body.staleness_max_ms), body.after, std::move(body.is_abandoned));
 }
 
 void Shard::read_barrier(const std::string& name, Duration timeout, Answer answer) {
-  Group* group = find(name);
+  Group* group = members_.running(name);
   if (group == nullptr) return answer(refusal(name));
-  group->node().read_barrier(seams_.loop.now() + timeout, reply_later(*group, std::move(answer)));
+  group->node().read_barrier(loop_.now() + timeout, reply_later(*group, std::move(answer)));
 }
 
-void Shard::on(net::QueryChanges&& body, Instant deadline, Answer answer) {
-  Group* group = find(body.group);
-  if (group == nullptr) return answer(refusal(body.group));
-  if (const Result<> may = group->rules().check_local_read(); !may) return answer(reply_of(may.error()));
-  group->query_changes(body.after, std::move(body.data), deadline, reply_later(*group, std::move(answer)));
+void Shard::on(Group& group, net::QueryChanges&& body, Instant deadline, Answer answer) {
+  if (const Result<> may = group.rules().check_local_read(); !may) return answer(reply_of(may.error()));
+  group.query_changes(body.after, std::move(body.data), deadline, reply_later(group, std::move(answer)));
 }
 
 // The group may keep members whose hosts do not know the roles, for example a lost one that is about to be replaced.
 void Shard::change_members(net::Request request, const std::vector<raft::Member>& without_roles, Answer answer) {
-  Group* group = find(roles::group_of(request.body));
+  Group* group = members_.running(roles::group_of(request.body));
   const auto is_new = [group](const raft::Member& member) {
     return group->node().core().is_leader() && group->node().core().membership().find(member.id) == nullptr;
   };
@@ -306,13 +302,11 @@ void Shard::change_members(net::Request request, const std::vector<raft::Member>
   serve(std::move(request), std::move(answer));
 }
 
-void Shard::on(net::ChangeMembers&& body, Instant deadline, Answer answer) {
-  Group* group = find(body.group);
-  if (group == nullptr) return answer(refusal(body.group));
+void Shard::on(Group& group, net::ChangeMembers&& body, Instant deadline, Answer answer) {
   if (Result<> good = body.wanted.valid(); !good) return answer(reply_of(good.error()));
   // The version of a new leader's state machine may still be behind its log.
-  const bool takes_notes = group->shared_machine()->version() >= versions::v10 ||
-                           !group->node().core().membership().notes.empty() || !group->node().core().is_leader();
+  const bool takes_notes = group.shared_machine()->version() >= versions::v10 ||
+                           !group.node().core().membership().notes.empty() || !group.node().core().is_leader();
   if (!body.wanted.notes.empty() && !takes_notes) {
     return answer(reply_of({Code::unsupported,
                             "this change of members needs version 10 of the group: upgrade zraft on "
@@ -321,31 +315,29 @@ void Shard::on(net::ChangeMembers&& body, Instant deadline, Answer answer) {
   }
   for (const raft::Member& member : body.wanted.members) {
     if (const auto parsed = net::parse_peer(member.peer); !parsed) return answer(reply_of(parsed.error()));
-    const raft::Version version = group->shared_machine()->version();
-    const bool is_new = group->node().core().membership().find(member.id) == nullptr;
-    const std::uint32_t of_program = group->shared_machine()->program_version();
-    if (is_new && program_version_of(*group, member).value_or(of_program) < of_program) {
+    const raft::Version version = group.shared_machine()->version();
+    const bool is_new = group.node().core().membership().find(member.id) == nullptr;
+    const std::uint32_t of_program = group.shared_machine()->program_version();
+    if (is_new && program_version_of(group, member).value_or(of_program) < of_program) {
       return answer(reply_of({Code::unsupported, "the group " + body.group + " has the program version " +
                                                      std::to_string(of_program) + ", which " + member.peer +
                                                      " does not support; first upgrade its program"}));
     }
-    if (!is_new || version_of(*group, member).value_or(version) >= version) continue;
+    if (!is_new || version_of(group, member).value_or(version) >= version) continue;
     return answer(reply_of({Code::unsupported, "the group " + body.group + " has version " + std::to_string(version) +
                                                    ", which " + member.peer +
                                                    " does not support; first upgrade zraft on its node"}));
   }
-  if (group->counts_on_doomed(body.wanted)) {
+  if (group.counts_on_doomed(body.wanted)) {
     return answer(reply_of({Code::not_stable, "a voter that the group would need is being destroyed"}));
   }
-  group->node().reconfigure({{}, body.expected, std::move(body.wanted), body.lost, body.founded_in}, deadline,
-                            reply_later(*group, std::move(answer)));
+  group.node().reconfigure({{}, body.expected, std::move(body.wanted), body.lost, body.founded_in}, deadline,
+                           reply_later(group, std::move(answer)));
 }
 
-void Shard::on(net::TransferLeadership&& body, Instant deadline, Answer answer) {
-  Group* group = find(body.group);
-  if (group == nullptr) return answer(refusal(body.group));
+void Shard::on(Group& group, net::TransferLeadership&& body, Instant deadline, Answer answer) {
   const auto target = body.target.value == 0 ? std::nullopt : std::optional(body.target);
-  group->node().transfer(target, deadline, reply_later(*group, std::move(answer)));
+  group.node().transfer(target, deadline, reply_later(group, std::move(answer)));
 }
 
 // After a restart, a member without a snapshot has no state until a leader tells it what is committed. A new group has
@@ -353,30 +345,23 @@ void Shard::on(net::TransferLeadership&& body, Instant deadline, Answer answer) 
 void Shard::on(net::SaveSnapshot&& body, Instant, Answer answer) {
   if (body.is_current) {
     // Posted, because the barrier is answered within the member's turn.
-    return read_barrier(
-        body.group, options_.request_timeout * 2,
-        [this, name = body.group, answer = std::move(answer)](net::Reply reply) mutable {
-          if (reply.error.code != Code::ok) return answer(std::move(reply));
-          seams_.loop.post([this, life = lifetime_.watch(), name, answer = std::move(answer)]() mutable {
-            if (!life.is_over()) save_snapshot(name, false, std::move(answer));
-          });
-        });
+    auto then = [this, name = body.group, answer = std::move(answer)](net::Reply reply) mutable {
+      if (reply.error.code != Code::ok) return answer(std::move(reply));
+      auto save = [this, name, answer = std::move(answer)]() mutable { save_snapshot(name, false, std::move(answer)); };
+      loop_.post(while_alive(context_.lifetime, std::move(save)));
+    };
+    return read_barrier(body.group, options_.request_timeout * 2, std::move(then));
   }
-  const Group* group = find(body.group);
+  const Group* group = members_.running(body.group);
   if (group == nullptr || !lacks_state(*group)) return save_snapshot(body.group, body.tidies, std::move(answer));
-  seams_.loop.wake_at(seams_.loop.now() + options_.election_timeout * 4,
-                      [this, life = lifetime_.watch(), body, answer = std::move(answer)]() mutable {
-                        if (!life.is_over()) save_snapshot(body.group, body.tidies, std::move(answer));
-                      });
-}
-
-bool Shard::lacks_state(const Group& group) {
-  const raft::Core& core = group.node().core();
-  return core.applied() == raft::Index{} && !core.leader();
+  loop_.wake_at(loop_.now() + options_.election_timeout * 4,
+                [this, life = watch(), body, answer = std::move(answer)]() mutable {
+                  if (!life.is_over()) save_snapshot(body.group, body.tidies, std::move(answer));
+                });
 }
 
 void Shard::save_snapshot(const std::string& name, bool tidies, Answer answer) {
-  Group* group = find(name);
+  Group* group = members_.running(name);
   if (group == nullptr) return answer(refusal(name));
   if (lacks_state(*group)) {
     return answer(reply_of({Code::loading, group->entry().peer + " has no state yet, because there is no leader: a " +
@@ -385,7 +370,7 @@ void Shard::save_snapshot(const std::string& name, bool tidies, Answer answer) {
   if (!tidies) group->snapshots().doubt_all_parts();  // the operator may be about to rely on this snapshot
   // The answer waits in the queue of the directory, until the older snapshot is removed.
   auto done = [answer = std::move(answer), tasks = group->snapshots().tasks(),
-               life = lifetime_.watch()](Result<raft::SnapshotMeta> saved) mutable {
+               life = watch()](Result<raft::SnapshotMeta> saved) mutable {
     if (!saved || life.is_over()) return answer(reply_of(saved ? Error{} : saved.error()));
     tasks->run([] {},
                [answer = std::move(answer), tasks, life]() mutable {
@@ -396,26 +381,25 @@ void Shard::save_snapshot(const std::string& name, bool tidies, Answer answer) {
 }
 
 std::optional<raft::Version> Shard::version_of(const Group& group, const raft::Member& member) const {
-  if (peers_.contains({group.entry().group_id, member.id})) return options_.version;
+  if (members_.running(directories::PeerKey{group.entry().group_id, member.id}) != nullptr) return options_.version;
   const auto peer = net::parse_peer(member.peer);
-  return peer ? mesh_->version_at(peer->address) : std::nullopt;
+  return peer ? context_.mesh->version_at(peer->address) : std::nullopt;
 }
 
 std::optional<std::uint32_t> Shard::program_version_of(const Group& group, const raft::Member& member) const {
-  if (peers_.contains({group.entry().group_id, member.id})) return options_.program_version;
+  if (members_.running(directories::PeerKey{group.entry().group_id, member.id}) != nullptr)
+    return options_.program_version;
   const auto peer = net::parse_peer(member.peer);
-  return peer ? mesh_->program_version_at(peer->address) : std::nullopt;
+  return peer ? context_.mesh->program_version_at(peer->address) : std::nullopt;
 }
 
 // A member that is not the leader refuses the proposal, and names the leader.
-void Shard::on(net::UpgradeGroup&& body, Instant deadline, Answer answer) {
-  Group* group = find(body.group);
-  if (group == nullptr) return answer(refusal(body.group));
-  const raft::Core& core = group->node().core();
-  const raft::Version before = group->shared_machine()->version();
+void Shard::on(Group& group, net::UpgradeGroup&& body, Instant deadline, Answer answer) {
+  const raft::Core& core = group.node().core();
+  const raft::Version before = group.shared_machine()->version();
   raft::Version lowest = options_.version;
   for (const raft::Member& member : core.is_leader() ? core.membership().members : std::vector<raft::Member>()) {
-    const auto version = version_of(*group, member);
+    const auto version = version_of(group, member);
     if (!version) {
       return answer(
           reply_of({Code::busy, "cannot upgrade the group " + body.group + ": the leader is not connected to " +
@@ -427,13 +411,13 @@ void Shard::on(net::UpgradeGroup&& body, Instant deadline, Answer answer) {
                                                    ", because " + member.peer + " supports only version " +
                                                    std::to_string(lowest) + "; first upgrade zraft on its node"}));
   }
-  if (core.is_leader() && lowest <= before) return upgrade_program(*group, deadline, std::move(answer));
+  if (core.is_leader() && lowest <= before) return upgrade_program(group, deadline, std::move(answer));
   Answer go_on = [this, name = body.group, deadline, answer = std::move(answer)](net::Reply reply) mutable {
-    Group* raised = reply.error.code == Code::ok && options_.program_version != 0 ? find(name) : nullptr;
+    Group* raised = reply.error.code == Code::ok && options_.program_version != 0 ? members_.running(name) : nullptr;
     raised == nullptr ? answer(std::move(reply)) : upgrade_program(*raised, deadline, std::move(answer));
   };
-  group->node().propose(raft::EntryType::version, raft::encode_version(lowest), deadline,
-                        reply_later(*group, std::move(go_on)));
+  group.node().propose(raft::EntryType::version, raft::encode_version(lowest), deadline,
+                       reply_later(group, std::move(go_on)));
 }
 
 // Builds before version 11 cannot read the entry, so it follows one that stops them.
@@ -461,61 +445,52 @@ void Shard::upgrade_program(Group& group, Instant deadline, Answer answer) {
 
 // Without a member, the next one that starts here ends the wait. The wait is short, as it may start on another shard.
 void Shard::on(net::AwaitStatus&& body, Instant deadline, Answer answer) {
-  Group* group = find(body.group);
-  if (group == nullptr) deadline = std::min(deadline, seams_.loop.now() + Duration::seconds(2));
-  StatusChanges& changes = group == nullptr ? member_starts_ : group->status_changes();
-  changes.await(body.seen, deadline, [life = lifetime_.watch(), answer = std::move(answer)](node::Reply reply) mutable {
+  Group* group = members_.running(body.group);
+  if (group == nullptr) deadline = std::min(deadline, loop_.now() + Duration::seconds(2));
+  StatusChanges& changes = group == nullptr ? members_.starts() : group->status_changes();
+  changes.await(body.seen, deadline, [life = watch(), answer = std::move(answer)](node::Reply reply) mutable {
     if (!life.is_over()) answer(reply_of(std::move(reply), nullptr));
   });
 }
 
+net::PeerStatus Shard::status_of(const MemberRow& member) {
+  net::PeerStatus status = member.status(loop_.now());
+  status.version_newest = options_.version;
+  status.program_version_newest = options_.program_version;
+  status.etcd_address = options_.etcd_address;
+  status.is_being_destroyed = member.is_being_destroyed;
+  if (context_.wal != nullptr && context_.wal->is_deleted()) {
+    status.problem =
+        "the log of this node was deleted while it runs, so its data is lost when it stops. Save a backup now. "
+        "Then restart such nodes one by one, and follow zraft health after each";
+  } else if (context_.wal != nullptr && context_.wal->damage() && status.problem.empty()) {
+    status.problem = "the log of this node is damaged; do not stop the node: " + context_.wal->damage()->text;
+  }
+  return status;
+}
+
 void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
   net::Status status{.host = options_.name, .version = ZRAFT_VERSION, .peers = {}};
-  const node::Histogram::Reading syncs = measurements_.of(monitoring::Measurements::Span::log_sync).read();
-  const bool is_log_deleted = wal_ != nullptr && wal_->is_deleted();
+  const node::Histogram::Reading syncs = context_.measurements.of(monitoring::Measurements::Span::log_sync).read();
   std::size_t changes = 0;
-  for (const directories::CatalogueEntry& entry : catalogue_) {
-    if (!body.group.empty() && entry.group != body.group) continue;
-    const directories::PeerKey key{entry.group_id, entry.self};
-    const auto running = peers_.find(key);
-    if (running != peers_.end() && body.doomed != raft::NodeId{}) running->second->note_doomed(body.doomed);
-    status.peers.push_back(running != peers_.end() ? running->second->status(seams_.loop.now()) : status_of(entry));
-    status.peers.back().log_syncs = syncs.count();
-    status.peers.back().log_sync_us = static_cast<std::uint64_t>(syncs.sum.to_microseconds());
-    status.peers.back().version_newest = options_.version;
-    status.peers.back().program_version_newest = options_.program_version;
-    status.peers.back().etcd_address = options_.etcd_address;
-    if (!body.group.empty() && running != peers_.end()) {
-      running->second->add_lists(status.peers.back(), seams_.loop.now());
-    } else if (running != peers_.end() && changes < changes_told_max) {
-      running->second->add_recent_changes(status.peers.back(), seams_.loop.now());
-      changes += status.peers.back().leader_changes.size();
+  for (const MemberRow* const member : members_.listed(body.group)) {
+    Group* const group = member->group.get();
+    if (group != nullptr && body.doomed != raft::NodeId{}) group->note_doomed(body.doomed);
+    net::PeerStatus& row = status.peers.emplace_back(status_of(*member));
+    row.log_syncs = syncs.count();
+    row.log_sync_us = static_cast<std::uint64_t>(syncs.sum.to_microseconds());
+    if (group != nullptr && !body.group.empty()) {
+      group->add_lists(row, loop_.now());
+    } else if (group != nullptr && changes < changes_told_max) {
+      group->add_recent_changes(row, loop_.now());
+      changes += row.leader_changes.size();
     }
-    if (const auto retired = retired_.find(key); retired != retired_.end()) {
-      status.peers.back().last = retired->second.last_write.index;
-      status.peers.back().last_term = retired->second.last_write.term;
-      // Nobody but its own host should take these for the members of the group.
-      if (body.doomed == entry.self) status.peers.back().membership = retired->second.membership;
-    }
-    if (const Error* why = quarantine_.find(key)) {
-      status.peers.back().role = name_of(net::MemberRole::damaged);
-      status.peers.back().problem = why->text;
-      status.peers.back().fetching = fetching_of(quarantine_.fetching(key));
-    }
-    std::string& problem = status.peers.back().problem;
-    if (is_log_deleted) {
-      problem =
-          "the log of this node was deleted while it runs, so its data is lost when it stops. Save a backup now. "
-          "Then restart such nodes one by one, and follow zraft health after each";
-    } else if (wal_ != nullptr && wal_->damage() && problem.empty()) {
-      problem = "the log of this node is damaged; do not stop the node: " + wal_->damage()->text;
-    }
+    // Nobody but the host of a removed member should take its membership for that of the group.
+    if (member->kept && body.doomed == row.self) row.membership = member->kept->membership;
   }
   if (status.peers.empty() && !body.group.empty()) return answer(refusal(body.group));
   std::string other;
-  if (body.group.empty()) {
-    if (!left_.empty()) other = next_of_left(left_.begin()->first);
-  } else if (const Group* group = find(body.group); group == nullptr) {
+  if (const Group* group = members_.running(body.group); group == nullptr) {
     other = next_of_left(body.group);
   } else if (const auto leader = group->node().core().leader(); group->hint_of(leader) != group->peer_of(leader)) {
     other = group->hint_of(leader);
@@ -539,9 +514,7 @@ void Shard::propose(Group& group, const session::Entry& entry, const std::string
                          {.is_admitted = is_admitted});
 }
 
-void Shard::on(net::OpenSession&& body, Instant deadline, Answer answer) {
-  Group* group = find(body.group);
-  if (group == nullptr) return answer(refusal(body.group));
+void Shard::on(Group& group, net::OpenSession&& body, Instant deadline, Answer answer) {
   const session::Open open{.nonce = {body.nonce[0], body.nonce[1]}, .timeout_ms = body.session_timeout_ms};
   Answer opened = [answer = std::move(answer)](net::Reply reply) mutable {
     const auto* data = std::get_if<net::Data>(&reply.body);
@@ -554,101 +527,106 @@ void Shard::on(net::OpenSession&& body, Instant deadline, Answer answer) {
     }
     answer(std::move(reply));
   };
-  propose(*group, open, body.client, deadline, std::move(opened));
+  propose(group, open, body.client, deadline, std::move(opened));
 }
 
-void Shard::on(net::SessionWrite&& body, Instant deadline, Answer answer) {
-  Group* group = find(body.group);
-  if (group == nullptr) return answer(refusal(body.group));
-  const bool is_admitted = body.is_admitted && group->rules().admits_at_home();
+void Shard::on(Group& group, net::SessionWrite&& body, Instant deadline, Answer answer) {
+  const bool is_admitted = body.is_admitted && group.rules().admits_at_home();
   if (const Result<> fits = is_admitted ? check_carriage(body.data.bytes.size()) : Result<>(); !fits) {
     return answer(reply_of(fits.error()));
   }
-  propose(*group, write_of(body), body.client, deadline, std::move(answer), std::move(body.data), is_admitted);
+  propose(group, write_of(body), body.client, deadline, std::move(answer), std::move(body.data), is_admitted);
 }
 
-void Shard::on(net::SessionWrites&& body, Instant deadline, Answer answer) {
-  Group* group = find(body.group);
-  if (group == nullptr) return answer(refusal(body.group));
-  const auto limit = group->limit_of(std::move(body.client));
+void Shard::on(Group& group, net::SessionWrites&& body, Instant deadline, Answer answer) {
+  const auto limit = group.limit_of(std::move(body.client));
   if (!limit) return answer(reply_of(limit.error()));
   raft::Batch batch = session::batch_of(write_of(body), std::move(body.commands), *limit);
-  batch.shares_records = group->shared_machine()->version() >= versions::v13;
+  batch.shares_records = group.shared_machine()->version() >= versions::v13;
   // A machine that syncs stores the newest unacknowledged answers with each batch.
-  if (group->shared_machine()->version() >= versions::v11 && !group->node().saver().can_sync()) {
+  if (group.shared_machine()->version() >= versions::v11 && !group.node().saver().can_sync()) {
     answer = with_window(std::move(answer));
   }
-  group->writes().propose_all(raft::EntryType::session, std::move(batch), deadline,
-                              reply_later(*group, std::move(answer)));
+  group.writes().propose_all(raft::EntryType::session, std::move(batch), deadline,
+                             reply_later(group, std::move(answer)));
 }
 
-void Shard::on(net::KeepAlive&& body, Instant deadline, Answer answer) {
-  Group* group = find(body.group);
-  if (group == nullptr) return answer(refusal(body.group));
-  auto limit = group->limit_of(std::move(body.client));
+void Shard::on(Group& group, net::KeepAlive&& body, Instant deadline, Answer answer) {
+  auto limit = group.limit_of(std::move(body.client));
   if (!limit) return answer(reply_of(limit.error()));
   // It passes the writes that wait, and the session would refuse those that it acknowledges.
-  const std::uint64_t acknowledged = group->writes().is_empty() ? body.acknowledged : 0;
-  group->keeper().keep_alive({body.session, acknowledged}, std::move(*limit), deadline,
-                             reply_later(*group, without_data(std::move(answer))));
+  const std::uint64_t acknowledged = group.writes().is_empty() ? body.acknowledged : 0;
+  group.keeper().keep_alive({body.session, acknowledged}, std::move(*limit), deadline,
+                            reply_later(group, without_data(std::move(answer))));
 }
 
-void Shard::on(net::CloseSession&& body, Instant deadline, Answer answer) {
-  Group* group = find(body.group);
-  if (group == nullptr) return answer(refusal(body.group));
-  propose(*group, session::Close{body.session}, body.client, deadline, without_data(std::move(answer)));
+void Shard::on(Group& group, net::CloseSession&& body, Instant deadline, Answer answer) {
+  propose(group, session::Close{body.session}, body.client, deadline, without_data(std::move(answer)));
 }
 
-void Shard::watch(net::Watch&& body, session::WatchId id, Instant deadline, Answer answer) {
-  Group* group = find(body.group);
-  if (group == nullptr) return answer(refusal(body.group));
+void Shard::watch(Group& group, net::Watch&& body, session::WatchId id, Instant deadline, Answer answer) {
   const node::ReadMode mode =
       body.consistency == net::Consistency::lease ? node::ReadMode::lease : node::ReadMode::linearizable;
-  const directories::PeerKey key{group->entry().group_id, group->entry().self};
-  group->watch(id, std::move(body), mode, deadline,
-               [this, key, life = lifetime_.watch(), answer = std::move(answer)](node::Reply from) mutable {
-                 if (life.is_over()) return;
-                 const auto found = peers_.find(key);
-                 net::Reply reply = reply_of(std::move(from.error));
-                 if (reply.error.code == Code::ok) {
-                   reply.body = net::Watching{.data = std::move(from.data),
-                                              .index = from.index,
-                                              .watchable = std::move(from.watchable),
-                                              .life = key.first};
-                 } else if (found != peers_.end()) {
-                   reply.leader = found->second->hint_of(from.leader);
-                 }
-                 answer(std::move(reply));
-               });
-}
-
-// Host::Inbound handles this request; it never gets here over the network.
-void Shard::on(net::CancelWatch&&, Instant, Answer answer) {
-  answer(reply_of({Code::bad_request, "a watch must be cancelled over the connection on which it was set"}));
-}
-
-void Shard::unwatch(const std::string& group, session::WatchId watch) {
-  const auto named = by_name_.find(group);
-  if (named == by_name_.end()) return;
-  for (Group* peer : named->second) peer->unwatch(watch);
-}
-
-// --- creations ---
-
-void Shard::restore(const net::RestorePeer& body, const node::Principal* outsider, Fetch fetch, Answer answer) {
-  await_admin(member_for(body), outsider,
-              [this, body, fetch = std::move(fetch), answer = std::move(answer)](const Result<>& may) mutable {
-                may ? creations_->restore(body, std::move(fetch), std::move(answer)) : answer(reply_of(may.error()));
+  const directories::PeerKey key{group.entry().group_id, group.entry().self};
+  group.watch(id, std::move(body), mode, deadline,
+              [this, key, life = watch(), answer = std::move(answer)](node::Reply from) mutable {
+                if (life.is_over()) return;
+                const MemberRow* const member = members_.find(key);
+                net::Reply reply = reply_of(std::move(from.error));
+                if (reply.error.code == Code::ok) {
+                  reply.body = net::Watching{.data = std::move(from.data),
+                                             .index = from.index,
+                                             .watchable = std::move(from.watchable),
+                                             .life = key.first};
+                } else if (member != nullptr && member->group != nullptr) {
+                  reply.leader = member->group->hint_of(from.leader);
+                }
+                answer(std::move(reply));
               });
 }
 
-std::set<raft::GroupId> Shard::ids_of(const std::string& group) const {
-  std::set<raft::GroupId> ids;
-  creations_->add_ids(group, ids);
-  for (const directories::CatalogueEntry& entry : catalogue_) {
-    if (entry.group == group) ids.insert(entry.group_id);
+void Shard::unwatch(const std::string& group, session::WatchId watch) {
+  const auto named = members_.by_name().find(group);
+  if (named == members_.by_name().end()) return;
+  for (Group* peer : named->second) peer->unwatch(watch);
+}
+
+// --- snapshots ---
+
+void Shard::await_admin(Group* group, const node::Principal* caller, MoveOnlyFunction<void(Result<>)> then) {
+  auto check = group == nullptr || caller == nullptr ? nullptr : group->rules().admit_admin(*caller);
+  if (!check || *check == nullptr) return then(check ? Result<>() : fail(check));
+  (*check)(loop_.now() + options_.request_timeout, while_alive(context_.lifetime, std::move(then)));
+}
+
+void Shard::restore(const net::RestorePeer& body, const node::Principal* caller, Creations::Fetch fetch,
+                    Answer answer) {
+  await_admin(member_for(body), caller,
+              [this, body, fetch = std::move(fetch), answer = std::move(answer)](const Result<>& may) mutable {
+                may ? creations_.restore(body, std::move(fetch), std::move(answer)) : answer(reply_of(may.error()));
+              });
+}
+
+void Shard::open_snapshot(const net::FetchSnapshot& asked, const node::Principal* caller,
+                          snapshots::SnapshotSender::Found found) {
+  const MemberRow* const member = members_.find({asked.group, asked.from});
+  if (Group* const group = member == nullptr ? nullptr : member->group.get()) {
+    if (caller != nullptr) {
+      return await_admin(group, caller, [this, asked, found = std::move(found)](const Result<>& may) mutable {
+        may ? open_snapshot(asked, nullptr, std::move(found)) : found(fail(may));
+      });
+    }
+    if (asked.partial && asked.partial->term == raft::Term{}) group->node().need_snapshot(asked.partial->index);
+    return group->snapshots().open(asked, std::move(found));
   }
-  return ids;
+  if (member != nullptr && member->repair != nullptr && member->repair->may_offer(asked.to, caller)) {
+    const auto open = [&files = context_.seams.snapshot_files, log = member->entry.log, asked] {
+      return snapshots::open_unverified(files, log, asked);
+    };
+    return compute(context_.seams.snapshot_worker, context_.lifetime, open, std::move(found));
+  }
+  if (is_loading_) return found(fail(Code::loading, "node " + options_.name + " is loading its groups; try again"));
+  found(fail(Code::not_found, "node " + options_.name + " has no member with this id"));
 }
 
 }  // namespace zraft::host

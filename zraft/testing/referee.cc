@@ -224,8 +224,8 @@ void Referee::look(sim::SimHost& host, sim::SimHost::RaftCheckers& checkers) {
 }
 
 void Referee::ask(sim::SimHost& host, directories::PeerKey key) {
-  const auto& peers = host.host()->shards().front()->peers();
-  if (!peers.contains(key)) return;
+  host::Group* const member = host.host()->shards().front()->members().running(key);
+  if (member == nullptr) return;
   const Instant deadline = host.moment().now + Duration::seconds(60);
   for (std::size_t query = 0; query < simulation_.queries.size(); ++query) {
     const auto done = [this, &host, key, query](const node::Reply& reply) {
@@ -233,7 +233,7 @@ void Referee::ask(sim::SimHost& host, directories::PeerKey key) {
       compare(host, query, reply);
       if (query + 1 == simulation_.queries.size()) members_[key.second].compared = reply.index;
     };
-    peers.at(key)->node().query(simulation_.queries[query], node::ReadMode::stale, deadline, done);
+    member->node().query(simulation_.queries[query], node::ReadMode::stale, deadline, done);
   }
 }
 

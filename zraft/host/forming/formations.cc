@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "zraft/client/async_admin.h"
-#include "zraft/host/creations.h"
+#include "zraft/host/members/creations.h"
 #include "zraft/net/peer_name.h"
 
 namespace zraft::host {
@@ -340,7 +340,7 @@ void Host::Formations::take(const Shared& formation, const Error& why) {
   if (formation->prepare) formation->prepare(why, [](const Result<>& /*prepared*/) {});
   const bool is_unheard = !formation->prepare && !formation->until && formation->answers.empty();
   if (is_unheard) say(*formation, LogLevel::error, "this node gets no member: " + why.text);
-  if (!is_unheard || !Quarantine::may_pass(why.code)) return end(formation, why);
+  if (!is_unheard || !members::is_transient(why.code)) return end(formation, why);
   loop_.wake_at(loop_.now() + pause_after_disk_error, while_formed(formation, [this](const Shared& it) { look(it); }));
 }
 

@@ -131,7 +131,7 @@ void Host::MovedLink::on_closed(const Error& why) {
 }
 
 bool Host::MovedLink::receive(Result<net::PeerFrame> frame) {
-  if (!frame || !shard_.runs({frame->group, frame->message.to})) return false;
+  if (!frame || shard_.members().running({frame->group, frame->message.to}) == nullptr) return false;
   shard_.receive(std::move(*frame), remote_.link, remote_.sender);
   return true;
 }

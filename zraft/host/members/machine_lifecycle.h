@@ -11,31 +11,26 @@
 #pragma once
 
 #include <cstddef>
-#include <functional>
 #include <map>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "zraft/base/log_sink.h"
 #include "zraft/base/queue.h"
 #include "zraft/node/worker.h"
 
 namespace zraft::host {
 
-class Succession {
+class MachineLifecycle {
  public:
   using Machine = std::shared_ptr<const void>;
-  using Slow = std::function<void(const std::string& group)>;
 
-  // `loop` and `worker` must outlive this object. `slow` is called when a task has waited long for a machine to end.
-  Succession(node::Loop& loop, node::Worker& worker, Slow slow)
-      : loop_(loop), worker_(worker), slow_(std::move(slow)) {}
-  ~Succession();
-  Succession(const Succession&) = delete;
-  Succession& operator=(const Succession&) = delete;
-  Succession(Succession&&) = delete;
-  Succession& operator=(Succession&&) = delete;
+  // The arguments must outlive this object. It logs a warning when a task has waited long for a machine to end.
+  MachineLifecycle(node::Loop& loop, node::Worker& worker, const LogSink& log_sink)
+      : loop_(loop), worker_(worker), log_sink_(log_sink) {}
+  ~MachineLifecycle();
 
   // Calls `then` when the only machines of the group are those that run, possibly before this function returns. Tasks
   // keep their order.
@@ -63,7 +58,7 @@ class Succession {
 
   node::Loop& loop_;
   node::Worker& worker_;
-  const Slow slow_;
+  const LogSink& log_sink_;
   std::map<std::string, Unsettled> groups_;
   node::TimerId look_timer_;
   node::Lifetime lifetime_;

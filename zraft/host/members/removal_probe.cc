@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See bystander.h. Like Core::finds_itself_removed(), it believes a removal only after a long time without a leader.
-#include "zraft/host/bystander.h"
+// See removal_probe.h. Like Core::finds_itself_removed(), it believes a removal only after a long time without a
+// leader.
+#include "zraft/host/members/removal_probe.h"
 
 #include <algorithm>
 #include <cstdint>
@@ -33,8 +34,8 @@ void wake_others(node::Transport& transport, raft::NodeId self, const raft::Memb
   for (const raft::Member& member : membership.members) ask_for_leader(transport, self, member.id, future_membership);
 }
 
-Bystander::Bystander(node::Loop& loop, node::Transport& transport, raft::NodeId self, raft::LogWindow::Placed newest,
-                     Duration election_timeout, std::function<void()> removed)
+RemovalProbe::RemovalProbe(node::Loop& loop, node::Transport& transport, raft::NodeId self,
+                           raft::LogWindow::Placed newest, Duration election_timeout, std::function<void()> removed)
     : loop_(loop),
       transport_(transport),
       self_(self),
@@ -49,11 +50,11 @@ Bystander::Bystander(node::Loop& loop, node::Transport& transport, raft::NodeId 
 }
 
 // The group may not have added this member yet, and would then say that it was removed.
-bool Bystander::is_joining() const {
+bool RemovalProbe::is_joining() const {
   return membership().find(self_) == nullptr && !raft::was_removed(membership(), self_);
 }
 
-void Bystander::receive(const raft::Message& message) {
+void RemovalProbe::receive(const raft::Message& message) {
   if (raft::is_of_leader(message)) {
     leader_heard_ = loop_.now();
     leader_ = message.from;
@@ -65,18 +66,18 @@ void Bystander::receive(const raft::Message& message) {
   look_after(election_timeout_);
 }
 
-void Bystander::ask() {
+void RemovalProbe::ask() {
   for (const raft::Member& member : membership().members) ask_for_leader(transport_, self_, member.id, newest_.index);
   if (leader_ && membership().find(*leader_) == nullptr) ask_for_leader(transport_, self_, *leader_, newest_.index);
 }
 
-void Bystander::look_after(Duration pause) {
+void RemovalProbe::look_after(Duration pause) {
   loop_.cancel(timer_);
   timer_ = loop_.wake_at(loop_.now() + pause, [this] { look(); });
 }
 
 // A removal may be forged. So the leader is woken in each timeout, and refutes it with its heartbeats.
-void Bystander::look() {
+void RemovalProbe::look() {
   if (told_ && election_timeout_ * timeouts_until_removed <= loop_.now() - *told_) return removed_();
   if (election_timeout_ <= loop_.now() - leader_heard_) ask();
   pause_ = std::min(pause_ * 2, election_timeout_ * timeouts_between_asks_max);

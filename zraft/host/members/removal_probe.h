@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Stands in for a member that has failed while its node lives. The beats of the node go on, so an idle group would not
-// notice the failure, and the member would never learn that it was removed. So a bystander asks the other members for a
+// notice the failure, and the member would never learn that it was removed. So a probe asks the other members for a
 // leader, like a member that cannot campaign (Core::look_for_leader): at once, and then ever more rarely. The request
-// wakes them, and changes no term. A bystander promises nothing, so it needs no disk.
+// wakes them, and changes no term. A probe promises nothing, so it needs no disk.
 //
 // All methods run on the loop of the shard.
 #pragma once
@@ -20,17 +20,17 @@ namespace zraft::host {
 // Wakes the other members, so that they elect a leader if theirs is silent.
 void wake_others(node::Transport& transport, raft::NodeId self, const raft::Membership& membership);
 
-class Bystander {
+class RemovalProbe {
  public:
   // `newest`: the membership in the member's log. `removed` is called once, and must not destroy this object. Requires:
   // `loop` and `transport` outlive this object.
-  Bystander(node::Loop& loop, node::Transport& transport, raft::NodeId self, raft::LogWindow::Placed newest,
-            Duration election_timeout, std::function<void()> removed);
-  ~Bystander() { loop_.cancel(timer_); }
-  Bystander(const Bystander&) = delete;
-  Bystander& operator=(const Bystander&) = delete;
-  Bystander(Bystander&&) = delete;
-  Bystander& operator=(Bystander&&) = delete;
+  RemovalProbe(node::Loop& loop, node::Transport& transport, raft::NodeId self, raft::LogWindow::Placed newest,
+               Duration election_timeout, std::function<void()> removed);
+  ~RemovalProbe() { loop_.cancel(timer_); }
+  RemovalProbe(const RemovalProbe&) = delete;
+  RemovalProbe& operator=(const RemovalProbe&) = delete;
+  RemovalProbe(RemovalProbe&&) = delete;
+  RemovalProbe& operator=(RemovalProbe&&) = delete;
 
   void receive(const raft::Message& message);
   [[nodiscard]] const raft::Membership& membership() const { return newest_.membership; }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See succession.h. A task may drop its reference on any thread, even after the shard has ended, so nothing reports
-// that. A timer looks at the counts instead.
-#include "zraft/host/succession.h"
+// See machine_lifecycle.h. A task may drop its reference on any thread, even after the shard has ended, so nothing
+// reports that. A timer looks at the counts instead.
+#include "zraft/host/members/machine_lifecycle.h"
 
 #include <algorithm>
 
@@ -14,25 +14,27 @@ constexpr Duration end_is_slow_after = Duration::seconds(10);
 
 }  // namespace
 
-Succession::~Succession() {
+MachineLifecycle::~MachineLifecycle() {
   loop_.cancel(look_timer_);
   for (const auto& [group, machines] : groups_) loop_.cancel(machines.slow_timer);
 }
 
-void Succession::when_settled(const std::string& group, node::Task then) {
+void MachineLifecycle::when_settled(const std::string& group, node::Task then) {
   const auto found = groups_.find(group);
   if (found == groups_.end()) return then();
   Unsettled& machines = found->second;
   machines.waiting.push_back(std::move(then));
   if (machines.slow_timer != node::TimerId{}) return;
   machines.slow_timer = loop_.wake_at(loop_.now() + end_is_slow_after, [this, group, &machines] {
-    if (machines.opening == 0) slow_(group);
+    if (machines.opening > 0 || !log_sink_) return;
+    log_sink_(LogLevel::warning, "group " + group + ": its former state machine is slow to end: a call, the task of " +
+                                     "a snapshot or the destructor has not returned. No other one starts before that");
   });
 }
 
-void Succession::begin_opening(const std::string& group) { ++groups_[group].opening; }
+void MachineLifecycle::begin_opening(const std::string& group) { ++groups_[group].opening; }
 
-void Succession::end_opening(const std::string& group, Machine machine) {
+void MachineLifecycle::end_opening(const std::string& group, Machine machine) {
   Unsettled& machines = groups_.at(group);
   --machines.opening;
   if (machine == nullptr) return go_on(group);
@@ -40,18 +42,18 @@ void Succession::end_opening(const std::string& group, Machine machine) {
   look_later();
 }
 
-void Succession::run(const std::string& group, const void* machine) {
+void MachineLifecycle::run(const std::string& group, const void* machine) {
   std::erase_if(groups_.at(group).kept, [machine](const Machine& one) { return one.get() == machine; });
   go_on(group);
 }
 
-void Succession::end(const std::string& group, Machine machine) {
+void MachineLifecycle::end(const std::string& group, Machine machine) {
   Unsettled& machines = groups_[group];
   machines.kept.push_back(std::move(machine));
   close_unused(group, machines);
 }
 
-void Succession::close_unused(const std::string& group, Unsettled& machines) {
+void MachineLifecycle::close_unused(const std::string& group, Unsettled& machines) {
   for (Machine& machine : machines.kept) {
     if (machine.use_count() > 1) continue;
     ++machines.closing;
@@ -66,7 +68,7 @@ void Succession::close_unused(const std::string& group, Unsettled& machines) {
   if (!machines.kept.empty()) look_later();
 }
 
-void Succession::look_later() {
+void MachineLifecycle::look_later() {
   if (look_timer_ != node::TimerId{}) return;
   look_timer_ = loop_.wake_at(loop_.now() + pause_between_counts, [this] {
     look_timer_ = {};
@@ -75,7 +77,7 @@ void Succession::look_later() {
 }
 
 // A task may call any method, so the group is looked up again after each.
-void Succession::go_on(const std::string& group) {
+void MachineLifecycle::go_on(const std::string& group) {
   for (auto found = groups_.find(group); found != groups_.end(); found = groups_.find(group)) {
     Unsettled& machines = found->second;
     if (machines.opening > 0 || !machines.kept.empty() || machines.closing > 0) return;

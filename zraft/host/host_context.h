@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What all parts of a host share: the seams, the settings, and the form of an answer. The host owns the context, which
+// outlives every part. Its constant fields may be read on any loop.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "zraft/base/log_sink.h"
+#include "zraft/base/random.h"
+#include "zraft/host/group.h"
+#include "zraft/host/options.h"
+#include "zraft/node/network.h"
+#include "zraft/node/worker.h"
+#include "zraft/storage/file.h"
+
+namespace zraft::host {
+
+struct ShardSeams {
+  node::Loop& loop;
+  node::Network& network;
+  node::Worker& log_worker;  // only for log segments, because every group may wait for them
+  node::Worker& worker;      // tasks that one group or request waits for: batches for a state machine, the catalogue
+  node::Worker& snapshot_worker;   // long tasks; may be the same as `worker` if there is no limit to the threads
+  storage::Files& files;           // the directory of the catalogue
+  storage::Files& log_files;       // the directory of the log; may be the same
+  storage::Files& snapshot_files;  // the directory of the snapshots; may be the same
+  // Gets the view of a group whenever it may have changed. May be null.
+  std::function<void(const std::string& group, GroupView view)> on_view = nullptr;
+  std::uint64_t snapshot_overhead = 0;  // see node::Node::Options; for the simulator, whose states are small
+  bool names_nodes = false;             // each link of the network has a node::Principal, so roles have an effect
+};
+
+struct HostContext {
+  const std::vector<ShardSeams> seams;  // one for each shard. The host runs on the first
+  const Options options;
+  const Backends backends;
+  const LogSink log_sink;
+  Watcher* const watcher = nullptr;                  // may be null
+  const std::shared_ptr<SharedRoom> room = nullptr;  // of all stores; null: the host has no quota
+  Random random{options.seed};                       // only for the loop of the host
+  const std::uint64_t run = random.next() | 1;       // identifies this run of the process
+
+  [[nodiscard]] node::Loop& loop() const { return seams.front().loop; }
+  void say(LogLevel level, const std::string& text) const {
+    if (log_sink) log_sink(level, text);
+  }
+};
+
+using Answer = MoveOnlyFunction<void(net::Reply)>;
+
+// A reply without a body. Code::ok means success.
+[[nodiscard]] inline net::Reply reply_of(Error error) { return {.error = std::move(error)}; }
+[[nodiscard]] inline net::Reply reply_of(const Result<>& result) { return reply_of(result ? Error{} : result.error()); }
+
+// Returns a callback that passes its arguments to `then`, unless the owner of `lifetime` has been destroyed.
+[[nodiscard]] auto while_alive(const node::Lifetime& lifetime, auto then) {
+  return [life = lifetime.watch(), then = std::move(then)](auto&&... arguments) mutable -> void {
+    if (!life.is_over()) then(std::forward<decltype(arguments)>(arguments)...);
+  };
+}
+
+// Runs `work` on the worker, and passes its result to `then` on the loop, while the owner of `lifetime` lives.
+void compute(node::Worker& worker, const node::Lifetime& lifetime, auto work, auto then) {
+  const auto result = std::make_shared<decltype(work())>();
+  worker.run([result, work = std::move(work)]() mutable { *result = work(); },
+             while_alive(lifetime, [result, then = std::move(then)]() mutable { then(std::move(*result)); }));
+}
+
+}  // namespace zraft::host

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Connects a member to its shard: the log, the mesh, the snapshots, the settings and the program's callbacks.
+#pragma once
+
+#include "zraft/host/peer_start.h"
+#include "zraft/host/shard_context.h"
+
+namespace zraft::host {
+
+struct GroupEvents {
+  std::function<void()> removed;  // see Group::Callbacks, like the next two
+  std::function<void(const Error&)> stopped;
+  std::function<void()> view_may_differ;
+  std::function<Group*()> find;  // returns the member, or null if it no longer runs
+};
+
+// `members_ended`: how many have stopped on this shard.
+[[nodiscard]] std::unique_ptr<Group> start_group(ShardContext& shard, const directories::CatalogueEntry& entry,
+                                                 PreparedPeer prepared, std::uint64_t members_ended,
+                                                 GroupEvents events);
+[[nodiscard]] std::unique_ptr<snapshots::PeerSnapshots> snapshots_of(ShardContext& shard,
+                                                                     const directories::CatalogueEntry& entry,
+                                                                     snapshots::PeerSnapshots::Found found);
+[[nodiscard]] inline PeerFiles files_of(const ShardContext& shard) {
+  return {.data = shard.seams.files, .snapshots = shard.seams.snapshot_files};
+}
+// Passes a message to the member. The sender's host has these addresses; each may be empty.
+void deliver(Group& member, raft::Message message, const std::string& address, const std::string& bulk_address);
+// Calls Options::on_member and Options::on_leadership.
+void tell_program(const ShardContext& shard, const MemberEvent& event);
+
+}  // namespace zraft::host

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The life of a member on its shard. next() is pure: it alone decides a member's next state, and MemberTable performs
+// the effects. A member begins as Creating, or after a restart as Loading or Removed.
+//
+//   Creating --.             .-- Remove --> Removed --.
+//   Loading ---+-> Running --+------------- Destroy --+--> Ending --> gone
+//      |            |   ^    |
+//      '--------> Damaged ---'
+//
+// An event may arrive after the state that expected it has ended. It then changes nothing.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "zraft/base/result.h"
+
+namespace zraft::host::members {
+
+struct Creating {};  // its first state and its catalogue entry are being written (creations.h)
+struct Loading {};   // the host has started, and the member's state machine is not ready yet
+struct Running {};   // it has a node, which may have stopped
+struct Damaged {     // it cannot run, and waits for a repair (repair.h)
+  Error why;
+  bool is_restarting = false;
+};
+struct Removed {            // from its group. Its data is kept until it is destroyed
+  std::string reason = {};  // empty: a change of the members, or a recovery
+};
+struct Ending {              // it has stopped, and its data goes once the catalogue is saved without it
+  bool is_in_doubt = false;  // a save has failed, so the catalogue on the disk may or may not list the member
+};
+using State = std::variant<Creating, Loading, Running, Damaged, Removed, Ending>;
+
+struct Ready {};  // the member's state machine is prepared, and the catalogue on the disk lists the member
+struct Failed {   // its creation, its preparation or its node
+  Error why;
+};
+struct HandedOn {  // the failed node has completed its log, and has returned it
+  Error why;
+};
+struct RetryIsDue {};
+struct Remove {
+  std::string reason = {};
+};
+struct Destroy {};
+struct Unlisted {};  // the catalogue was saved without the member
+struct SaveFailed {
+  Error why;
+};
+using Event = std::variant<Ready, Failed, HandedOn, RetryIsDue, Remove, Destroy, Unlisted, SaveFailed>;
+
+enum class Effect : std::uint8_t {
+  log_creation,
+  run,             // starts the node, and ends the repair
+  report_failure,  // to the program, and to the log if the member has not run
+  drop_fetch,      // of a snapshot
+  hand_on,         // asks the failed node for its log; HandedOn follows
+  repair,          // begins or continues the repair; RetryIsDue follows
+  prepare,         // creates the state machine again; Ready or Failed follows
+  keep_log,        // of a removed member, because the shared log may have to rewrite its entries
+  stop,            // ends the node or the repair
+  tell_view,       // to the program
+  list_as_removed,
+  unlist,
+  save,        // the catalogue; Unlisted or SaveFailed follows
+  save_later,  // the same after a pause
+  delete_data,
+  answer,  // the requests that wait for the member's creation or end, with the error of the event
+};
+
+struct Transition {
+  std::optional<State> state;        // empty: the member is gone
+  std::vector<Effect> effects = {};  // to perform in this order, in the new state
+};
+
+[[nodiscard]] Transition next(const State& state, const Event& event);
+
+// True if a member with this problem may run again later without help: its disk was full, or had an error.
+[[nodiscard]] inline bool is_transient(Code problem) {
+  return problem == Code::io || problem == Code::no_space || problem == Code::busy;
+}
+
+}  // namespace zraft::host::members

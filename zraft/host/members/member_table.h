@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// All members of a shard, one row each, from the beginning of a creation until the catalogue on the disk has forgotten
+// the member. Only step() changes a member's state: it asks members::next(), and performs the effects. The catalogue
+// follows the rows, and so do the two indexes of the running members. All methods run on the loop of the shard.
+#pragma once
+
+#include <atomic>
+#include <map>
+#include <set>
+
+#include "zraft/host/catalogue_saver.h"
+#include "zraft/host/members/machine_lifecycle.h"
+#include "zraft/host/members/member_state.h"
+#include "zraft/host/members/repair.h"
+
+namespace zraft::host {
+
+struct MemberRow {
+  // What a removed member keeps of its log.
+  struct KeptLog {
+    std::vector<raft::Record> entries = {};
+    raft::Position last_write = {};
+    raft::Membership membership = {};  // the newest one
+    raft::Term term = {};
+    std::size_t hints_given = 0;  // to clients, which name the other members in turn
+  };
+
+  const directories::CatalogueEntry entry;  // as the member entered the table
+  members::State state;
+  std::unique_ptr<Group> group = {};                 // while it is Running
+  std::unique_ptr<Repair> repair = {};               // while it is Damaged
+  std::optional<KeptLog> kept = {};                  // since it is Removed
+  std::string last_peer = entry.peer;                // its address when it last ran
+  std::shared_ptr<snapshots::TaskQueue> tasks = {};  // of the stopped member; they may still use its snapshots
+  std::vector<MoveOnlyFunction<void(const Error&)>> waiting = {};  // for the end of Creating or Ending
+  std::optional<raft::Index> restored_to = {};   // the end of its first log, if it was restored since the host started
+  std::optional<MemberEvent> last_failure = {};  // that the program was told
+  node::TimerId save_timer = {};
+  bool is_being_destroyed = false;  // the host asks the other members whether it may (net::PeerStatus)
+  bool is_too_long = false;         // the operator knows that its entries cannot be rewritten
+
+  template <class... States>
+  [[nodiscard]] bool is() const {
+    return (std::holds_alternative<States>(state) || ...);
+  }
+  [[nodiscard]] directories::PeerKey key() const { return {entry.group_id, entry.self}; }
+  [[nodiscard]] directories::CatalogueEntry current_entry() const;         // with the member's current address
+  [[nodiscard]] const Error* damage() const;                               // null: it is not damaged, or is restarting
+  [[nodiscard]] const raft::Membership* membership() const;                // null: it neither runs nor is damaged
+  [[nodiscard]] const std::vector<raft::Record>* entries_at_rest() const;  // null: it is neither damaged nor removed
+  [[nodiscard]] std::size_t entry_bytes() const;                           // of its log, whether it runs or not
+  [[nodiscard]] net::PeerStatus status(Instant now) const;
+};
+
+class MemberTable {
+ public:
+  // Only its log identifies a member: a successor may have the key of one that is still ending.
+  using Id = std::pair<directories::PeerKey, raft::GroupId>;
+  using Running = std::vector<std::pair<directories::PeerKey, Group*>>;
+
+  MemberTable(ShardContext& shard, directories::Catalogue catalogue);
+  // Stops all members, because the shard ends. Their requests are still answered.
+  void close();
+
+  // `prepared`: the member's state machine and log for Ready, and its log and problem for Failed and HandedOn.
+  void step(MemberRow& member, const members::Event& event, PreparedPeer prepared = {});
+  // Marks a running or damaged member as removed, in a later task. It stops, and keeps its data. Its status and its
+  // refusals show the reason until the host restarts.
+  void remove(directories::PeerKey key, std::string reason = {});
+  // Adds a member that is Creating. list() then writes it into the catalogue, and runs it.
+  MemberRow& add(const directories::CatalogueEntry& entry);
+  void list(MemberRow& member, PreparedPeer prepared);
+  // Creates the state machine of a member, after the former one of its group has ended. Does not call `then` if the
+  // member is removed or destroyed first.
+  using Prepared = MoveOnlyFunction<void(MemberRow&, PreparedPeer)>;
+  void prepare(const MemberRow& member, raft::Recovered recovered, Prepared then);
+  void end_preparation(MemberRow& member, PreparedPeer prepared);  // with Ready or Failed
+  void tell_view(const MemberRow& member);
+  // Calls `then` when no state machine of this group is being created or ending here, possibly before it returns.
+  void when_settled(const std::string& group, node::Task then) { machines_.when_settled(group, std::move(then)); }
+
+  // Prefers a member that is not ending. Null: there is none.
+  [[nodiscard]] MemberRow* find(directories::PeerKey key);
+  [[nodiscard]] const std::map<Id, MemberRow>& all() const { return rows_; }
+  // The members of this group that the catalogue lists, oldest first. An empty name means all groups.
+  [[nodiscard]] std::vector<MemberRow*> listed(const std::string& group = {});
+  [[nodiscard]] const directories::Catalogue& catalogue() const { return catalogue_.entries(); }
+  // The groups with this name that are being created, or that the catalogue on the disk may list. There are several
+  // only after a failure.
+  [[nodiscard]] std::set<raft::GroupId> ids_of(const std::string& group) const;
+  [[nodiscard]] const Running& running() const { return by_key_; }  // sorted
+  [[nodiscard]] Group* running(directories::PeerKey key) const;     // null: it does not run, like the next one
+  [[nodiscard]] Group* running(const std::string& group) const;
+  [[nodiscard]] const std::map<std::string, std::vector<Group*>>& by_name() const { return by_name_; }
+  [[nodiscard]] StatusChanges& starts() { return starts_; }  // changes when a member begins to run
+
+ private:
+  [[nodiscard]] static Id id_of(const directories::CatalogueEntry& entry) {
+    return {{entry.group_id, entry.self}, entry.log};
+  }
+  // Returns a callback that passes the member and its own arguments to `then`, unless the member is gone.
+  [[nodiscard]] auto with_member(const MemberRow& member, auto then);
+  void post(const MemberRow& member, members::Event event, PreparedPeer prepared = {});
+  void perform(MemberRow& member, members::Effect effect, const Error& why, PreparedPeer& prepared);
+  void run(MemberRow& member, PreparedPeer prepared);
+  void report_failure(MemberRow& member, const Error& why, bool lacks_snapshot);
+  void hand_on(MemberRow& member, const Error& why);
+  void repair(MemberRow& member, PreparedPeer prepared);
+  void keep_log(MemberRow& member);
+  void stop(MemberRow& member);
+  void save(MemberRow& member);
+  void delete_data(MemberRow& member);
+  void forget_roles(const std::string& group);
+
+  ShardContext& shard_;
+  CatalogueSaver catalogue_;
+  MachineLifecycle machines_;
+  std::map<Id, MemberRow> rows_;
+  Running by_key_;  // a vector, because with many groups each level of a tree would be a miss of the cache
+  std::map<std::string, std::vector<Group*>> by_name_;  // no list is empty
+  std::uint64_t members_ended_ = 0;
+  StatusChanges starts_{shard_.loop};
+  const std::shared_ptr<std::atomic<bool>> is_closed_ = std::make_shared<std::atomic<bool>>(false);  // for the workers
+};
+
+}  // namespace zraft::host

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See repair.h.
+#include "zraft/host/members/repair.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "zraft/host/links/link_rules.h"
+#include "zraft/host/members/member_parts.h"
+#include "zraft/host/members/member_state.h"
+#include "zraft/storage/recovery.h"
+
+namespace zraft::host {
+namespace {
+
+constexpr Duration pause_min = Duration::seconds(1);
+constexpr Duration pause_max = Duration::seconds(10);
+constexpr Duration patience_with_gap = Duration::seconds(10);
+constexpr std::uint64_t term_step_max = std::uint64_t{1} << 32;  // the same as in raft::Core
+
+// The newest membership in the log.
+raft::LogWindow::Placed newest_membership(const raft::Recovered& recovered) {
+  const std::vector<raft::Record>& entries = storage::last_entries(recovered);
+  for (auto record = entries.rbegin(); record != entries.rend(); ++record) {
+    if (record->type() != raft::EntryType::membership) continue;
+    if (auto membership = raft::decode_membership(record->payload())) return {record->index(), std::move(*membership)};
+  }
+  return {recovered.base.membership_index, recovered.base.membership};
+}
+
+}  // namespace
+
+Repair::Repair(ShardContext& shard, directories::CatalogueEntry entry, const PreparedPeer& failed,
+               std::function<void()> retry, std::function<void()> removed)
+    : shard_(shard), entry_(std::move(entry)), retry_(std::move(retry)) {
+  raft::LogWindow::Placed newest = newest_membership(failed.recovered);
+  for (const storage::SnapshotManifest& one : failed.snapshots) {
+    const bool is_newer = one.group == entry_.group_id && newest.index < one.meta.membership_index;
+    if (is_newer) newest = {one.meta.membership_index, one.meta.membership};
+  }
+  const auto from_here = [this](const raft::Message& message) { receive(message, {}, shard_.hello.address); };
+  transport_ = shard.mesh->transport_for(entry_.group_id, entry_.self, while_alive(lifetime_, from_here));
+  transport_->connect(newest.membership.members);
+  probe_ = std::make_unique<RemovalProbe>(loop_, *transport_, entry_.self, std::move(newest),
+                                          shard.options.election_timeout, std::move(removed));
+}
+
+void Repair::resume(PreparedPeer failed) {
+  const bool is_transient = members::is_transient(failed.problem->code);
+  // The pause grows only after a snapshot that did not help, because fetching one is expensive.
+  pause_ = is_transient ? pause_min : std::clamp(pause_ * 2, pause_min, pause_max);
+  recovered_ = std::move(failed.recovered);
+  damaged_ = std::move(failed.damaged);
+  lacks_snapshot_ = failed.lacks_snapshot;
+  snapshot_min_ = std::max(failed.snapshot_min, recovered_.snapshot_min());
+  // The first attempt starts at once.
+  next_ = pause_ == pause_min ? loop_.now() : loop_.now() + pause_;
+  if (is_transient) {
+    timer_ = loop_.wake_at(loop_.now() + pause_, retry_);
+  } else if (lacks_snapshot_) {
+    timer_ = loop_.wake_at(next_, [this] { ask(); });
+  }
+}
+
+void Repair::suspend() {
+  loop_.cancel(timer_);
+  snapshots_.reset();
+  lacks_snapshot_ = is_writing_ = false;
+}
+
+// The group may be quiesced, so that no member sends anything. A pre-vote request with an empty log changes nothing and
+// is always answered.
+void Repair::ask() {
+  timer_ = loop_.wake_at(loop_.now() + pause_min, [this] { ask(); });
+  if (snapshots_ != nullptr && snapshots_->is_served()) return;
+  const raft::Term term = recovered_.hard_state.term;
+  std::set<raft::NodeId> others{last_heard_.value_or(entry_.self)};
+  for (const raft::Member& member : membership().members) others.insert(member.id);
+  others.erase(entry_.self);
+  for (const raft::NodeId other : others) {
+    transport_->send({.from = entry_.self,
+                      .to = other,
+                      .term = term,
+                      .body = raft::RequestPreVote{.proposed = next(term), .last = {}, .membership = {}}});
+  }
+}
+
+// The store cannot tell who else may read it.
+bool Repair::may_offer(raft::NodeId to, const node::Principal* caller) const {
+  const raft::Member* const asker = membership().find(to);
+  return lacks_snapshot_ && asker != nullptr && (caller == nullptr || is_node_of(*asker, *caller));
+}
+
+// Requests a snapshot from any member that sends a message, not only from the leader. A snapshot contains only
+// committed entries. If most members have lost their snapshots, no leader can be elected until they are repaired.
+void Repair::receive(const raft::Message& message, const std::string& host, const std::string& bulk_address) {
+  transport_->hear(message.from, host);
+  last_heard_ = message.from;
+  probe_->receive(message);
+  const std::string& address = bulk_address.empty() ? host : bulk_address;
+  if (!lacks_snapshot_ || address.empty()) return;
+  const raft::Term term = recovered_.hard_state.term;
+  if (message.term < term || term_step_max < message.term.value - term.value || loop_.now() < next_) return;
+  if (is_writing_) return;
+  // A snapshot from a later term than that of the log would be refused, so the new term is written first.
+  if (snapshots_ == nullptr || term < message.term) return fetch(message, address);
+  // Another member may have another snapshot, so that the transfer would begin again.
+  if (snapshots_->is_served()) return led_since_.reset();
+  if (raft::is_of_leader(message) && storage::has_gap(recovered_)) {
+    if (!led_since_) led_since_ = loop_.now();
+    if (patience_with_gap <= loop_.now() - *led_since_) return give_up_gap();
+  }
+  // What has arrived may have repaired this member's own snapshot.
+  if (snapshots_->is_stuck()) return retry_soon();
+  // The member that was asked before may be gone, or have no snapshot that reaches the log.
+  snapshots_->learn(message.from, address);
+  snapshots_->fetch({.from = message.from, .last = {}, .term = recovered_.hard_state.term}, {});
+}
+
+// Writes the new term first. Otherwise the next start would refuse a snapshot from a later term than that of the log. A
+// running member would also adopt the term of this message.
+void Repair::fetch(const raft::Message& message, const std::string& address) {
+  is_writing_ = true;
+  log_ = shard_.wal->log_of(entry_.log);
+  raft::Write write;
+  if (recovered_.hard_state.term < message.term) {
+    recovered_.hard_state.term = message.term;
+    recovered_.hard_state.vote.reset();
+    write.hard_state = recovered_.hard_state;
+  }
+  const auto written = [this, from = message.from, term = recovered_.hard_state.term, address](const Result<>& how) {
+    // If the log has failed, the host stops. The member may also have been started again meanwhile.
+    if (!how || term != recovered_.hard_state.term || !std::exchange(is_writing_, false)) return;
+    if (snapshots_ == nullptr) {
+      snapshots_ = snapshots_of(shard_, entry_, {.complete = {}, .damaged = damaged_, .index_min = snapshot_min_});
+    }
+    snapshots_->learn(from, address);
+    // On success and on failure: start again and check the files.
+    const auto fetched = [this](const Result<raft::SnapshotMeta>&) { retry_soon(); };
+    snapshots_->fetch({.from = from, .last = {}, .term = term}, while_alive(lifetime_, fetched));
+  };
+  log_->write(std::move(write), node::Durability::durable, while_alive(lifetime_, written));
+}
+
+// The leader has all committed entries. The write also lets the log remove the damaged files.
+void Repair::give_up_gap() {
+  recovered_.hard_state.is_incomplete = true;
+  recovered_.later.clear();
+  recovered_.lost_up_to = {};
+  is_writing_ = true;
+  const auto written = [this](const Result<>& how) {
+    if (how) retry_soon();
+  };
+  log_->write({.hard_state = recovered_.hard_state, .truncate_from = next(recovered_.base.last.index)},
+              node::Durability::durable, while_alive(lifetime_, written));
+}
+
+void Repair::release_gap() {
+  if (!storage::has_gap(recovered_)) return;
+  raft::HardState state = recovered_.hard_state;
+  state.is_incomplete = true;
+  shard_.wal->log_of(entry_.log)->write({.hard_state = state}, node::Durability::durable, [](const Result<>&) {});
+}
+
+// Posted, because the caller may be the member's transport or its snapshots.
+void Repair::retry_soon() { loop_.post(while_alive(lifetime_, retry_)); }
+
+}  // namespace zraft::host

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Repairs a member that cannot run because its files are damaged or do not match. For its group, a damaged member is
+// down: it neither votes nor acknowledges. Its log is not changed, so its promises still hold when it runs again.
+//
+//   prepare_peer() --fails--> here --.      (so does the state machine of a member that runs)
+//                              ^     |-- its snapshot is missing: another member sends a message --> fetch one -.
+//                              |     '-- the disk was full or failed: after a pause -----------------------------|
+//                              '------------------------- fails again ---------------------------- start again <-'
+//
+// A member with a gap in its log may wait for a snapshot that never comes, because the lost entries were not committed.
+// So if a leader is there and sends none, the member gives up its entries, and is incomplete (raft/lost_entries.cc).
+//
+// A damaged member still sends its snapshot to the other members, so that those that are damaged in different places
+// repair each other. All methods run on the loop of the shard.
+#pragma once
+
+#include "zraft/host/members/removal_probe.h"
+#include "zraft/host/peer_start.h"
+#include "zraft/host/shard_context.h"
+
+namespace zraft::host {
+
+class Repair {
+ public:
+  // Calls `retry` when the member should start again, and `removed` when its group has removed it. Neither may destroy
+  // this object. resume() must follow.
+  Repair(ShardContext& shard, directories::CatalogueEntry entry, const PreparedPeer& failed,
+         std::function<void()> retry, std::function<void()> removed);
+  ~Repair() { shard_.loop.cancel(timer_); }
+
+  // Called after each failure. Requires: failed.problem.
+  void resume(PreparedPeer failed);
+  // Called before the member starts again.
+  void suspend();
+  // Receives a message from the address `host`, which serves its snapshots at `bulk_address`. Each may be empty.
+  void receive(const raft::Message& message, const std::string& host, const std::string& bulk_address);
+  // Called when the member is removed. Nothing needs its lost entries then, so the log may remove the damaged files.
+  void release_gap();
+
+  [[nodiscard]] const raft::Recovered& log() const { return recovered_; }
+  [[nodiscard]] const raft::Membership& membership() const { return probe_->membership(); }  // the newest one
+  [[nodiscard]] std::optional<snapshots::SnapshotFetcher::Progress> fetching() const {
+    return snapshots_ == nullptr ? std::nullopt : snapshots_->fetching();
+  }
+  // True if the member's snapshots may be sent to `to`, although they are damaged. `caller`: see net::Request.
+  [[nodiscard]] bool may_offer(raft::NodeId to, const node::Principal* caller) const;
+  // The tasks that may still use the member's files; null: there are none.
+  [[nodiscard]] std::shared_ptr<snapshots::TaskQueue> tasks() const {
+    return snapshots_ == nullptr ? nullptr : snapshots_->tasks();
+  }
+
+ private:
+  void ask();
+  void fetch(const raft::Message& message, const std::string& address);
+  void give_up_gap();
+  void retry_soon();
+
+  ShardContext& shard_;
+  node::Loop& loop_ = shard_.loop;
+  const directories::CatalogueEntry entry_;
+  const std::function<void()> retry_;
+  raft::Recovered recovered_;
+  std::vector<raft::Position> damaged_;  // snapshots
+  bool lacks_snapshot_ = false;
+  raft::Index snapshot_min_;
+  std::optional<Instant> led_since_;        // when it first heard a leader while no member sent it a snapshot
+  std::optional<raft::NodeId> last_heard_;  // the gap may hide every membership
+  Duration pause_;                          // before the next attempt
+  Instant next_;                            // the earliest time of the next attempt
+  bool is_writing_ = false;                 // a new term is written before a snapshot is fetched
+  std::unique_ptr<node::GroupLog> log_;     // while fetching, like the next one
+  std::unique_ptr<snapshots::PeerSnapshots> snapshots_;
+  std::unique_ptr<node::Transport> transport_;
+  std::unique_ptr<RemovalProbe> probe_;
+  node::TimerId timer_;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::host

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a shard shares with its members: the log, the connections to other hosts, and the measurements. The shard owns
+// the context, which outlives every member. It is used only on the loop of the shard.
+#pragma once
+
+#include <algorithm>
+#include <memory>
+
+#include "zraft/host/host_context.h"
+#include "zraft/storage/wal.h"
+
+namespace zraft::host {
+
+// What a shard tells its host.
+struct ShardEvents {
+  std::function<void(const Error&)> failed;  // the disk has failed; called once
+  // Tells the sender on this connection that no member here accepts its message.
+  std::function<void(std::uint64_t link, net::TurnedAway)> turn_away;
+  std::function<void(WatchTold)> tell_watch;  // sends an event to the connection that set the watch
+  // What the member of `_roles` on this shard knows. Unknown without hosts: it has stopped. Off: it was deleted.
+  std::function<void(roles::KnownRoles)> roles_read;
+  std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read;
+  std::function<void(const std::string& group, KeyFinder keys)> member_runs;
+};
+
+struct ShardContext {
+  const HostContext& host;
+  const ShardSeams& seams;
+  const ShardEvents events;
+  Random random;
+  const std::uint64_t directory_id = 0;  // the same for data, log and snapshots
+  const Options& options = host.options;
+  node::Loop& loop = seams.loop;
+  snapshots::RateLimiter scrub_rate{loop, std::max<std::uint64_t>(options.scrub_rate / host.seams.size(), 1)};
+  monitoring::Measurements measurements = {};
+  monitoring::SlowRequests slow_requests{loop, options.slow_request};
+  Instant promised_until = {};  // see raft::Config
+  net::Hello hello = {};
+  bool has_failed = false;                 // the log has failed
+  std::unique_ptr<storage::Wal> wal = {};  // null: the log is not read yet; the same for the mesh
+  std::unique_ptr<net::PeerMesh> mesh = {};
+  node::RoomHistory own_room = {};
+  node::Lifetime lifetime = {};
+
+  // Logs a line that begins with the member's name.
+  void say(LogLevel level, const directories::CatalogueEntry& member, const std::string& text) const {
+    host.say(level, "group " + member.group + ": " + member.peer + text);
+  }
+};
+
+}  // namespace zraft::host
