@@ -22,7 +22,9 @@ class Identity : public FiveHosts {
     }
     return hosts_.size();
   }
-  Code put(std::size_t n) { return hosts_[n].told(net::Propose{"kv", encode(kv::Command(kv::Put{"k", "v"}))}).error.code; }
+  Code put(std::size_t n) {
+    return hosts_[n].told(net::Propose{"kv", encode(kv::Command(kv::Put{"k", "v"}))}).error.code;
+  }
 };
 
 TEST_F(Identity, ANodeThatHasLostItsDiskGetsANewMemberWithThePriorityAndTheNoteOfTheOldOne) {

@@ -52,7 +52,7 @@ class MovedLinks : public ::testing::Test {
     EXPECT_EQ(code_of(caller, get("app/x")), Code::ok);
     EXPECT_EQ(moved(), before + 1);
   }
-  std::size_t moved() { return world_.host().links_moved_to(2); }
+  std::size_t moved() { return world_.host().links().moved_to(2).size(); }
   [[nodiscard]] bool was_said(const std::string& part) const {
     return std::ranges::any_of(world_.said, [&](const std::string& line) { return has(line, part); });
   }

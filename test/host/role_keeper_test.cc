@@ -60,7 +60,7 @@ class GuardedHosts : public FiveHosts {
   static net::Query stale_get() { return {"kv", net::Consistency::stale, kv::encode(kv::Query(kv::Get{"x"}))}; }
   Code at_front_end(std::size_t n, const std::string& name) {
     net::RequestBody request = stale_get();
-    const auto may = hosts_[n].host().authorise({.names = {name}}, "test", request);
+    const auto may = hosts_[n].host().access().authorise({.names = {name}}, "test", request);
     return may ? Code::ok : may.error().code;
   }
   Code over_link(std::size_t n, const std::string& name, net::RequestBody request) {

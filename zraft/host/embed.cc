@@ -121,18 +121,12 @@ Result<> ShardWorld::open(const EmbedOptions& options, std::size_t number, std::
   const auto here = [number](const std::string& directory) {
     return number == 0 ? directory : directory + "/" + directories::directory_of_shard(number);
   };
-  auto made = storage::RealFiles::make(*loop, here(options.data_dir));
-  if (!made) return fail(made);
-  files = std::move(*made);
-  if (!options.log_dir.empty() && options.log_dir != options.data_dir) {
-    made = storage::RealFiles::make(*loop, here(options.log_dir));
+  for (const auto& [directory, to] : {std::pair(options.data_dir, &files), std::pair(options.log_dir, &log_files),
+                                      std::pair(options.snapshot_dir, &snapshot_files)}) {
+    if (to != &files && (directory.empty() || directory == options.data_dir)) continue;
+    auto made = storage::RealFiles::make(*loop, here(directory));
     if (!made) return fail(made);
-    log_files = std::move(*made);
-  }
-  if (!options.snapshot_dir.empty() && options.snapshot_dir != options.data_dir) {
-    made = storage::RealFiles::make(*loop, here(options.snapshot_dir));
-    if (!made) return fail(made);
-    snapshot_files = std::move(*made);
+    *to = std::move(*made);
   }
   for (auto* one : {&log_worker, &worker, &snapshot_worker}) {
     net::WorkerPool::Growth growth{.threads_max = one == &log_worker ? 1 : pool_threads_max, .on_start = adopt_thread};
@@ -323,7 +317,7 @@ void HostInside::World::call_back(const char* name, const std::function<void()>&
 Result<> HostInside::World::listen_also(const std::vector<std::string>& addresses) {
   for (const std::string& further : addresses) {
     auto listener = shards.front().network->listen(
-        further, [this](std::unique_ptr<node::Link> link) { host->accept(std::move(link)); });
+        further, [this](std::unique_ptr<node::Link> link) { host->links().accept(std::move(link)); });
     if (!listener) return fail(listener);
     further_listeners.push_back(std::move(*listener));
   }
@@ -370,7 +364,7 @@ int HostInside::World::connect_stream() {
     std::optional<node::Principal> own;
     if (port->facts().names_nodes) own = {.names = {running.options().name}, .may_be_host = true};
     shards.front().network->accept_inner(std::exchange(*far, -1), std::move(own),
-                                         [&running](auto link) { running.accept(std::move(link)); });
+                                         [&running](auto link) { running.links().accept(std::move(link)); });
   });
   return ends[0];
 }

@@ -36,15 +36,15 @@ class EmbeddedAccess {
   EmbeddedAccess(const EmbeddedAccess&) = delete;
   EmbeddedAccess& operator=(const EmbeddedAccess&) = delete;
 
-  // Errors: those of Host::authorise.
+  // Errors: those of Access::authorise.
   void check(const node::Principal& client, std::string from, net::RequestBody request,
              MoveOnlyFunction<void(Result<Allowed>)> then);
-  // See Host::permit().
+  // See Access::permit().
   void permit(const node::Principal& client, std::string from, const roles::Right& right, std::string group,
               MoveOnlyFunction<void(Result<>)> then);
   // Calls the listener after each change of the roles.
   void listen(std::function<void(const roles::HasLost&)> listener);
-  // See Host::allows_all_keys(). While this is true, a caller may skip check() and save two thread switches. False
+  // See Access::allows_all_keys(). While this is true, a caller may skip check() and save two thread switches. False
   // until the first check() has ended.
   [[nodiscard]] bool allows_all_keys(const std::string& group) const;
   // Reads the metrics of the group's member on this host. `then` gets nothing if no such member runs here.
@@ -57,7 +57,7 @@ class EmbeddedAccess {
   EmbeddedHost& host_;
   net::EventLoop& loop_;
   std::shared_ptr<const std::atomic<bool>> allows_all_keys_;
-  std::vector<Task> waiting_;  // for Host::when_roles_asked(), and only on the host's loop
+  std::vector<Task> waiting_;  // for Access::when_roles_asked(), and only on the host's loop
   const std::shared_ptr<bool> is_in_use_ = std::make_shared<bool>(true);  // accessed only on the host's loop
 };
 

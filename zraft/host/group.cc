@@ -10,6 +10,7 @@
 #include "zraft/base/versions.h"
 #include "zraft/client/advice.h"
 #include "zraft/host/logged_rights.h"
+#include "zraft/host/members/member_parts.h"
 #include "zraft/host/store/store_keeper.h"
 #include "zraft/net/address.h"
 #include "zraft/net/frame.h"
@@ -109,54 +110,39 @@ std::vector<GroupView::Member> members_of(const raft::Membership& membership) {
   return members;
 }
 
-Group::Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, node::Worker& worker,
-             const node::Node::Options& options, raft::Recovered recovered, Callbacks callbacks,
-             std::size_t watch_history_bytes)
-    : entry_(std::move(entry)),
-      log_sink_(callbacks.log_sink),
-      watcher_(callbacks.watcher),
-      removed_(std::move(callbacks.removed)),
-      told_stopped_(std::move(callbacks.stopped)),
-      watch_told_(std::move(callbacks.watch_told)),
-      tell_(std::move(callbacks.tell)),
-      view_may_differ_(std::move(callbacks.view_may_differ)),
-      measurements_(callbacks.measurements),
-      slow_requests_(callbacks.slow_requests),
-      loop_(loop),
+Group::Group(ShardContext& shard, directories::CatalogueEntry entry, Parts parts, const node::Node::Options& options,
+             raft::Recovered recovered, Callbacks callbacks)
+    : shard_(shard),
+      entry_(std::move(entry)),
+      callbacks_(std::move(callbacks)),
       parts_(std::move(parts)),
-      watches_(*this, watch_history_bytes, std::max(recovered.applied, recovered.snapshot.last.index)),
-      node_({.loop = loop,
-             .worker = worker,
+      watches_(*this, shard.options.watch_history_bytes, std::max(recovered.applied, recovered.snapshot.last.index)),
+      node_({.loop = loop_,
+             .worker = shard.seams.worker,
              .log = *parts_.log,
              .snapshots = *parts_.snapshots,
              .transport = *parts_.transport,
              .machine = parts_.machine,
              .observer = *this},
             options, std::move(recovered)),
-      keeper_(loop, node_),
-      comparison_(loop, node_),
+      keeper_(loop_, node_),
+      comparison_(loop_, node_),
       rules_(MachineRules::of(
-          {.loop = loop,
+          {.loop = loop_,
            .node = node_,
            .writes = writes_,
            .transport = *parts_.transport,
            .state = parts_.machine->large_state(),
-           .host_name = parts_.host_name,
-           .room = parts_.room,
-           .own_room = parts_.own_room,
-           .say =
-               [this](LogLevel level, const std::string& text) {
-                 if (log_sink_) log_sink_(level, "group " + entry_.group + ": " + entry_.peer + ": " + text);
-               },
-           .tell_admins =
-               [tell = std::move(callbacks.roots_read), group = entry_.group_id](std::vector<Bytes> admins) {
-                 if (tell) tell(group, std::move(admins));
-               },
+           .host_name = shard.options.name,
+           .room = shard.host.room,
+           .own_room = shard.own_room,
+           .say = [this](LogLevel level, const std::string& text) { shard_.say(level, entry_, ": " + text); },
+           .tell_admins = std::bind_front(shard.events.roots_read, entry_.group_id),
            .status_may_differ = [this] { status_changes_.on_changed(); }})) {
   parts_.snapshots->set_lost([this] { node_.replace_snapshot(); });
   entry_.peer = current_peer();
-  if (callbacks.roles_read) {
-    role_reader_ = std::make_unique<roles::RoleReader>(loop_, node_, log_sink_, std::move(callbacks.roles_read),
+  if (entry_.group == roles::roles_group) {
+    role_reader_ = std::make_unique<roles::RoleReader>(loop_, node_, shard.host.log_sink, shard.events.roles_read,
                                                        unapplied_roles(node_.core()));
     node_.set_awaited(true);  // new roles are in force at once
   }
@@ -190,20 +176,20 @@ void Group::begin_leadership(raft::Term applied) {
   if (told_term_ || !node_.core().is_leader() || node_.core().term() != applied) return;
   told_term_ = applied;
   rules_->begin_leadership();
-  view_may_differ_();
-  tell_({.what = MemberEvent::What::leadership_start, .group = entry_.group, .term = applied});
+  callbacks_.view_may_differ();
+  tell_program(shard_, {.what = MemberEvent::What::leadership_start, .group = entry_.group, .term = applied});
 }
 
 void Group::end_leadership() {
   const std::optional<raft::Term> term = std::exchange(told_term_, std::nullopt);
   rules_->end_leadership();
-  if (term) tell_({.what = MemberEvent::What::leadership_end, .group = entry_.group, .term = *term});
+  if (term) tell_program(shard_, {.what = MemberEvent::What::leadership_end, .group = entry_.group, .term = *term});
 }
 
 void Group::tell_program_version() {
   const std::uint32_t version = parts_.machine->program_version();
   if (std::exchange(told_program_version_, version) == version) return;
-  tell_({.what = MemberEvent::What::program_version, .group = entry_.group, .program_version = version});
+  tell_program(shard_, {.what = MemberEvent::What::program_version, .group = entry_.group, .program_version = version});
 }
 
 std::string Group::peer_of(std::optional<raft::NodeId> id) const {
@@ -259,49 +245,48 @@ net::PeerStatus Group::status(Instant now) const {
   const auto& snapshots = parts_.snapshots->complete();
   const storage::SnapshotManifest* newest = snapshots.empty() ? nullptr : &snapshots.back();
   const raft::Index written = newest == nullptr ? raft::Index{} : newest->meta.last.index;
-  net::PeerStatus status{
-      .group = entry_.group,
-      .group_id = entry_.group_id,
-      .backend = entry_.backend,
-      .peer = current_peer(),
-      .self = entry_.self,
-      .role = name_of(role_of(node_)),
-      .leader = node_.stopped() ? std::string{} : peer_of(core.leader()),
-      .term = core.term(),
-      .first = core.log().first(),
-      .last = core.log().last().index,
-      .durable = core.durable(),
-      .commit = core.commit(),
-      .applied = core.applied(),
-      .log_bytes = core.log().bytes(),
-      .snapshot = node_.saver().can_sync() ? written : core.snapshot().last.index,
-      .snapshot_bytes = newest == nullptr ? 0 : newest->bytes(),
-      .is_saving = node_.saver().is_saving(),
-      .fetching = fetching_of(parts_.snapshots->fetching()),
-      .membership = core.membership(),
-      .membership_index = core.log().membership_index(),
-      .followers = followers_of(core, now),
-      .problem = problem(),
-      .sessions = keeper_.open(),
-      .watches = watches_.size(),
-      .version = parts_.machine->version(),
-      .program_version = parts_.machine->program_version(),
-      .last_term = core.log().last().term,
-      .memory_needed = parts_.room == nullptr ? 0 : parts_.room->memory_needed(),
-      .has_had_leader = core.has_had_leader()};
+  net::PeerStatus status{.group = entry_.group,
+                         .group_id = entry_.group_id,
+                         .backend = entry_.backend,
+                         .peer = current_peer(),
+                         .self = entry_.self,
+                         .role = name_of(role_of(node_)),
+                         .leader = node_.stopped() ? std::string{} : peer_of(core.leader()),
+                         .term = core.term(),
+                         .first = core.log().first(),
+                         .last = core.log().last().index,
+                         .durable = core.durable(),
+                         .commit = core.commit(),
+                         .applied = core.applied(),
+                         .log_bytes = core.log().bytes(),
+                         .snapshot = node_.saver().can_sync() ? written : core.snapshot().last.index,
+                         .snapshot_bytes = newest == nullptr ? 0 : newest->bytes(),
+                         .is_saving = node_.saver().is_saving(),
+                         .fetching = fetching_of(parts_.snapshots->fetching()),
+                         .membership = core.membership(),
+                         .membership_index = core.log().membership_index(),
+                         .followers = followers_of(core, now),
+                         .problem = problem(),
+                         .sessions = keeper_.open(),
+                         .watches = watches_.size(),
+                         .version = parts_.machine->version(),
+                         .program_version = parts_.machine->program_version(),
+                         .last_term = core.log().last().term,
+                         .memory_needed = shard_.host.room == nullptr ? 0 : shard_.host.room->memory_needed(),
+                         .has_had_leader = core.has_had_leader()};
   rules_->add_to(status);
   return status;
 }
 
 // Afterwards, the core has noticed by itself that the member no longer answers.
-void Group::note_doomed(raft::NodeId member) {
+void Group::note_deletion(raft::NodeId member) {
   const raft::Core& core = node_.core();
-  std::erase_if(doomed_, [&core](const auto& one) { return core.membership().find(one.first) == nullptr; });
-  if (core.membership().find(member) != nullptr) doomed_[member] = loop_.now() + core.config().election_timeout * 10;
+  std::erase_if(to_delete_, [&core](const auto& one) { return core.membership().find(one.first) == nullptr; });
+  if (core.membership().find(member) != nullptr) to_delete_[member] = loop_.now() + core.config().election_timeout * 10;
 }
 
-bool Group::counts_on_doomed(const raft::Membership& wanted) const {
-  const auto stays = [this](raft::NodeId id) { return !doomed_.contains(id) || doomed_.at(id) < loop_.now(); };
+bool Group::counts_on_deleted(const raft::Membership& wanted) const {
+  const auto stays = [this](raft::NodeId id) { return !to_delete_.contains(id) || to_delete_.at(id) < loop_.now(); };
   const raft::Membership& now = node_.core().membership();
   const auto is_promoted = [&](raft::NodeId id) { return !stays(id) && std::ranges::count(now.promoting, id) == 0; };
   if (std::ranges::any_of(wanted.promoting, is_promoted)) return true;
@@ -365,7 +350,7 @@ std::string Group::difference() const {
   const auto& found = comparison_.difference();
   if (!found) return {};
   const std::string repair =
-      parts_.serves_only_peers
+      shard_.options.serves_only_peers
           ? "stop it, move its data away, and start it"
           : "run: " + client::shell_line(client::command_of({}, "replace", {entry_.group, entry_.peer, entry_.peer}));
   return "this member and its leader have different data: their digests at index " +
@@ -382,7 +367,7 @@ void Group::on_members_may_differ() {
 
 void Group::on_leader_changed() {
   status_changes_.on_changed();
-  view_may_differ_();
+  callbacks_.view_may_differ();
 }
 
 void Group::on_tick() {
@@ -392,14 +377,13 @@ void Group::on_tick() {
   }
   if (lagging == lagging_) return;
   lagging_ = std::move(lagging);
-  view_may_differ_();
+  callbacks_.view_may_differ();
 }
 
 void Group::on_old_log(raft::NodeId member, const Error& why) {
-  if (!log_sink_) return;
   const std::string what = why.code == Code::ok ? " sends entries from its disk to " + peer_of(member)
                                                 : " has to send a snapshot to " + peer_of(member) + ": " + why.text;
-  log_sink_(LogLevel::info, "group " + entry_.group + ": " + entry_.peer + what);
+  shard_.say(LogLevel::info, entry_, what);
 }
 
 void Group::on_log_resized() {
@@ -432,10 +416,11 @@ void Group::count_received(raft::NodeId from, std::size_t bytes) {
   received_.emplace_back(from, bytes);
 }
 
-monitoring::MemberLoad Group::load(const std::vector<net::LinkStatus>& links) const {
+monitoring::MemberLoad Group::load() const {
+  const std::vector<net::LinkStatus> links = shard_.mesh->links();
   monitoring::MemberLoad load{.leaders_seen = history_.leaders_seen(),
                               .store = rules_->usage(),
-                              .log_syncs = measurements_.of(monitoring::Measurements::Span::log_sync).read()};
+                              .log_syncs = shard_.measurements.of(monitoring::Measurements::Span::log_sync).read()};
   for (const raft::Member& member : node_.core().membership().members) {
     const auto peer = net::parse_peer(member.peer);
     const auto link = peer ? std::ranges::find(links, peer->address, &net::LinkStatus::address) : links.end();
@@ -467,8 +452,9 @@ void Group::on_event(const raft::Event& event) {
   if (is_of_traces(event.kind)) return;
   const std::string peer = peer_of(event.peer);
   const Instant heard = node_.core().leader_heard();
-  if (const auto cause = history_.on_event(event, entry_.peer, peer, heard, loop_.now())) measurements_.count(*cause);
-  if (!log_sink_) return;
+  if (const auto cause = history_.on_event(event, entry_.peer, peer, heard, loop_.now()))
+    shard_.measurements.count(*cause);
+  if (!shard_.host.log_sink) return;
   const bool is_sync = event.kind == raft::Event::Kind::saves_snapshot && node_.saver().saved() < event.position.index;
   std::string what = is_sync ? "has synced its state machine up to index " + std::to_string(event.position.index.value)
                              : raft::describe(event);
@@ -476,7 +462,7 @@ void Group::on_event(const raft::Event& event) {
     const std::string id = std::to_string(event.peer.value);
     if (const std::size_t at = what.find(id); at != std::string::npos) what.replace(at, id.size(), peer);
   }
-  log_sink_(level_of(event.kind), "group " + entry_.group + ": " + entry_.peer + " " + what);
+  shard_.say(level_of(event.kind), entry_, " " + what);
 }
 
 void Group::on_applied(const node::AppliedEntries& entries) {
@@ -495,13 +481,11 @@ void Group::on_applied(const node::AppliedEntries& entries) {
   watches_.on_applied(entries.last(), {});
   if (record.type() == raft::EntryType::version) {
     tell_program_version();
-    view_may_differ_();
+    callbacks_.view_may_differ();
   }
   begin_leadership(record.term());
   const auto leaders = is_of_sessions && !has_writes ? session::compare_of(record.payload()) : std::nullopt;
-  if (leaders && comparison_.on_compare(*leaders) && log_sink_) {
-    log_sink_(LogLevel::error, "group " + entry_.group + ": " + entry_.peer + ": " + difference());
-  }
+  if (leaders && comparison_.on_compare(*leaders)) shard_.say(LogLevel::error, entry_, ": " + difference());
 }
 
 void Group::on_effects(node::Effects& effects) {
@@ -539,18 +523,18 @@ void Group::end_watches_of_former_rights() {
 }
 
 void Group::on_batch_applied(Duration took) {
-  measurements_.of(monitoring::Measurements::Span::apply).observe(took);
+  shard_.measurements.of(monitoring::Measurements::Span::apply).observe(took);
   writes_.on_applied(std::exchange(commands_, 0), took);
   follow_state();
 }
 
 void Group::on_ended(const node::RequestTimes& times) {
   using Span = monitoring::Measurements::Span;
-  measurements_.of(times.is_read ? Span::read : Span::write).observe(times.ended - times.arrived, times.count);
+  shard_.measurements.of(times.is_read ? Span::read : Span::write).observe(times.ended - times.arrived, times.count);
   const bool is_committed = !times.is_read && times.accepted != Instant{} && times.committed != Instant{};
-  if (is_committed) measurements_.of(Span::commit).observe(times.committed - times.accepted, times.count);
-  const std::string slow = slow_requests_.report(times);
-  if (!slow.empty() && log_sink_) log_sink_(LogLevel::warning, "group " + entry_.group + ": " + slow);
+  if (is_committed) shard_.measurements.of(Span::commit).observe(times.committed - times.accepted, times.count);
+  const std::string slow = shard_.slow_requests.report(times);
+  if (!slow.empty()) shard_.host.say(LogLevel::warning, "group " + entry_.group + ": " + slow);
 }
 
 void Group::on_installed(const raft::SnapshotMeta& snapshot) {
@@ -567,10 +551,9 @@ void Group::on_installed(const raft::SnapshotMeta& snapshot) {
 
 void Group::on_snapshot_failed(const Error& why, Duration again) {
   if (why.code == Code::bad_request) snapshot_fault_ = why.text;
-  if (!log_sink_) return;
   if (why.code == Code::unsupported) {
-    return log_sink_(LogLevel::warning, "group " + entry_.group + ": " + entry_.peer + ": " + why.text +
-                                            ". Without snapshots the log grows until writes are refused");
+    return shard_.say(LogLevel::warning, entry_,
+                      ": " + why.text + ". Without snapshots the log grows until writes are refused");
   }
   // While the log is short of space, it asks for a snapshot each second. The same reason is told again when the
   // announced time is over.
@@ -578,24 +561,20 @@ void Group::on_snapshot_failed(const Error& why, Duration again) {
   if (why.code == failure_told_ && now < failure_quiet_until_) return;
   failure_told_ = why.code;
   failure_quiet_until_ = now + again;
-  log_sink_(LogLevel::error, "group " + entry_.group + ": " + entry_.peer + ": cannot save a snapshot: " + why.text +
-                                 "; older snapshots are kept; retrying" +
-                                 (again.ns == 0 ? "" : " in " + std::to_string(again.to_milliseconds()) + " ms"));
-}
-
-void Group::on_removed() {
-  if (removed_) removed_();
+  shard_.say(LogLevel::error, entry_,
+             ": cannot save a snapshot: " + why.text + "; older snapshots are kept; retrying" +
+                 (again.ns == 0 ? "" : " in " + std::to_string(again.to_milliseconds()) + " ms"));
 }
 
 void Group::on_stopped(const Error& why) {
   end_leadership();
   on_leader_changed();
   watches_.end_all({Code::stopped, why.text});
-  if (log_sink_) log_sink_(LogLevel::error, "group " + entry_.group + ": " + entry_.peer + " has stopped: " + why.text);
+  shard_.say(LogLevel::error, entry_, " has stopped: " + why.text);
   const raft::Core& core = node_.core();
   probe_ = std::make_unique<RemovalProbe>(loop_, *parts_.transport, entry_.self, core.log().memberships().back(),
-                                          core.config().election_timeout, [this] { on_removed(); });
-  told_stopped_(why);
+                                          core.config().election_timeout, callbacks_.removed);
+  callbacks_.stopped(why);
 }
 
 // Where revisions are counted, the client may have named the index of its write or the version of its keys. A member
@@ -649,15 +628,12 @@ void Group::watch(session::WatchId watch, net::Watch wanted, node::ReadMode mode
   // Only a leader says so: this member may be left over from the former group.
   const bool is_of_other_life = wanted.life != raft::GroupId{} && wanted.life != entry_.group_id;
   if (is_of_other_life && node_.core().is_leader()) {
-    return answer({.error = {Code::compacted, "the group was created again, restored or recovered since"},
-                   .data = {},
-                   .leader = {}});
+    return answer({.error = {Code::compacted, "the group was created again, restored or recovered since"}});
   }
   if (wanted.after) {
     wants.after = *wanted.after;
     wants.watchable = wanted.watchable;
-    node::Reply reply{.error = {}, .data = {}, .leader = {}, .watchable = std::move(wanted.watchable),
-                      .index = *wanted.after};
+    node::Reply reply{.watchable = std::move(wanted.watchable), .index = *wanted.after};
     return add_watch(watch, std::move(wants), wanted.client, deadline, std::move(reply), std::move(answer));
   }
   node_.query(std::move(wanted.query), mode, deadline,
@@ -677,7 +653,7 @@ void Group::add_watch(session::WatchId watch, session::Wanted wanted, const std:
   const session::SessionId session = wanted.session;
   if (session == session::SessionId{}) return add_watch(watch, std::move(wanted), std::move(reply), std::move(answer));
   auto limit = limit_of(client);
-  if (!limit) return answer({.error = limit.error(), .data = {}, .leader = {}});
+  if (!limit) return answer({.error = limit.error()});
   keeper_.keep_alive(
       {session, 0}, std::move(*limit), deadline,
       [this, life = lifetime_.watch(), watch, wanted = std::move(wanted), reply = std::move(reply),
@@ -692,42 +668,25 @@ void Group::add_watch(session::WatchId watch, session::Wanted wanted, const std:
 void Group::add_watch(session::WatchId watch, session::Wanted wanted, node::Reply reply, Watched answer) {
   if (!node_.core().is_leader()) {
     return answer({.error = {Code::not_leader, "this member is not the leader; send the watch to the leader"},
-                   .data = {},
                    .leader = node_.core().leader()});
   }
-  if (Result<> may = watches_.may_add(watch, wanted); !may) {
-    return answer({.error = may.error(), .data = {}, .leader = {}});
-  }
+  if (Result<> may = watches_.may_add(watch, wanted); !may) return answer({.error = may.error()});
   answer(std::move(reply));
   watches_.add(watch, std::move(wanted));
 }
 
 void Group::on_changed(session::WatchId watch, const session::Changed& changed, bool is_last) {
-  watch_told_({.watch = watch,
-               .what = net::WatchEvent::What::changed,
-               .is_last = is_last,
-               .index = changed.index,
-               .changes = changed.changes,
-               .error = {}});
+  tell_watch({.watch = watch, .is_last = is_last, .index = changed.index, .changes = changed.changes});
 }
 
 void Group::on_progress(session::WatchId watch, raft::Index index) {
-  watch_told_({.watch = watch,
-               .what = net::WatchEvent::What::progress,
-               .is_last = false,
-               .index = index,
-               .changes = nullptr,
-               .error = {}});
+  tell_watch({.watch = watch, .what = net::WatchEvent::What::progress, .index = index});
 }
 
 void Group::on_ended(session::WatchId watch, const Error& why) {
   using What = net::WatchEvent::What;
-  watch_told_({.watch = watch,
-               .what = why.code == Code::leader_changed ? What::leader_changed : What::closed,
-               .is_last = true,
-               .index = {},
-               .changes = nullptr,
-               .error = why});
+  const What what = why.code == Code::leader_changed ? What::leader_changed : What::closed;
+  tell_watch({.watch = watch, .what = what, .is_last = true, .error = why});
 }
 
 }  // namespace zraft::host

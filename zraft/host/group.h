@@ -12,29 +12,18 @@
 #include <string>
 #include <utility>
 
-#include "zraft/base/log_sink.h"
-#include "zraft/base/move_only_function.h"
-#include "zraft/directories/catalogue.h"
-#include "zraft/host/group_view.h"
 #include "zraft/host/host_memory.h"
 #include "zraft/host/machine_rules.h"
 #include "zraft/host/members/removal_probe.h"
-#include "zraft/host/options.h"
+#include "zraft/host/shard_context.h"
 #include "zraft/host/status_changes.h"
 #include "zraft/monitoring/leader_history.h"
-#include "zraft/monitoring/measurements.h"
 #include "zraft/monitoring/member_load.h"
-#include "zraft/monitoring/slow_requests.h"
-#include "zraft/net/peer_mesh.h"
-#include "zraft/net/wire.h"
 #include "zraft/node/node.h"
 #include "zraft/node/write_queue.h"
-#include "zraft/roles/role_reader.h"
 #include "zraft/session/session_keeper.h"
 #include "zraft/session/session_machine.h"
 #include "zraft/session/state_comparison.h"
-#include "zraft/session/watches.h"
-#include "zraft/snapshots/peer_snapshots.h"
 
 namespace zraft::host {
 
@@ -56,16 +45,6 @@ class Watcher {
 // Sorted by peer. None of them lags.
 [[nodiscard]] std::vector<GroupView::Member> members_of(const raft::Membership& membership);
 
-// An event of a watch. Like net::WatchEvent, but all watches share one copy of the changes.
-struct WatchTold {
-  session::WatchId watch;
-  net::WatchEvent::What what = net::WatchEvent::What::changed;
-  bool is_last = false;
-  raft::Index index;
-  std::shared_ptr<const std::vector<node::Change>> changes;  // null: none
-  Error error;
-};
-
 class Group final : private node::Observer, private session::Watches::Sink {
  public:
   struct Parts {
@@ -73,31 +52,17 @@ class Group final : private node::Observer, private session::Watches::Sink {
     std::unique_ptr<snapshots::PeerSnapshots> snapshots;
     std::unique_ptr<node::Transport> transport;
     std::unique_ptr<node::GroupLog> log;
-    node::RoomHistory& own_room;  // of the shard; outlives the group
     KeyFinder keys = {};  // of the state machine
-    std::shared_ptr<SharedRoom> room = {};  // of the host, like the next three
-    std::shared_ptr<HostMemory> memory = {};
-    bool serves_only_peers = false;
-    std::string host_name = {};
   };
 
   struct Callbacks {
-    const LogSink& log_sink;                   // outlives the group
-    Watcher* watcher = nullptr;                // may be null
-    std::function<void()> removed;             // this member was removed from the group
+    std::function<void()> removed;              // this member was removed from the group
     std::function<void(const Error&)> stopped;  // the log or the state machine of this member has failed
-    std::function<void(WatchTold)> watch_told;
-    std::function<void(const MemberEvent&)> tell;  // all but failures
     std::function<void()> view_may_differ;
-    roles::RoleReader::Report roles_read;          // null: this is not the group `_roles`
-    std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read;  // see MachineRules::Member::tell_admins
-    monitoring::Measurements& measurements;  // of the shard; outlives the group, like the next one
-    monitoring::SlowRequests& slow_requests;
   };
 
-  Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, node::Worker& worker,
-        const node::Node::Options& options, raft::Recovered recovered, Callbacks callbacks,
-        std::size_t watch_history_bytes);
+  Group(ShardContext& shard, directories::CatalogueEntry entry, Parts parts, const node::Node::Options& options,
+        raft::Recovered recovered, Callbacks callbacks);
   ~Group() override;
   Group(const Group&) = delete;
   Group& operator=(const Group&) = delete;
@@ -147,8 +112,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
   // Adds the changes of the leader in the last minutes.
   void add_recent_changes(net::PeerStatus& status, Instant now) const;
   // See net::GetStatus::doomed.
-  void note_doomed(raft::NodeId member);
-  [[nodiscard]] bool counts_on_doomed(const raft::Membership& wanted) const;
+  void note_deletion(raft::NodeId member);
+  [[nodiscard]] bool counts_on_deleted(const raft::Membership& wanted) const;
   // Why this member cannot do its part; empty: it can.
   [[nodiscard]] std::string problem() const;
   // How the data of this member and of the leader differ, and what to do. Empty: no difference is known.
@@ -163,8 +128,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   [[nodiscard]] bool is_known_sender(Sender sender) const;
   void add_known_sender(Sender sender);
   void count_received(raft::NodeId from, std::size_t bytes);
-  // `links`: of the shard.
-  [[nodiscard]] monitoring::MemberLoad load(const std::vector<net::LinkStatus>& links) const;
+  [[nodiscard]] monitoring::MemberLoad load() const;
 
  private:
   void on_event(const raft::Event& event) override;
@@ -181,7 +145,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void on_installed(const raft::SnapshotMeta& snapshot) override;
   void on_snapshot_failed(const Error& why, Duration again) override;
   void on_leader_changed() override;
-  void on_removed() override;
+  void on_removed() override { callbacks_.removed(); }
   void on_stopped(const Error& why) override;
   void on_changed(session::WatchId watch, const session::Changed& changed, bool is_last) override;
   void on_progress(session::WatchId watch, raft::Index index) override;
@@ -190,6 +154,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
                  node::Reply reply, Watched answer);
   void add_watch(session::WatchId watch, session::Wanted wanted, node::Reply reply, Watched answer);
 
+  void tell_watch(const WatchTold& told) const { shard_.events.tell_watch(shard_.number, told); }
   void begin_leadership(raft::Term applied);
   void end_leadership();
   void tell_program_version();
@@ -201,20 +166,14 @@ class Group final : private node::Observer, private session::Watches::Sink {
 
   [[nodiscard]] const std::string& current_peer() const;
 
+  ShardContext& shard_;
   directories::CatalogueEntry entry_;  // with the current address of the member
-  const LogSink& log_sink_;
   std::string snapshot_fault_;    // why the state machine has refused the last snapshot
   Code failure_told_ = Code::ok;  // why a snapshot could not be saved
   Instant failure_quiet_until_;
-  Watcher* const watcher_;
-  const std::function<void()> removed_;
-  const std::function<void(const Error&)> told_stopped_;
-  const std::function<void(WatchTold)> watch_told_;
-  const std::function<void(const MemberEvent&)> tell_;
-  const std::function<void()> view_may_differ_;
-  monitoring::Measurements& measurements_;
-  monitoring::SlowRequests& slow_requests_;
-  node::Loop& loop_;
+  Watcher* const watcher_ = shard_.host.watcher;
+  const Callbacks callbacks_;
+  node::Loop& loop_ = shard_.loop;
   monitoring::LeaderHistory history_;
   std::array<Sender, 4> senders_{};  // newest first
   std::vector<std::pair<raft::NodeId, std::uint64_t>> received_;  // bytes, by member
@@ -229,13 +188,13 @@ class Group final : private node::Observer, private session::Watches::Sink {
   session::StateComparison comparison_;
   const std::unique_ptr<MachineRules> rules_;
   const std::unique_ptr<MemberMemory> memory_ =
-      parts_.memory == nullptr
-          ? nullptr
-          : std::make_unique<MemberMemory>(parts_.memory, loop_, node_, *parts_.machine, rules_->usage(), watches_);
+      shard_.options.memory == nullptr ? nullptr
+                                       : std::make_unique<MemberMemory>(shard_.options.memory, loop_, node_,
+                                                                        *parts_.machine, rules_->usage(), watches_);
   std::unique_ptr<roles::RoleReader> role_reader_;  // null: this is not the group `_roles`
   std::unique_ptr<RemovalProbe> probe_;             // null: the node has not stopped
   raft::Index asked_to_free_;
-  std::map<raft::NodeId, Instant> doomed_;  // until then
+  std::map<raft::NodeId, Instant> to_delete_;  // until then
   bool leads_ = false;
   Instant leads_since_;
   std::optional<raft::Term> told_term_;  // the program knows that this member leads in it

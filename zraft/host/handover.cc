@@ -22,34 +22,44 @@ std::optional<raft::NodeId> successor_in(Group& group) {
   return std::ranges::all_of(core.membership().voters, is_reached) ? std::nullopt : core.successor(is_reached);
 }
 
-}  // namespace
+struct Handover {
+  ShardContext& shard;
+  MemberTable& members;
+  Instant deadline;
+  node::Task done;
+  std::set<directories::PeerKey> left = {};  // neither handed over nor given up
+};
 
-void Handover::start(const std::vector<directories::PeerKey>& led) {
-  for (const directories::PeerKey& key : led) {
-    Group* const group = find_(key);
-    if (group == nullptr || group->node().core().membership().voters.size() < 2) continue;
-    left_.insert(key);
-    const auto target = successor_in(*group);
-    group->node().transfer(target, deadline_, [this, key, life = lifetime_.watch()](const node::Reply& reply) {
-      if (!life.is_over() && reply.error.code != Code::ok) given_up_.insert(key);
-    });
-  }
-  timer_ = loop_.wake_at(loop_.now(), [this] { look(); });
-}
-
-// True when there is nothing left to do: the transfer failed, or another member leads, and this one can redirect its
-// clients and has answered all their requests.
-bool Handover::is_over(directories::PeerKey key) const {
-  const Group* const group = find_(key);
-  if (group == nullptr || group->node().stopped() || given_up_.contains(key)) return true;
+// True when there is nothing left to do: another member leads, and this one can redirect its clients and has answered
+// all their requests.
+bool is_handed_over(const Group* group) {
+  if (group == nullptr || group->node().stopped()) return true;
   const raft::Core& core = group->node().core();
   return !core.is_leader() && core.leader() && !group->node().has_accepted();
 }
 
-void Handover::look() {
-  std::erase_if(left_, [this](directories::PeerKey key) { return is_over(key); });
-  if (left_.empty() || deadline_ <= loop_.now()) return std::exchange(done_, nullptr)();
-  timer_ = loop_.wake_at(loop_.now() + check_interval, [this] { look(); });
+void check_after(Duration pause, const std::shared_ptr<Handover>& handover) {
+  const auto check = [handover] {
+    std::erase_if(handover->left,
+                  [&](directories::PeerKey key) { return is_handed_over(handover->members.running(key)); });
+    const bool is_over = handover->left.empty() || handover->deadline <= handover->shard.loop.now();
+    is_over ? handover->done() : check_after(check_interval, handover);
+  };
+  handover->shard.loop.wake_at(handover->shard.loop.now() + pause, while_alive(handover->shard.lifetime, check));
+}
+
+}  // namespace
+
+void hand_over_all(ShardContext& shard, MemberTable& members, Instant deadline, node::Task done) {
+  const auto handover = std::make_shared<Handover>(Handover{shard, members, deadline, std::move(done)});
+  for (const auto& [key, group] : members.running()) {
+    if (!group->node().core().is_leader() || group->node().core().membership().voters.size() < 2) continue;
+    handover->left.insert(key);
+    group->node().transfer(successor_in(*group), deadline, [handover, key = key](const node::Reply& reply) {
+      if (reply.error.code != Code::ok) handover->left.erase(key);
+    });
+  }
+  check_after({}, handover);
 }
 
 }  // namespace zraft::host

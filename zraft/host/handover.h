@@ -5,44 +5,11 @@
 // member can take over, or if the transfer does not finish in time.
 #pragma once
 
-#include <functional>
-#include <set>
-#include <vector>
-
-#include "zraft/base/move_only_function.h"
-#include "zraft/host/group.h"
-#include "zraft/host/options.h"
-#include "zraft/node/loop.h"
+#include "zraft/host/members/member_table.h"
 
 namespace zraft::host {
 
-class Handover {
- public:
-  using Find = std::function<Group*(directories::PeerKey)>;  // null: the peer is gone
-  using Done = MoveOnlyFunction<void()>;
-
-  // `done` is called once, after start() returns and at the latest at the deadline. It may destroy this object.
-  Handover(node::Loop& loop, Find find, Instant deadline, Done done)
-      : loop_(loop), find_(std::move(find)), deadline_(deadline), done_(std::move(done)) {}
-  ~Handover() { loop_.cancel(timer_); }
-  Handover(const Handover&) = delete;
-  Handover& operator=(const Handover&) = delete;
-
-  // `led`: the members that are leaders.
-  void start(const std::vector<directories::PeerKey>& led);
-
- private:
-  [[nodiscard]] bool is_over(directories::PeerKey key) const;
-  void look();
-
-  node::Loop& loop_;
-  const Find find_;
-  const Instant deadline_;
-  Done done_;
-  std::set<directories::PeerKey> left_;      // not handed over yet
-  std::set<directories::PeerKey> given_up_;  // no other member can take over
-  node::TimerId timer_;
-  node::Lifetime lifetime_;
-};
+// Calls `done` in a later task, at the latest at the deadline, unless the shard ends first.
+void hand_over_all(ShardContext& shard, MemberTable& members, Instant deadline, node::Task done);
 
 }  // namespace zraft::host

@@ -11,13 +11,21 @@
 
 #include "zraft/base/log_sink.h"
 #include "zraft/base/random.h"
-#include "zraft/host/group.h"
+#include "zraft/host/group_view.h"
 #include "zraft/host/options.h"
+#include "zraft/net/wire.h"
 #include "zraft/node/network.h"
 #include "zraft/node/worker.h"
 #include "zraft/storage/file.h"
 
+namespace zraft::client {
+class AsyncClient;
+}
+
 namespace zraft::host {
+
+class Watcher;
+struct SharedRoom;
 
 struct ShardSeams {
   node::Loop& loop;
@@ -51,6 +59,25 @@ struct HostContext {
 };
 
 using Answer = MoveOnlyFunction<void(net::Reply)>;
+
+// Those who take this host for a member of their cluster.
+struct Callers {
+  std::vector<std::string> hosts = {};  // the addresses of those that are connected
+  std::string etcd = {};                // from where a member of etcd has connected just now; empty: none has
+};
+
+// What a part of a host may ask of the host as a whole, on the host's loop.
+class HostServices {
+ public:
+  virtual ~HostServices() = default;
+  // Serves one request from the network or from this process. The caller sets the id of the reply.
+  // Watches need a connection.
+  virtual void serve(net::Request&& request, Answer answer) = 0;
+  [[nodiscard]] virtual std::string address() const = 0;  // on which the host listens, with the actual port
+  [[nodiscard]] virtual net::Hello hello() const = 0;
+  [[nodiscard]] virtual Callers callers() const = 0;
+  [[nodiscard]] virtual std::unique_ptr<client::AsyncClient> new_client() = 0;  // for requests to other hosts
+};
 
 // A reply without a body. Code::ok means success.
 [[nodiscard]] inline net::Reply reply_of(Error error) { return {.error = std::move(error)}; }

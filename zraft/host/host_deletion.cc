@@ -10,7 +10,6 @@
 #include "zraft/client/copy_gate.h"
 #include "zraft/host/forming/formations.h"
 #include "zraft/host/host.h"
-#include "zraft/host/role_keeper.h"
 #include "zraft/net/peer_name.h"
 
 namespace zraft::host {
@@ -19,12 +18,6 @@ namespace {
 const Error needs_root{Code::denied,
                        "this member does not run, and has last known no such user with the role root; use the "
                        "certificate of root"};
-
-// True if the member was removed, or is damaged.
-bool is_at_rest(Shard& shard, const net::DestroyPeer& body) {
-  const MemberRow* const member = shard.members().find({body.group_id, body.self});
-  return member != nullptr && member->is<members::Removed, members::Damaged>();
-}
 
 }  // namespace
 
@@ -49,29 +42,30 @@ void Host::destroy(net::Request request, Answer answer) {
       answer(std::move(reply));
     };
     formations_->on(body, [this, body, request = std::move(request), told = std::move(told)](Result<> saved) mutable {
-      saved ? serve_change(shard_of(body.group_id), body.group, std::move(request), std::move(told))
-            : told(reply_of(saved));
+      saved ? shards_.serve(body.group, std::move(request), std::move(told)) : told(reply_of(saved));
       formations_->release(body.group);
     });
   };
   if (request.outsider != nullptr || request.is_of_outsider) {
     // Only the shard knows the client's rights. It checks them for a request whose condition never holds.
     std::get<net::DestroyPeer>(request.body).only_at = raft::Index{UINT64_MAX};
-    const std::size_t number = shard_of(body.group_id);
-    Answer told = to_here(number, [go_on = std::move(go_on)](const net::Reply& reply) mutable {
+    const std::size_t number = shards_.shard_of(body.group_id);
+    Answer told = shards_.answer_at_host(number, [go_on = std::move(go_on)](const net::Reply& reply) mutable {
       go_on(reply.error.code == Code::conflict ? Result<>() : std::unexpected(reply.error));
     });
-    const bool was_root = role_keeper_->was_root(body.group_id, request.outsider.get());
-    return at(number, [was_root, body, request = std::move(request), told = std::move(told)](Shard& shard) mutable {
-      if (!was_root && is_at_rest(shard, body)) return told(reply_of(needs_root));
-      shard.serve(std::move(request), std::move(told));
-    });
+    const bool was_root = access_->keeper().was_root(body.group_id, request.outsider.get());
+    auto check = [was_root, body, request = std::move(request), told = std::move(told)](Shard& shard) mutable {
+      const MemberRow* const member = shard.members().find({body.group_id, body.self});
+      const bool is_at_rest = member != nullptr && member->is<members::Removed, members::Damaged>();
+      is_at_rest && !was_root ? told(reply_of(needs_root)) : shard.serve(std::move(request), std::move(told));
+    };
+    return shards_.at(number, std::move(check));
   }
   body.is_checked ? check_deletion(body, request.timeout_ms, std::move(go_on)) : go_on({});
 }
 
 void Host::mark_as_being_destroyed(directories::PeerKey key, bool is_marked) {
-  at(shard_of(key.first), [key, is_marked](Shard& shard) {
+  shards_.at(shards_.shard_of(key.first), [key, is_marked](Shard& shard) {
     if (MemberRow* const member = shard.members().find(key)) member->is_being_destroyed = is_marked;
   });
 }
@@ -87,21 +81,15 @@ void Host::check_deletion(const net::DestroyPeer& body, std::uint32_t timeout_ms
     if (!may) mark_as_being_destroyed(key, false);
     (*judged)(may);
   };
-  const auto with_copy = [this, group = body.group, key, end](raft::NodeId doomed, const auto& use) {
-    serve({.body = net::GetStatus{group, doomed}}, [life = lifetime_.watch(), key, end, use](net::Reply reply) {
-      if (life.is_over()) return;
-      auto* const status = std::get_if<net::Status>(&reply.body);
-      if (reply.error.code != Code::ok && reply.error.code != Code::not_found) return end(std::unexpected(reply.error));
-      const Statuses own = status == nullptr ? Statuses() : std::move(status->peers);
-      const auto copy = std::ranges::find(own, key, [](const auto& row) { return std::pair(row.group_id, row.self); });
-      copy == own.end() ? end({}) : use(*copy);
-    });
+  const auto read_copy = [key](Shard& shard) -> std::optional<net::PeerStatus> {
+    const MemberRow* const member = shard.members().find(key);
+    if (member == nullptr || member->is<members::Creating, members::Ending>()) return std::nullopt;
+    net::PeerStatus copy = shard.status_of(*member);
+    if (member->kept) copy.membership = member->kept->membership;
+    return copy;
   };
-  const auto ask = [this, timeout_ms, end](const net::PeerStatus& copy) { ask_about(copy, timeout_ms, end); };
-  // A removed member shows its membership only to this second request.
-  with_copy({}, [with_copy, ask](const net::PeerStatus& copy) {
-    copy.is(net::MemberRole::removed) ? with_copy(copy.self, ask) : ask(copy);
-  });
+  shards_.ask(shards_.shard_of(key.first), read_copy,
+              [this, timeout_ms, end](const auto& copy) { copy ? ask_about(*copy, timeout_ms, end) : end({}); });
 }
 
 // If the copy may go, the others are asked again, and told of it. So either their answers show a change of the members,
@@ -115,11 +103,9 @@ void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
   }
   // A member that cannot run shows no membership, but the others connect to its node.
   for (std::string& caller : callers().hosts) addresses.insert(std::move(caller));
-  if (checker_ == nullptr) {
-    checker_ = std::make_unique<client::AsyncClient>(loop(), seams_.front().network, client_settings(), random_.fork());
-  }
-  Duration patience = checker_->attempt_timeout();
-  if (timeout_ms != 0) patience = std::min(patience, Duration::milliseconds(timeout_ms) / 2);
+  if (checker_ == nullptr) checker_ = new_client();
+  Duration timeout = checker_->attempt_timeout();
+  if (timeout_ms != 0) timeout = std::min(timeout, Duration::milliseconds(timeout_ms) / 2);
   const auto judge = [copy](Survey survey, const std::set<std::string>& silent) {
     survey.others.push_back(copy);
     net::PeerStatus& own = survey.others.back();
@@ -127,7 +113,7 @@ void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
     if (own.is(net::MemberRole::removed) && silent.empty()) own.membership = {};
     return client::check_deletion(own, survey.others);
   };
-  const auto announce = [this, copy, addresses, patience, judge, then](Survey survey, const auto& silent) {
+  const auto announce = [this, copy, addresses, timeout, judge, then](Survey survey, const auto& silent) {
     const Result<> may = judge(std::move(survey), silent);
     if (!may || copy.is(net::MemberRole::removed)) return then(may);
     std::set<std::string> answering;
@@ -136,9 +122,9 @@ void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
     survey_nodes(
         loop(), *checker_, {copy.group, copy.self}, answering,
         [judge, then](Survey again, const auto& late) { then(judge(std::move(again), late)); }, options_.cluster,
-        patience);
+        timeout);
   };
-  survey_nodes(loop(), *checker_, {copy.group}, addresses, announce, options_.cluster, patience);
+  survey_nodes(loop(), *checker_, {copy.group}, addresses, announce, options_.cluster, timeout);
 }
 
 }  // namespace zraft::host

@@ -35,7 +35,7 @@ class MachineRules {
     node::LargeState* state = nullptr;  // of the state machine
     std::string host_name;
     std::shared_ptr<SharedRoom> room;  // null: no limit
-    node::RoomHistory& own_room;
+    node::RoomHistory& own_room;       // follows the totals of `room`
     std::function<void(LogLevel, const std::string&)> say;
     std::function<void(std::vector<Bytes>)> tell_admins;  // the clients who may do everything with this group
     std::function<void()> status_may_differ;

@@ -10,7 +10,6 @@
 #include "zraft/directories/lease_file.h"
 #include "zraft/directories/log_check.h"
 #include "zraft/directories/member_files.h"
-#include "zraft/host/members/member_loading.h"
 
 namespace zraft::host {
 namespace {
@@ -34,17 +33,11 @@ bool may_share_space(storage::Files& one, storage::Files& other) {
 Shard::Shard(const HostContext& host, std::size_t number, Random random, ShardEvents events,
              directories::Claimed claimed)
     : context_{.host = host,
-               .seams = host.seams[number],
+               .number = number,
                .events = std::move(events),
                .random = random,
                .directory_id = claimed.id},
       members_(context_, std::move(claimed.catalogue)) {}
-
-Shard::~Shard() {
-  loop_.cancel(beat_timer_);
-  loop_.cancel(wake_timer_);
-  members_.close();
-}
 
 Result<std::unique_ptr<Shard>> Shard::open(const HostContext& host, std::size_t number, Random random,
                                            ShardEvents events) {
@@ -163,16 +156,6 @@ void Shard::on_failed(const Error& why) {
     }
   }));
   context_.events.failed(why);
-}
-
-void Shard::hand_over(Instant deadline, Handover::Done done) {
-  std::vector<directories::PeerKey> led;
-  for (const auto& [key, peer] : peers()) {
-    if (peer->node().core().is_leader()) led.push_back(key);
-  }
-  const auto member = [this](directories::PeerKey key) { return members_.running(key); };
-  handover_ = std::make_unique<Handover>(loop_, member, deadline, std::move(done));
-  handover_->start(led);
 }
 
 // A busy member does this itself. A quiet one gets no turn in which it could.

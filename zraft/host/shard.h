@@ -29,7 +29,7 @@ class Shard {
   // shard, and has its seams at `number`.
   static Result<std::unique_ptr<Shard>> open(const HostContext& host, std::size_t number, Random random,
                                              ShardEvents events);
-  ~Shard();
+  ~Shard() { members_.close(); }
 
   // Reads the log on a worker and starts all members of the catalogue. Until `loaded` is called, requests get the
   // answer `loading`. If the log is corrupt, `loaded` gets the error, and nothing on disk is changed. `hello`: how this
@@ -43,8 +43,6 @@ class Shard {
   void read_barrier(const std::string& group, Duration timeout, Answer answer);
   // Proposes a command without a session, if the member here leads in the term of the binding. Errors: not_leader.
   void propose_in_term(const std::string& group, Bytes command, node::Binding binding, Duration timeout, Answer answer);
-  // Serves a ChangeMembers, unless it would add one of `without_roles` to the group.
-  void change_members(net::Request request, const std::vector<raft::Member>& without_roles, Answer answer);
   // Cancels a watch. Events that were sent before may still arrive.
   void unwatch(const std::string& group, session::WatchId watch);
   // `link`: the connection of the message. `sender`: the host that sent it, with its name, its address, and the address
@@ -61,26 +59,22 @@ class Shard {
   // Opens a snapshot for sending. Calls `found` on this loop.
   void open_snapshot(const net::FetchSnapshot& asked, const node::Principal* caller,  // see net::Request::outsider
                      snapshots::SnapshotSender::Found found);
-  void heard_beat(const net::Beat& beat);
-  // Another host has connected to this host from `address`.
-  void heard_at(const Sender& sender);
-  // Hands the leadership of all groups to other members; see handover.h. Call it only once.
-  void hand_over(Instant deadline, Handover::Done done);
+  // Hands the leadership of all groups to other members; see handover.h.
+  void hand_over(Instant deadline, node::Task done) { hand_over_all(context_, members_, deadline, std::move(done)); }
 
   [[nodiscard]] MemberTable& members() { return members_; }
   [[nodiscard]] const MemberTable& members() const { return members_; }
   [[nodiscard]] bool has(const std::string& group) const { return !members_.ids_of(group).empty(); }
   [[nodiscard]] const directories::Catalogue& catalogue() const { return members_.catalogue(); }
   [[nodiscard]] const MemberTable::Running& peers() const { return members_.running(); }
+  [[nodiscard]] net::PeerStatus status_of(const MemberRow& member);
   // Returns what to tell a member of `former`, if a member here belongs to a group that continues it (raft/lineage.h).
   [[nodiscard]] std::optional<std::string> notice_for(raft::GroupId former) const;
-  // Of the state machine of this group. Empty: no member of it runs here.
-  [[nodiscard]] std::optional<KeyFinder> keys_of(const std::string& group);
-  [[nodiscard]] std::optional<monitoring::MemberLoad> load_of(const std::string& group);  // the same
   // The size of the entries of all members, whether they run or not.
   [[nodiscard]] std::size_t entry_bytes() const;
   // May be read on any thread.
   [[nodiscard]] const monitoring::Measurements& measurements() const { return context_.measurements; }
+  [[nodiscard]] net::PeerMesh* mesh() const { return context_.mesh.get(); }  // null: the log is not read yet
   [[nodiscard]] node::Loop& loop() const { return loop_; }
   [[nodiscard]] node::Lifetime::Watch watch() const { return context_.lifetime.watch(); }
 
@@ -97,6 +91,7 @@ class Shard {
   // --- shard_messages.cc ---
   void beat();
   void wake_some();
+  void after(Duration pause, node::Task task);
   void turn_away(const net::PeerFrame& frame, std::uint64_t link, std::string why = {});
   [[nodiscard]] bool is_of_its_host(const raft::Member* from, const net::PeerFrame& frame, std::uint64_t link,
                                     const Sender& sender);
@@ -135,7 +130,6 @@ class Shard {
   [[nodiscard]] node::Done reply_later(const Group& group, Answer answer);
   [[nodiscard]] Error not_here(const std::string& group);
   [[nodiscard]] net::Reply refusal(const std::string& group);
-  [[nodiscard]] net::PeerStatus status_of(const MemberRow& member);
   [[nodiscard]] std::string next_of_left(const std::string& group);
   // The latest version that the host of this member supports. Empty: this host is not connected to it.
   [[nodiscard]] std::optional<raft::Version> version_of(const Group& group, const raft::Member& member) const;
@@ -148,11 +142,9 @@ class Shard {
   Creations creations_{context_, members_};
   LogReclaimer reclaimer_{context_, members_};
   bool is_loading_ = true;
-  node::TimerId beat_timer_;
   // Members whose leader or followers were lost or came back. In the same order on all hosts.
   std::set<directories::PeerKey> to_wake_;
-  node::TimerId wake_timer_;
-  std::unique_ptr<Handover> handover_;  // null: this host is not about to stop
+  bool is_waking_ = false;
   // When the sender was last told that its messages are not accepted, by group, sender and receiver.
   std::map<std::tuple<raft::GroupId, raft::NodeId, raft::NodeId>, Instant> turned_away_;
 };

@@ -7,17 +7,36 @@
 #include <algorithm>
 #include <memory>
 
+#include "zraft/directories/catalogue.h"
 #include "zraft/host/host_context.h"
+#include "zraft/monitoring/measurements.h"
+#include "zraft/monitoring/slow_requests.h"
+#include "zraft/net/peer_mesh.h"
+#include "zraft/node/room_history.h"
+#include "zraft/roles/role_reader.h"
+#include "zraft/session/watches.h"
+#include "zraft/snapshots/peer_snapshots.h"
 #include "zraft/storage/wal.h"
 
 namespace zraft::host {
+
+// An event of a watch. Like net::WatchEvent, but all watches share one copy of the changes.
+struct WatchTold {
+  session::WatchId watch;
+  net::WatchEvent::What what = net::WatchEvent::What::changed;
+  bool is_last = false;
+  raft::Index index;
+  std::shared_ptr<const std::vector<node::Change>> changes;  // null: none
+  Error error;
+};
 
 // What a shard tells its host.
 struct ShardEvents {
   std::function<void(const Error&)> failed;  // the disk has failed; called once
   // Tells the sender on this connection that no member here accepts its message.
   std::function<void(std::uint64_t link, net::TurnedAway)> turn_away;
-  std::function<void(WatchTold)> tell_watch;  // sends an event to the connection that set the watch
+  // Sends an event to the connection that set the watch. `shard`: the number of the caller.
+  std::function<void(std::size_t shard, const WatchTold&)> tell_watch;
   // What the member of `_roles` on this shard knows. Unknown without hosts: it has stopped. Off: it was deleted.
   std::function<void(roles::KnownRoles)> roles_read;
   std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read;
@@ -26,10 +45,11 @@ struct ShardEvents {
 
 struct ShardContext {
   const HostContext& host;
-  const ShardSeams& seams;
+  const std::size_t number = 0;
   const ShardEvents events;
   Random random;
   const std::uint64_t directory_id = 0;  // the same for data, log and snapshots
+  const ShardSeams& seams = host.seams[number];
   const Options& options = host.options;
   node::Loop& loop = seams.loop;
   snapshots::RateLimiter scrub_rate{loop, std::max<std::uint64_t>(options.scrub_rate / host.seams.size(), 1)};

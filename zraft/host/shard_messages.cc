@@ -36,40 +36,29 @@ void Shard::beat() {
   const auto room = context_.host.room == nullptr ? std::nullopt : std::optional(context_.host.room->now());
   if (room) context_.own_room.note(room->total, 0, loop_.now());
   for (const directories::PeerKey& key : context_.mesh->beat(room)) to_wake_.insert(key);
-  if (wake_timer_ == node::TimerId{}) wake_some();
+  if (!is_waking_) wake_some();
   relieve_memory();
-  beat_timer_ = loop_.wake_at(loop_.now() + options_.election_timeout / beats_per_timeout, [this] { beat(); });
+  after(options_.election_timeout / beats_per_timeout, [this] { beat(); });
 }
 
 // Wakes the waiting members in batches. Woken groups send heartbeats and may elect a leader; thousands at once would
 // delay each other's heartbeats and cause more elections. A late timer means that the loop is busy, so the next batch
 // waits for a multiple of that delay.
 void Shard::wake_some() {
-  wake_timer_ = {};
   for (std::size_t n = 0; n < woken_at_once && !to_wake_.empty(); ++n) {
     const auto key = to_wake_.extract(to_wake_.begin()).value();
     if (Group* const member = members_.running(key)) member->node().wake();
   }
-  if (to_wake_.empty()) return;
-  wake_timer_ = loop_.wake_at(loop_.now() + wake_pause, [this, due = loop_.now() + wake_pause] {
+  is_waking_ = !to_wake_.empty();
+  if (!is_waking_) return;
+  after(wake_pause, [this, due = loop_.now() + wake_pause] {
     const Duration late = loop_.now() - due;
-    if (late <= wake_pause) return wake_some();
-    wake_timer_ = loop_.wake_at(loop_.now() + late * rest_after_late, [this] { wake_some(); });
+    late <= wake_pause ? wake_some() : after(late * rest_after_late, [this] { wake_some(); });
   });
 }
 
-std::optional<monitoring::MemberLoad> Shard::load_of(const std::string& group) {
-  const Group* const found = members_.running(group);
-  if (found == nullptr) return std::nullopt;
-  return found->load(context_.mesh->links());
-}
-
-void Shard::heard_at(const Sender& sender) {
-  if (context_.mesh != nullptr) context_.mesh->heard_at(sender.address, sender.name);
-}
-
-void Shard::heard_beat(const net::Beat& beat) {
-  if (context_.mesh != nullptr) context_.mesh->heard_beat(beat);
+void Shard::after(Duration pause, node::Task task) {
+  loop_.wake_at(loop_.now() + pause, while_alive(context_.lifetime, std::move(task)));
 }
 
 void Shard::receive(net::PeerFrame frame, std::uint64_t link, const Sender& sender) {

@@ -190,11 +190,6 @@ Group* Shard::member_for(const net::RequestBody& request) {
   return group != nullptr ? group : members_.running(roles::group_of(request));
 }
 
-std::optional<KeyFinder> Shard::keys_of(const std::string& group) {
-  const Group* found = members_.running(group);
-  return found == nullptr ? std::nullopt : std::optional(found->keys());
-}
-
 Error Shard::not_here(const std::string& group) {
   if (const auto listed = members_.listed(group); !listed.empty() && !group.empty()) {
     const MemberRow& member = *listed.front();
@@ -289,19 +284,6 @@ void Shard::on(Group& group, net::QueryChanges&& body, Instant deadline, Answer 
   group.query_changes(body.after, std::move(body.data), deadline, reply_later(group, std::move(answer)));
 }
 
-// The group may keep members whose hosts do not know the roles, for example a lost one that is about to be replaced.
-void Shard::change_members(net::Request request, const std::vector<raft::Member>& without_roles, Answer answer) {
-  Group* group = members_.running(roles::group_of(request.body));
-  const auto is_new = [group](const raft::Member& member) {
-    return group->node().core().is_leader() && group->node().core().membership().find(member.id) == nullptr;
-  };
-  if (group != nullptr) {
-    const auto found = std::ranges::find_if(without_roles, is_new);
-    if (found != without_roles.end()) return answer(reply_of(roles::has_no_roles(*found)));
-  }
-  serve(std::move(request), std::move(answer));
-}
-
 void Shard::on(Group& group, net::ChangeMembers&& body, Instant deadline, Answer answer) {
   if (Result<> good = body.wanted.valid(); !good) return answer(reply_of(good.error()));
   // The version of a new leader's state machine may still be behind its log.
@@ -328,7 +310,7 @@ void Shard::on(Group& group, net::ChangeMembers&& body, Instant deadline, Answer
                                                    ", which " + member.peer +
                                                    " does not support; first upgrade zraft on its node"}));
   }
-  if (group.counts_on_doomed(body.wanted)) {
+  if (group.counts_on_deleted(body.wanted)) {
     return answer(reply_of({Code::not_stable, "a voter that the group would need is being destroyed"}));
   }
   group.node().reconfigure({{}, body.expected, std::move(body.wanted), body.lost, body.founded_in}, deadline,
@@ -354,10 +336,9 @@ void Shard::on(net::SaveSnapshot&& body, Instant, Answer answer) {
   }
   const Group* group = members_.running(body.group);
   if (group == nullptr || !lacks_state(*group)) return save_snapshot(body.group, body.tidies, std::move(answer));
-  loop_.wake_at(loop_.now() + options_.election_timeout * 4,
-                [this, life = watch(), body, answer = std::move(answer)]() mutable {
-                  if (!life.is_over()) save_snapshot(body.group, body.tidies, std::move(answer));
-                });
+  after(options_.election_timeout * 4, [this, body, answer = std::move(answer)]() mutable {
+    save_snapshot(body.group, body.tidies, std::move(answer));
+  });
 }
 
 void Shard::save_snapshot(const std::string& name, bool tidies, Answer answer) {
@@ -475,7 +456,7 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
   std::size_t changes = 0;
   for (const MemberRow* const member : members_.listed(body.group)) {
     Group* const group = member->group.get();
-    if (group != nullptr && body.doomed != raft::NodeId{}) group->note_doomed(body.doomed);
+    if (group != nullptr && body.doomed != raft::NodeId{}) group->note_deletion(body.doomed);
     net::PeerStatus& row = status.peers.emplace_back(status_of(*member));
     row.log_syncs = syncs.count();
     row.log_sync_us = static_cast<std::uint64_t>(syncs.sum.to_microseconds());

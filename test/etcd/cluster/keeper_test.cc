@@ -266,7 +266,7 @@ TEST(ClusterKeeper, EmptyNodesFoundNothingWhileTheLastMemberStillRunsEtcd) {
   cluster.start(0);
   cluster.start(1);
   for (int round = 0; round < 10; ++round) {
-    for (const std::size_t n : {0U, 1U}) cluster.nodes[n].host->host().on_call_of_etcd("n3:1");
+    for (const std::size_t n : {0U, 1U}) cluster.nodes[n].host->host().links().on_call_of_etcd("n3:1");
     cluster.run_ms(500);
   }
   EXPECT_TRUE(cluster.led.empty());

@@ -58,14 +58,14 @@ bool is_hasty(const Step& step) {
       step);
 }
 
-Wish wish_of(const net::EnsureGroup& body, const Host& host) {
+Wish wish_of(const net::EnsureGroup& body, const Options& options, const std::string& address) {
   Wish wish{.group = body.group,
             .backend = body.backend,
-            .node = host.options().name,
-            .address = host.address(),
+            .node = options.name,
+            .address = address,
             .first = body.first,
             .needs_all = !body.founds_with_majority,
-            .version = host.options().version};
+            .version = options.version};
   for (const raft::Member& member : body.first.members) {
     const auto peer = net::parse_peer(member.peer);
     if (peer && peer->name != wish.node) wish.addresses.push_back(peer->address);
@@ -120,26 +120,26 @@ void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetS
   }
 }
 
-Host::Formations::Formations(Host& host, directories::Destroyed destroyed)
-    : host_(host), destroyed_(std::move(destroyed)), saves_(host.seams_.front().worker) {}
+Formations::Formations(const Surroundings& around, directories::Destroyed destroyed)
+    : around_(around), destroyed_(std::move(destroyed)), saves_(host_.seams.front().worker) {}
 
-void Host::Formations::want(Wish wish, Prepare prepare) {
+void Formations::want(Wish wish, Prepare prepare) {
   if (!formations_.contains(wish.group)) begin(std::move(wish))->prepare = std::move(prepare);
 }
 
-void Host::Formations::announce(const Wish& wish) {
-  if (!host_.places_.contains(wish.group) && !destroyed_.find(wish.group)) announced_[wish.group] = candidate_of(wish);
+void Formations::announce(const Wish& wish) {
+  if (!around_.shards.has(wish.group) && !destroyed_.find(wish.group)) announced_[wish.group] = candidate_of(wish);
 }
 
-void Host::Formations::on(const net::EnsureGroup& body, Answer answer) {
-  Wish wish = wish_of(body, host_);
+void Formations::on(const net::EnsureGroup& body, Answer answer) {
+  Wish wish = wish_of(body, host_.options, around_.services.address());
   const std::string own = wish.node + "@" + wish.address;
   Result<> good = body.first.valid();
   for (const raft::Member& member : body.first.members) {
     if (const auto parsed = net::parse_peer(member.peer); !parsed) good = fail(parsed);
   }
-  if (good) good = check_peer({body.group, body.peer.empty() ? own : body.peer, body.backend}, host_.options_);
-  if (good && !body.peer.empty()) good = check_backend(body.backend, host_.backends_, host_.options_);
+  if (good) good = check_peer({body.group, body.peer.empty() ? own : body.peer, body.backend}, host_.options);
+  if (good && !body.peer.empty()) good = check_backend(body.backend, host_.backends, host_.options);
   const auto known = formations_.find(body.group);
   const bool is_new = known == formations_.end();
   if (good && (is_new ? formations_.size() >= count_max : known->second->answers.size() >= answers_max)) {
@@ -162,12 +162,11 @@ void Host::Formations::on(const net::EnsureGroup& body, Answer answer) {
   });
 }
 
-void Host::Formations::on(const net::DestroyPeer& body, MoveOnlyFunction<void(Result<>)> go_on) {
-  const auto place = host_.places_.find(body.group);
+void Formations::on(const net::DestroyPeer& body, MoveOnlyFunction<void(Result<>)> go_on) {
   const auto announced = announced_.find(body.group);
-  const bool has_group = place != host_.places_.end() && place->second.ids.contains(body.group_id);
+  const bool has_group = around_.shards.has(body.group, body.group_id);
   // The group lists a member that this node has lost, or the request names the candidate.
-  const bool is_awaited = place == host_.places_.end() && announced != announced_.end();
+  const bool is_awaited = !around_.shards.has(body.group) && announced != announced_.end();
   if (body.only_at || (!has_group && !is_awaited)) return go_on({});
   const bool is_of_candidate = is_awaited && announced->second.group_id == body.group_id;
   announced_.erase(body.group);
@@ -180,35 +179,53 @@ void Host::Formations::on(const net::DestroyPeer& body, MoveOnlyFunction<void(Re
   if (body.is_remembered)
     member = is_of_candidate ? directories::PeerKey{} : directories::PeerKey{body.group_id, body.self};
   if (member && body.ends_group) member->second = {};
-  saves_.compute<Result<>>([&files = host_.seams_.front().files,
+  saves_.compute<Result<>>([&files = host_.seams.front().files,
                             change = destroyed_.set(body.group, member)] { return std::optional(change.write(files)); },
                            lifetime_.watch(), std::move(go_on));
 }
 
-void Host::Formations::release(const std::string& group) {
+void Formations::add_status(const std::string& group, net::Reply& reply) const {
+  const auto [first, last] =
+      group.empty() ? std::pair(announced_.begin(), announced_.end()) : announced_.equal_range(group);
+  if (first != last && reply.error.code == Code::not_found) {
+    reply = {.id = 0, .error = {}, .leader = {}, .body = net::Status{host_.options.name, ZRAFT_VERSION, {}}};
+  }
+  if (const auto destroyed = destroyed_.find(group); destroyed && reply.error.code == Code::not_found) {
+    const bool is_whole = destroyed->first != raft::GroupId{} && destroyed->second == raft::NodeId{};
+    reply.body = net::Data{is_whole ? "group" : ""};
+  }
+  auto* status = std::get_if<net::Status>(&reply.body);
+  if (status == nullptr || first == last) return;
+  std::set<std::string> with_member;
+  for (const net::PeerStatus& peer : status->peers) with_member.insert(peer.group);
+  for (auto one = first; one != last; ++one) {
+    if (!with_member.contains(one->first)) status->peers.push_back(one->second);
+  }
+}
+
+void Formations::release(const std::string& group) {
   const auto waiting = held_.extract(group);
   for (node::Task& request : waiting.mapped()) request();
 }
 
 // The connections are renewed, because a name may have led to another node at first.
-client::AsyncClient& Host::Formations::current_client() {
+client::AsyncClient& Formations::current_client() {
   if (client_ != nullptr && loop_.now() < client_until_) return *client_;
-  auto fresh = std::make_unique<client::AsyncClient>(loop_, host_.seams_.front().network, host_.client_settings(),
-                                                     host_.random_.fork());
+  auto fresh = around_.services.new_client();
   client_until_ = loop_.now() + fresh->attempt_timeout() * attempts_of_a_client;
   const bool is_idle = former_client_ == nullptr || former_client_->under_way() == 0;
   if (is_idle) former_client_ = std::exchange(client_, std::move(fresh));
   return *client_;
 }
 
-Host::Formations::Shared Host::Formations::begin(Wish wish) {
+Formations::Shared Formations::begin(Wish wish) {
   const Shared formation = std::make_shared<Formation>(Formation{.wish = std::move(wish), .step_since = loop_.now()});
   formations_.emplace(formation->wish.group, formation);
   loop_.post(while_formed(formation, [this](const Shared& it) { look(it); }));
   return formation;
 }
 
-void Host::Formations::end(const Shared& formation, const Error& how) {
+void Formations::end(const Shared& formation, const Error& how) {
   announced_.erase(formation->wish.group);
   formations_.erase(formation->wish.group);
   for (Answer& answer : std::exchange(formation->answers, {})) answer(reply_of(how));
@@ -219,23 +236,23 @@ void Host::Formations::end(const Shared& formation, const Error& how) {
   });
 }
 
-void Host::Formations::look(const Shared& formation) {
+void Formations::look(const Shared& formation) {
   if (formation->until && *formation->until < loop_.now()) return end(formation, {Code::timeout, formation->step});
-  if (host_.is_loading()) return look_later(formation, host_.still_loading().error);
-  host_.serve({.body = net::GetStatus{formation->wish.group}},
-              while_formed(formation, [this](const Shared& it, net::Reply reply) {
-                auto* const status = std::get_if<net::Status>(&reply.body);
-                Statuses own = status == nullptr ? Statuses() : std::move(status->peers);
-                std::erase_if(own, is_candidate);
-                // The node still lists a removed member, possibly beside a newer member of the same group.
-                const auto best = std::ranges::max_element(
-                    own, {}, [](const net::PeerStatus& row) { return !row.is(net::MemberRole::removed); });
-                ask_others(it, best == own.end() ? std::nullopt : std::optional(std::move(*best)));
-              }));
+  if (around_.shards.is_loading()) return look_later(formation, around_.shards.still_loading().error);
+  around_.services.serve({.body = net::GetStatus{formation->wish.group}},
+                         while_formed(formation, [this](const Shared& it, net::Reply reply) {
+                           auto* const status = std::get_if<net::Status>(&reply.body);
+                           Statuses own = status == nullptr ? Statuses() : std::move(status->peers);
+                           std::erase_if(own, is_candidate);
+                           // The node still lists a removed member, possibly beside a newer member of the same group.
+                           const auto best = std::ranges::max_element(
+                               own, {}, [](const net::PeerStatus& row) { return !row.is(net::MemberRole::removed); });
+                           ask_others(it, best == own.end() ? std::nullopt : std::optional(std::move(*best)));
+                         }));
 }
 
 // The pause grows while nothing changes.
-void Host::Formations::look_later(const Shared& formation, const Error& news) {
+void Formations::look_later(const Shared& formation, const Error& news) {
   for (Answer& answer : std::exchange(formation->answers, {})) answer(reply_of(news));
   const Duration longest = std::max(announced_.contains(formation->wish.group) ? look_pause : look_pause_for_operator,
                                     look_pause_for_each * std::ssize(formations_));
@@ -243,9 +260,9 @@ void Host::Formations::look_later(const Shared& formation, const Error& news) {
   loop_.wake_at(loop_.now() + pause, while_formed(formation, [this](const Shared& it) { look(it); }));
 }
 
-void Host::Formations::ask_others(const Shared& formation, std::optional<net::PeerStatus> member) {
+void Formations::ask_others(const Shared& formation, std::optional<net::PeerStatus> member) {
   const Wish& wish = formation->wish;
-  const Callers callers = host_.callers();
+  const Callers callers = around_.services.callers();
   std::set<std::string> addresses = std::exchange(formation->learnt, {});
   if (member) {
     addresses.clear();
@@ -263,13 +280,13 @@ void Host::Formations::ask_others(const Shared& formation, std::optional<net::Pe
     if (wish.self != raft::NodeId{}) addresses.insert(wish.address);
     addresses.insert(callers.hosts.begin(), callers.hosts.end());
     addresses.insert(formation->used_at.begin(), formation->used_at.end());
-    for (const std::string& spare : host_.options_.spares) {
+    for (const std::string& spare : host_.options.spares) {
       if (net::name_in(spare) != wish.node) addresses.insert(net::address_in(spare));
     }
   }
   const auto then = [this, member, callers](const Shared& it, Survey survey, const std::set<std::string>& silent) {
     const auto caller = std::ranges::find_first_of(callers.hosts, silent);
-    if (caller != callers.hosts.end() && host_.places_.empty()) survey.silent_caller = *caller;
+    if (caller != callers.hosts.end() && around_.shards.is_empty()) survey.silent_caller = *caller;
     survey.member = member;
     survey.destroyed = destroyed_.find(it->wish.group);
     survey.may_begin_again = it->may_begin_again;
@@ -278,17 +295,17 @@ void Host::Formations::ask_others(const Shared& formation, std::optional<net::Pe
     note_groups_in_use(it->wish, survey, it->used_at);
     survey.used_at = it->used_at;
     survey.uptime = loop_.now() - started_at_;
-    survey.new_id = client::draw_group_id(host_.random_);
-    if (it->own_id == raft::NodeId{}) it->own_id = draw_own_id(host_.random_, it->wish.node, loop_.now());
+    survey.new_id = client::draw_group_id(host_.random);
+    if (it->own_id == raft::NodeId{}) it->own_id = draw_own_id(host_.random, it->wish.node, loop_.now());
     survey.own_id = it->own_id;
     decide(it, survey);
   };
   formation->asked = addresses;
-  survey_nodes(loop_, current_client(), {wish.group}, addresses, while_formed(formation, then), host_.options_.cluster,
-               std::nullopt, host_.hello());
+  survey_nodes(loop_, current_client(), {wish.group}, addresses, while_formed(formation, then), host_.options.cluster,
+               std::nullopt, around_.services.hello());
 }
 
-void Host::Formations::decide(const Shared& formation, const Survey& survey) {
+void Formations::decide(const Shared& formation, const Survey& survey) {
   const Wish& wish = formation->wish;
   for (const net::PeerStatus& row : survey.others) {
     if (const auto leader = net::parse_peer(row.leader)) formation->learnt.insert(leader->address);
@@ -316,22 +333,24 @@ void Host::Formations::decide(const Shared& formation, const Survey& survey) {
   formation->prepare ? formation->prepare(step, std::move(go_on)) : go_on(Result<>());
 }
 
-void Host::Formations::start(const Shared& formation, const net::StartPeer& peer) {
+void Formations::start(const Shared& formation, const net::StartPeer& peer) {
   const bool is_started = formation->wish.last != raft::Position{} && peer.membership.find(peer.self) != nullptr;
   if (is_started || is_held(peer.group)) return look_later(formation, {Code::timeout, formation->step});
-  host_.serve({.body = peer}, while_formed(formation, [this](const Shared& it, const net::Reply& reply) {
-                const Code code = reply.error.code;
-                if (code == Code::ok) it->own_id = {};
-                if (code == Code::ok && !it->prepare) say(*it, LogLevel::info, "this node" + it->step.substr(2));
-                // Somebody else may have started this member, or may have undone its creation.
-                const bool goes_on = code == Code::ok || code == Code::already_present || code == Code::conflict;
-                if (!goes_on) return take(it, reply.error);
-                look_later(it, {Code::timeout, code == Code::ok ? it->step : reply.error.text});
-              }));
+  around_.services.serve({.body = peer}, while_formed(formation, [this](const Shared& it, const net::Reply& reply) {
+                           const Code code = reply.error.code;
+                           if (code == Code::ok) it->own_id = {};
+                           if (code == Code::ok && !it->prepare)
+                             say(*it, LogLevel::info, "this node" + it->step.substr(2));
+                           // Somebody else may have started this member, or may have undone its creation.
+                           const bool goes_on =
+                               code == Code::ok || code == Code::already_present || code == Code::conflict;
+                           if (!goes_on) return take(it, reply.error);
+                           look_later(it, {Code::timeout, code == Code::ok ? it->step : reply.error.text});
+                         }));
 }
 
 // A twin may run at the address under which the group lists this node, so that address is asked first.
-void Host::Formations::take(const Shared& formation, const Replace& step) {
+void Formations::take(const Shared& formation, const Replace& step) {
   if (!formation->asked.contains(net::address_in(step.lost_peer))) return look(formation);
   const auto then = [this, step](const Shared& it, const net::Reply& reply) {
     const Code code = reply.error.code;
@@ -349,15 +368,16 @@ void Host::Formations::take(const Shared& formation, const Replace& step) {
              while_formed(formation, then));
 }
 
-void Host::Formations::take(const Shared& formation, const GiveWay& step) {
+void Formations::take(const Shared& formation, const GiveWay& step) {
   const net::PeerStatus& member = step.member;
   say(*formation, LogLevel::info, member.peer + " gives way, because its group cannot use it. It has had no data");
   if (!step.address.empty()) formation->learnt = {step.address};
-  host_.serve({.body = net::DestroyPeer{member.group, member.group_id, member.self, false, member.last}},
-              while_formed(formation, [this](const Shared& it, const net::Reply& /*reply*/) { take(it, Wait{}); }));
+  around_.services.serve(
+      {.body = net::DestroyPeer{member.group, member.group_id, member.self, false, member.last}},
+      while_formed(formation, [this](const Shared& it, const net::Reply& /*reply*/) { take(it, Wait{}); }));
 }
 
-void Host::Formations::take(const Shared& formation, const Wait& step) {
+void Formations::take(const Shared& formation, const Wait& step) {
   using For = Wait::For;
   const std::string words = step.why.empty() ? formation->step : words_of(step);
   // Only a leader is sure to know the members.
@@ -388,7 +408,7 @@ void Host::Formations::take(const Shared& formation, const Wait& step) {
   look_later(formation, {is_on_purpose ? Code::not_found : Code::timeout, words});
 }
 
-void Host::Formations::take(const Shared& formation, const Error& why) {
+void Formations::take(const Shared& formation, const Error& why) {
   if (client::may_pass(why)) return look_later(formation, {Code::timeout, why.text});
   if (formation->prepare) formation->prepare(why, [](const Result<>& /*prepared*/) {});
   const bool is_unheard = !formation->prepare && !formation->until && formation->answers.empty();
@@ -397,7 +417,7 @@ void Host::Formations::take(const Shared& formation, const Error& why) {
   loop_.wake_at(loop_.now() + pause_after_disk_error, while_formed(formation, [this](const Shared& it) { look(it); }));
 }
 
-void Host::Formations::say(const Formation& formation, LogLevel level, const std::string& text) const {
+void Formations::say(const Formation& formation, LogLevel level, const std::string& text) const {
   host_.say(level, "group " + formation.wish.group + ": " + text);
 }
 

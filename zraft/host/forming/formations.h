@@ -13,7 +13,7 @@
 #include "zraft/client/async_client.h"
 #include "zraft/directories/destroyed.h"
 #include "zraft/host/forming/forming.h"
-#include "zraft/host/host.h"
+#include "zraft/host/shards.h"
 #include "zraft/snapshots/task_queue.h"
 
 namespace zraft::host {
@@ -26,7 +26,7 @@ void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetS
                   const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster = {},
                   std::optional<Duration> patience = {}, const net::Hello& asker = {});
 
-class Host::Formations {
+class Formations {
  public:
   static constexpr std::size_t count_max = 100'000;
 
@@ -34,7 +34,7 @@ class Host::Formations {
   // is not performed. An owner whose wish brings data starts the founder itself.
   using Prepare = std::function<void(const Step& step, MoveOnlyFunction<void(Result<>)> go_on)>;
 
-  Formations(Host& host, directories::Destroyed destroyed);
+  Formations(const Surroundings& around, directories::Destroyed destroyed);
 
   // Pursues the wish until its member has a leader, or the step is an Error. Does nothing if the group is being formed.
   void want(Wish wish, Prepare prepare);
@@ -57,6 +57,8 @@ class Host::Formations {
   [[nodiscard]] std::optional<directories::PeerKey> destroyed(const std::string& group) const {
     return destroyed_.find(group);
   }
+  // Adds what this node knows of `group` without having a member, to its answer to a GetStatus. Empty: all groups.
+  void add_status(const std::string& group, net::Reply& reply) const;
   // What this node reports of each group while it has no member of it.
   [[nodiscard]] const std::map<std::string, net::PeerStatus>& announced() const { return announced_; }
 
@@ -94,7 +96,8 @@ class Host::Formations {
   void start(const Shared& formation, const net::StartPeer& peer);
   void say(const Formation& formation, LogLevel level, const std::string& text) const;
 
-  Host& host_;
+  const Surroundings around_;
+  HostContext& host_ = around_.host;
   node::Loop& loop_ = host_.loop();
   const Instant started_at_ = loop_.now();
   directories::Destroyed destroyed_;

@@ -53,7 +53,7 @@ struct Survey {
   std::optional<directories::PeerKey> destroyed = {};  // the last member that an operator has destroyed here
   bool may_begin_again = false;                        // somebody has asked for a new group since
   std::string silent_caller = {};                      // takes this node for a member of something, and does not answer
-  std::string calling_etcd = {};                       // see Host::Callers
+  std::string calling_etcd = {};                       // see Callers
   std::map<std::string, Statuses> at = {};             // `others` again, by the address that was asked
   std::set<std::string> used_at = {};                  // see note_groups_in_use()
   Duration uptime = forming_patience;                  // of this node

@@ -62,23 +62,23 @@ Replacement next_replacement(const net::PeerStatus& leader, raft::NodeId dead, c
   return next;
 }
 
-Host::Spares::Spares(Host& host) : host_(host) {
+Spares::Spares(const Surroundings& around) : around_(around) {
   timer_ = loop_.wake_at(loop_.now(), [this] { look(); });
 }
 
 // A group that a whole round has not reported has no silent member, or another leader.
-void Host::Spares::look() {
-  timer_ = loop_.wake_at(loop_.now() + std::min(host_.options_.spare_after / 8, spare_round_max), [this] { look(); });
+void Spares::look() {
+  timer_ = loop_.wake_at(loop_.now() + std::min(host_.options.spare_after / 8, spare_round_max), [this] { look(); });
   std::erase_if(led_, [this](const auto& group) { return group.second.round < round_; });
   ++round_;
   if (changing_.empty()) client_.reset();  // a name may have led to another node
-  for (std::size_t number = 0; number < host_.shards_.size(); ++number) {
-    host_.at(number, [this, &host = host_, life = lifetime_.watch()](Shard& shard) {
+  for (std::size_t number = 0; number < around_.shards.all().size(); ++number) {
+    around_.shards.at(number, [this, &host = host_, life = lifetime_.watch()](Shard& shard) {
       for (const auto& [key, group] : shard.peers()) {
         if (!group->node().core().is_leader() || group->node().stopped()) continue;
         net::PeerStatus status = group->status(shard.loop().now());
         group->add_lists(status, shard.loop().now());
-        if (silent_members(status, host.options_.election_timeout).empty()) continue;
+        if (silent_members(status, host.options.election_timeout).empty()) continue;
         host.loop().post([this, life, status = std::move(status)] {
           if (!life.is_over()) take(status);
         });
@@ -87,8 +87,8 @@ void Host::Spares::look() {
   }
 }
 
-void Host::Spares::take(const net::PeerStatus& leader) {
-  const Options& options = host_.options_;
+void Spares::take(const net::PeerStatus& leader) {
+  const Options& options = host_.options;
   const std::set<raft::NodeId> silent = silent_members(leader, options.election_timeout);
   Led& led = led_[leader.group_id];
   if (led.term != leader.term) led = {.term = leader.term};
@@ -104,7 +104,7 @@ void Host::Spares::take(const net::PeerStatus& leader) {
   serve_queue();
 }
 
-void Host::Spares::serve_queue() {
+void Spares::serve_queue() {
   while (!queue_.empty() && changing_.size() < changing_max) {
     const auto led = led_.find(queue_.front());
     queue_.pop_front();
@@ -114,15 +114,13 @@ void Host::Spares::serve_queue() {
   }
 }
 
-void Host::Spares::end_change(raft::GroupId group) {
+void Spares::end_change(raft::GroupId group) {
   changing_.erase(group);
-  loop_.post([this, life = lifetime_.watch()] {
-    if (!life.is_over()) serve_queue();
-  });
+  loop_.post(while_alive(lifetime_, [this] { serve_queue(); }));
 }
 
-void Host::Spares::replace(const net::PeerStatus& leader, raft::NodeId dead) {
-  const Options& options = host_.options_;
+void Spares::replace(const net::PeerStatus& leader, raft::NodeId dead) {
+  const Options& options = host_.options;
   const std::set<raft::NodeId> silent = silent_members(leader, options.election_timeout);
   Led& led = led_[leader.group_id];
   const std::string peer = leader.membership.find(dead)->peer;
@@ -146,7 +144,7 @@ void Host::Spares::replace(const net::PeerStatus& leader, raft::NodeId dead) {
 
 // The member of the spare starts before the group lists it, always with a new id. A leader that takes over finds that
 // member, and goes on with it.
-void Host::Spares::add(const net::PeerStatus& leader, const std::string& spare) {
+void Spares::add(const net::PeerStatus& leader, const std::string& spare) {
   const auto then = [this, leader, spare](const net::Reply& reply) {
     const auto* const status = std::get_if<net::Status>(&reply.body);
     const bool was_destroyed = std::holds_alternative<net::Data>(reply.body);
@@ -161,7 +159,7 @@ void Host::Spares::add(const net::PeerStatus& leader, const std::string& spare) 
       if (is_new) return enlist(leader, {row.self, spare});
       if (is_listed && row.peer == spare) return end_change(leader.group_id);  // it runs, or joins by itself
     }
-    const raft::NodeId id = draw_own_id(host_.random_, spare, loop_.now());
+    const raft::NodeId id = draw_own_id(host_.random, spare, loop_.now());
     if (client_->node_at(net::address_in(spare)) != net::name_in(spare)) {
       return give_up(leader, spare, "the node at its address is named " + client_->node_at(net::address_in(spare)));
     }
@@ -173,19 +171,18 @@ void Host::Spares::add(const net::PeerStatus& leader, const std::string& spare) 
   ask(spare, net::GetStatus{leader.group}, then);
 }
 
-void Host::Spares::ask(const std::string& spare, net::RequestBody request,
-                       std::function<void(const net::Reply&)> then) {
-  if (!client_) client_.emplace(loop_, host_.seams_.front().network, host_.client_settings(), host_.random_.fork());
+void Spares::ask(const std::string& spare, net::RequestBody request, std::function<void(const net::Reply&)> then) {
+  if (!client_) client_ = around_.services.new_client();
   client_->ask(net::address_in(spare), std::move(request), loop_.now() + client_->attempt_timeout() * 5,
                std::move(then));
 }
 
-void Host::Spares::give_up(const net::PeerStatus& leader, const std::string& spare, const std::string& why) {
+void Spares::give_up(const net::PeerStatus& leader, const std::string& spare, const std::string& why) {
   end_change(leader.group_id);
   tell(leader, "the spare " + spare + ": " + why);
 }
 
-void Host::Spares::enlist(const net::PeerStatus& leader, const raft::Member& spare) {
+void Spares::enlist(const net::PeerStatus& leader, const raft::Member& spare) {
   net::ChangeMembers request{leader.group, leader.membership_index, leader.membership};
   if (const raft::Member* const lost = client::member_at(leader.membership, spare.peer)) {
     request.wanted = client::with_successor(leader.membership, lost->id, spare);
@@ -199,13 +196,13 @@ void Host::Spares::enlist(const net::PeerStatus& leader, const raft::Member& spa
 
 // The leader refuses if the members have changed, if a new voter has not caught up, or if too few voters answer. In an
 // idle group nobody has answered lately. The request wakes it, so it is repeated before the group is idle again.
-void Host::Spares::change(const net::PeerStatus& leader, const net::ChangeMembers& wanted, const std::string& news,
-                          bool may_repeat) {
+void Spares::change(const net::PeerStatus& leader, const net::ChangeMembers& wanted, const std::string& news,
+                    bool may_repeat) {
   changing_.insert(leader.group_id);
   const auto then = [this, life = lifetime_.watch(), leader, wanted, news, may_repeat](const net::Reply& reply) {
     if (life.is_over()) return;
     if (reply.error.code == Code::not_stable && may_repeat) {
-      loop_.wake_at(loop_.now() + (host_.options_.election_timeout / 2), [this, life, leader, wanted, news] {
+      loop_.wake_at(loop_.now() + (host_.options.election_timeout / 2), [this, life, leader, wanted, news] {
         if (!life.is_over()) change(leader, wanted, news, /*may_repeat=*/false);
       });
       return;
@@ -213,10 +210,10 @@ void Host::Spares::change(const net::PeerStatus& leader, const net::ChangeMember
     end_change(leader.group_id);
     tell(leader, reply.error.code == Code::ok ? news : "a spare cannot take over yet: " + reply.error.text);
   };
-  host_.serve({.body = wanted}, then);
+  around_.services.serve({.body = wanted}, then);
 }
 
-void Host::Spares::tell(const net::PeerStatus& leader, const std::string& text) {
+void Spares::tell(const net::PeerStatus& leader, const std::string& text) {
   std::set<std::string>& told = led_[leader.group_id].told;
   if (told.size() == told_max) told.clear();
   if (told.insert(text).second) host_.say(LogLevel::warning, "group " + leader.group + ": " + text);

@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "zraft/client/async_client.h"
-#include "zraft/host/host.h"
+#include "zraft/host/shards.h"
 
 namespace zraft::host {
 
@@ -37,12 +37,10 @@ struct Replacement {
                                            const std::set<raft::NodeId>& silent,
                                            const std::vector<std::string>& spares);
 
-class Host::Spares {
+class Spares {
  public:
-  explicit Spares(Host& host);
+  explicit Spares(const Surroundings& around);
   ~Spares() { loop_.cancel(timer_); }
-  Spares(const Spares&) = delete;
-  Spares& operator=(const Spares&) = delete;
 
  private:
   struct Led {
@@ -67,13 +65,14 @@ class Host::Spares {
               bool may_repeat = true);
   void tell(const net::PeerStatus& leader, const std::string& text);
 
-  Host& host_;
+  const Surroundings around_;
+  HostContext& host_ = around_.host;
   node::Loop& loop_ = host_.loop();
   std::map<raft::GroupId, Led> led_;  // the groups with a silent member
   std::uint64_t round_ = 0;
   std::deque<raft::GroupId> queue_;
   std::set<raft::GroupId> changing_;
-  std::optional<client::AsyncClient> client_;
+  std::unique_ptr<client::AsyncClient> client_;
   node::TimerId timer_;
   node::Lifetime lifetime_;
 };

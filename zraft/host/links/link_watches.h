@@ -14,20 +14,19 @@
 #include <string>
 
 #include "zraft/base/move_only_function.h"
-#include "zraft/host/host.h"
+#include "zraft/host/shards.h"
 
 namespace zraft::host {
 
-class Host::LinkWatches {
+class Links;
+class ServedLink;
+
+class LinkWatches {
  public:
   using Task = MoveOnlyFunction<void(LinkWatches*)>;  // null: the connection is closed
 
-  // Sends an event over the connection of its watch. Call it on the loop of shard `from`. A client that reads too
-  // slowly loses all its watches, and gets an error for each. So it never slows down the group.
-  static void deliver(Host& host, std::size_t from, const WatchTold& told);
-
-  // `home`: the shard on whose loop this object is used. `remote`: the client's address, for the log.
-  LinkWatches(Host& host, std::size_t home, std::uint64_t link, std::string remote, ServedLink& connection);
+  // `owning_shard`: the shard on whose loop this object is used. `remote`: the client's address, for the log.
+  LinkWatches(Links& links, std::size_t owning_shard, std::uint64_t link, std::string remote, ServedLink& connection);
 
   // Serves and answers a Watch. `shard`: the shard of the watched group. `memory` is held until the watch ends.
   void set(net::Request request, std::size_t shard, std::shared_ptr<const void> memory);
@@ -35,6 +34,7 @@ class Host::LinkWatches {
   // Closes the connection if it has watches. The client sets them again, and each is admitted anew.
   void close_if_any(const std::string& why);
   void end_all();
+  void tell(const WatchTold& told);
 
  private:
   struct Place {
@@ -43,18 +43,14 @@ class Host::LinkWatches {
     std::shared_ptr<const void> memory;
   };
 
-  // Returns the watches of `link`, or null if they are not on the loop of `shard`. The caller runs on that loop.
-  [[nodiscard]] static LinkWatches* find(Host& host, std::size_t shard, std::uint64_t link);
-  // Runs the task on the loop that has the watches of this connection.
-  static void reach(Host& host, std::size_t from, std::uint64_t link, Task task);
-  static void unwatch_later(Host& host, Place place, session::WatchId watch);
-  void at(std::size_t shard, Host::Task task);
-  void tell(const WatchTold& told);
+  static void unwatch_later(Shards& shards, Place place, session::WatchId watch);
+  void at(std::size_t shard, Shards::Task task);
   void cut_off();
   void send_event(const WatchTold& told);
 
-  Host& host_;
-  const std::size_t home_;
+  Links& links_;
+  Shards& shards_;
+  const std::size_t owning_shard_;
   const std::uint64_t link_;
   const std::string remote_;
   ServedLink& connection_;

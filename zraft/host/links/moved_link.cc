@@ -6,7 +6,7 @@
 
 #include <optional>
 
-#include "zraft/host/inbound.h"
+#include "zraft/host/links/inbound.h"
 #include "zraft/roles/access.h"
 
 namespace zraft::host {
@@ -18,17 +18,17 @@ constexpr std::size_t posted_frame_bytes = 256;  // the overhead of a posted fra
 
 // --- on the loop of the host ---
 
-class Host::MovedLink::StandIn final : public node::Link {
+class MovedLink::StandIn final : public node::Link {
  public:
-  StandIn(Host& host, std::size_t shard, const Remote& remote, std::optional<node::Principal> principal)
-      : host_(host),
+  StandIn(Links& links, std::size_t shard, const Remote& remote, std::optional<node::Principal> principal)
+      : links_(links),
         shard_(shard),
         id_(remote.link),
         load_(remote.load),
         remote_(remote.address),
         principal_(std::move(principal)) {}
   ~StandIn() override {
-    host_.at(shard_, [&links = host_.moved_[shard_], id = id_](Shard&) { links.erase(id); });
+    links_.around().shards.at(shard_, [&moved = links_.moved_to(shard_), id = id_](Shard&) { moved.erase(id); });
   }
   StandIn(const StandIn&) = delete;
   StandIn& operator=(const StandIn&) = delete;
@@ -37,7 +37,7 @@ class Host::MovedLink::StandIn final : public node::Link {
   void send(node::FrameKind kind, Pieces body) override {
     const std::size_t size = size_of(body);
     load_->bytes_to_shard += size;
-    at_shard(host_, shard_, id_, [kind, size, body = std::move(body)](MovedLink& link) mutable {
+    at_shard(links_, shard_, id_, [kind, size, body = std::move(body)](MovedLink& link) mutable {
       link.remote_.load->bytes_to_shard -= size;
       link.send(kind, std::move(body));
     });
@@ -50,7 +50,7 @@ class Host::MovedLink::StandIn final : public node::Link {
   [[nodiscard]] const node::Principal* principal() const override { return principal_ ? &*principal_ : nullptr; }
 
  private:
-  Host& host_;
+  Links& links_;
   const std::size_t shard_;
   const std::uint64_t id_;
   const std::shared_ptr<LinkLoad> load_;
@@ -58,57 +58,43 @@ class Host::MovedLink::StandIn final : public node::Link {
   const std::optional<node::Principal> principal_;
 };
 
-bool Host::MovedLink::move(Host& host, std::size_t shard, std::unique_ptr<node::Link>& link, Remote remote) {
+bool MovedLink::move(Links& links, std::size_t shard, std::unique_ptr<node::Link>& link, Remote remote) {
   std::optional<node::Principal> principal;
   if (link->principal() != nullptr) principal = *link->principal();
   remote.load->queued_bytes = link->queued_bytes();
   if (!link->suspend()) return false;
-  auto real = std::exchange(link, std::make_unique<StandIn>(host, shard, remote, std::move(principal)));
-  host.at(shard, [&host, shard, real = std::move(real), remote = std::move(remote)](Shard&) mutable {
+  auto real = std::exchange(link, std::make_unique<StandIn>(links, shard, remote, std::move(principal)));
+  links.around().shards.at(shard, [&links, shard, real = std::move(real), remote = std::move(remote)](Shard&) mutable {
     const std::uint64_t id = remote.link;
-    host.moved_[shard].emplace(id, std::make_unique<MovedLink>(host, shard, std::move(real), std::move(remote)));
+    links.moved_to(shard).emplace(id, std::make_unique<MovedLink>(links, shard, std::move(real), std::move(remote)));
   });
   return true;
 }
 
-void Host::MovedLink::set_rights(Host& host, std::size_t shard, std::uint64_t id, roles::Rights rights) {
-  at_shard(host, shard, id,
-           [rights = std::move(rights)](MovedLink& link) mutable { link.remote_.rights = std::move(rights); });
-}
-
-void Host::MovedLink::with_watches(Host& host, std::size_t shard, std::uint64_t id, LinkWatches::Task task) {
-  host.at(shard, [&links = host.moved_[shard], id, task = std::move(task)](Shard&) mutable {
-    const auto found = links.find(id);
-    task(found == links.end() ? nullptr : &found->second->watches_);
-  });
-}
-
-void Host::MovedLink::at_shard(Host& host, std::size_t shard, std::uint64_t id,
-                               MoveOnlyFunction<void(MovedLink&)> task) {
-  host.at(shard, [&links = host.moved_[shard], id, task = std::move(task)](Shard&) mutable {
-    if (const auto found = links.find(id); found != links.end()) task(*found->second);
+void MovedLink::at_shard(Links& links, std::size_t shard, std::uint64_t id, MoveOnlyFunction<void(MovedLink&)> task) {
+  links.around().shards.at(shard, [&moved = links.moved_to(shard), id, task = std::move(task)](Shard&) mutable {
+    if (const auto found = moved.find(id); found != moved.end()) task(*found->second);
   });
 }
 
 // --- on the loop of the shard ---
 
-Host::MovedLink::MovedLink(Host& host, std::size_t shard, std::unique_ptr<node::Link> link, Remote remote)
-    : ServedLink(host, shard, std::move(link), std::move(remote)), shard_(*host.shards_[shard]) {
-  link_->resume(shard_.loop(), host_.seams_[shard].network, this);
+MovedLink::MovedLink(Links& links, std::size_t shard, std::unique_ptr<node::Link> link, Remote remote)
+    : ServedLink(links, shard, std::move(link), std::move(remote)), shard_(*shards_.all()[shard]) {
+  link_->resume(shard_.loop(), host_.seams[shard].network, this);
   publish_queue();
 }
 
-Host::MovedLink::~MovedLink() { watches_.end_all(); }
+MovedLink::~MovedLink() { watches_.end_all(); }
 
-void Host::MovedLink::at_inbound(MoveOnlyFunction<void(Inbound&)> task) {
-  host_.at_home(loop_number_, host_.lifetime_.watch(),
-                [&host = host_, id = remote_.link, task = std::move(task)]() mutable {
-                  const auto found = host.inbound_.find(id);
-                  if (found != host.inbound_.end() && found->second->is_open()) task(*found->second);
-                });
+void MovedLink::at_inbound(MoveOnlyFunction<void(Inbound&)> task) {
+  shards_.at_host(loop_number_, [&links = links_, id = remote_.link, task = std::move(task)]() mutable {
+    Inbound* const inbound = links.find(id);
+    if (inbound != nullptr && inbound->is_open()) task(*inbound);
+  });
 }
 
-void Host::MovedLink::on_frame(node::FrameKind kind, const SharedBytes& body) {
+void MovedLink::on_frame(node::FrameKind kind, const SharedBytes& body) {
   if (remote_.is_host && kind == node::FrameKind::peer && receive(net::decode_peer_frame(body))) return;
   if (remote_.is_host && kind == node::FrameKind::peers) {
     for (BytesView rest = *body; !rest.empty();) {
@@ -125,18 +111,18 @@ void Host::MovedLink::on_frame(node::FrameKind kind, const SharedBytes& body) {
   pass_on(kind, body);
 }
 
-void Host::MovedLink::on_closed(const Error& why) {
+void MovedLink::on_closed(const Error& why) {
   at_inbound([why](Inbound& inbound) { inbound.on_closed(why); });
   link_.reset();
 }
 
-bool Host::MovedLink::receive(Result<net::PeerFrame> frame) {
+bool MovedLink::receive(Result<net::PeerFrame> frame) {
   if (!frame || shard_.members().running({frame->group, frame->message.to}) == nullptr) return false;
   shard_.receive(std::move(*frame), remote_.link, remote_.sender);
   return true;
 }
 
-bool Host::MovedLink::serve(net::Request& request) {
+bool MovedLink::serve(net::Request& request) {
   if (!may_serve(request.body)) return false;
   auto memory = begin_request(request);
   if (!memory) return false;
@@ -147,18 +133,18 @@ bool Host::MovedLink::serve(net::Request& request) {
 }
 
 // False for requests that must go to the host's loop, such as audited requests and those for the group of the roles.
-bool Host::MovedLink::may_serve(const net::RequestBody& request) {
+bool MovedLink::may_serve(const net::RequestBody& request) {
   if (!is_for_member(request) || has_too_many_requests()) return false;
   const std::string& group = roles::group_of(request);
   if (group == roles::roles_group || is_audited(request)) return false;
-  const std::optional<KeyFinder> keys = shard_.keys_of(group);
-  return keys && roles::check_access(remote_.rights, link_->principal(), request, *keys);
+  const Group* const member = shard_.members().running(group);
+  return member != nullptr && roles::check_access(remote_.rights, link_->principal(), request, member->keys());
 }
 
 // The socket is read while the host is busy, so the frames that wait for the host need a limit.
-void Host::MovedLink::pass_on(node::FrameKind kind, const SharedBytes& body) {
+void MovedLink::pass_on(node::FrameKind kind, const SharedBytes& body) {
   const std::size_t size = body->size() + posted_frame_bytes;
-  if (remote_.load->bytes_to_host > host_.options_.link_queue_bytes_max) {
+  if (remote_.load->bytes_to_host > host_.options.link_queue_bytes_max) {
     if (!may_be_lost(kind)) refuse("it sends faster than this node serves it (link_queue_bytes_max is reached)");
     return;
   }
@@ -169,12 +155,12 @@ void Host::MovedLink::pass_on(node::FrameKind kind, const SharedBytes& body) {
   });
 }
 
-void Host::MovedLink::on_sent() {
+void MovedLink::on_sent() {
   ServedLink::on_sent();
   if (remote_.load->is_sending_awaited.exchange(false)) at_inbound([](Inbound& inbound) { inbound.on_sent(); });
 }
 
-void Host::MovedLink::refuse(const std::string& why) {
+void MovedLink::refuse(const std::string& why) {
   link_.reset();
   at_inbound([why](Inbound& inbound) { inbound.refuse(why); });
 }

@@ -20,24 +20,24 @@
 
 namespace zraft::host {
 
-class Host::MovedLink final : private ServedLink {
+class MovedLink final : private ServedLink {
  public:
-  // These three run on the host's loop. move() replaces `link` by a proxy, or returns false if the link cannot move.
-  [[nodiscard]] static bool move(Host& host, std::size_t shard, std::unique_ptr<node::Link>& link, Remote remote);
-  static void set_rights(Host& host, std::size_t shard, std::uint64_t id, roles::Rights rights);
-  static void with_watches(Host& host, std::size_t shard, std::uint64_t id, LinkWatches::Task task);
+  // These two run on the host's loop. move() replaces `link` by a proxy, or returns false if the link cannot move.
+  [[nodiscard]] static bool move(Links& links, std::size_t shard, std::unique_ptr<node::Link>& link, Remote remote);
+  // Runs the task on the loop of the shard, unless the link is gone.
+  static void at_shard(Links& links, std::size_t shard, std::uint64_t id, MoveOnlyFunction<void(MovedLink&)> task);
 
   // Requires: `link` is suspended.
-  MovedLink(Host& host, std::size_t shard, std::unique_ptr<node::Link> link, Remote remote);
+  MovedLink(Links& links, std::size_t shard, std::unique_ptr<node::Link> link, Remote remote);
   ~MovedLink() override;
   MovedLink(const MovedLink&) = delete;
   MovedLink& operator=(const MovedLink&) = delete;
 
+  void set_rights(roles::Rights rights) { remote_.rights = std::move(rights); }
   [[nodiscard]] LinkWatches& watches() { return watches_; }
 
  private:
   class StandIn;
-  static void at_shard(Host& host, std::size_t shard, std::uint64_t id, MoveOnlyFunction<void(MovedLink&)> task);
   void at_inbound(MoveOnlyFunction<void(Inbound&)> task);
 
   void on_frame(node::FrameKind kind, const SharedBytes& body) override;

@@ -9,35 +9,33 @@
 
 namespace zraft::host {
 
-Host::ServedLink::ServedLink(Host& host, std::size_t shard, std::unique_ptr<node::Link> link, Remote remote)
-    : host_(host),
+ServedLink::ServedLink(Links& links, std::size_t shard, std::unique_ptr<node::Link> link, Remote remote)
+    : links_(links),
       loop_number_(shard),
       link_(std::move(link)),
       remote_(std::move(remote)),
-      answers_(host.seams_[shard].loop, host.options_,
+      answers_(host_.seams[shard].loop, host_.options,
                {.queued_bytes = [this] { return queued_bytes(); },
                 .end_request = [this](net::Reply&& reply) { end_request(std::move(reply)); }}) {}
 
-bool Host::ServedLink::has_too_many_requests() const {
-  return remote_.load->requests >= host_.options_.requests_per_link_max;
-}
+bool ServedLink::has_too_many_requests() const { return remote_.load->requests >= host_.options.requests_per_link_max; }
 
-bool Host::ServedLink::is_audited(const net::RequestBody& request) const {
-  return !remote_.is_front_end && host_.audit_.includes(link_->principal(), request);
+bool ServedLink::is_audited(const net::RequestBody& request) const {
+  return !remote_.is_front_end && links_.access().audit().includes(link_->principal(), request);
 }
 
 // A query learns that its connection has closed.
-Result<std::shared_ptr<const void>> Host::ServedLink::begin_request(net::Request& request) {
-  auto memory = remote_.is_in_budget ? take_memory(host_.options_, request.body, remote_.load->requests) : nullptr;
+Result<std::shared_ptr<const void>> ServedLink::begin_request(net::Request& request) {
+  auto memory = remote_.is_in_budget ? take_memory(host_.options, request.body, remote_.load->requests) : nullptr;
   if (!memory) return memory;
-  request.outsider = remote_.outsider;
+  request.outsider = remote_.caller;
   if (auto* query = std::get_if<net::Query>(&request.body))
     query->is_abandoned = {remote_.load, &remote_.load->is_closed};
   ++remote_.load->requests;
   return memory;
 }
 
-Host::Answer Host::ServedLink::answer_of(const net::Request& request, std::shared_ptr<const void> memory) {
+Answer ServedLink::answer_of(const net::Request& request, std::shared_ptr<const void> memory) {
   return [this, id = request.id, asked = answers_.note(request, remote_.is_host), memory = std::move(memory),
           life = lifetime_.watch()](net::Reply&& reply) {
     if (life.is_over()) return;
@@ -46,14 +44,14 @@ Host::Answer Host::ServedLink::answer_of(const net::Request& request, std::share
   };
 }
 
-void Host::ServedLink::end_request(net::Reply&& reply) {
+void ServedLink::end_request(net::Reply&& reply) {
   if (!reply.is_early()) --remote_.load->requests;
   send_answer(std::move(reply));
 }
 
-void Host::ServedLink::send_answer(net::Reply&& reply) {
+void ServedLink::send_answer(net::Reply&& reply) {
   if (link_ == nullptr || (reply.is_early() && remote_.version < versions::v12)) return;
-  if (link_->queued_bytes() > host_.options_.link_queue_bytes_max) {
+  if (link_->queued_bytes() > host_.options.link_queue_bytes_max) {
     return refuse("it reads its answers too slowly (link_queue_bytes_max is reached)");
   }
   Bytes body = net::encode(reply, remote_.version);
@@ -66,18 +64,18 @@ void Host::ServedLink::send_answer(net::Reply&& reply) {
   send(node::FrameKind::reply, {piece_of(std::move(body))});
 }
 
-void Host::ServedLink::send(node::FrameKind kind, Pieces body) {
+void ServedLink::send(node::FrameKind kind, Pieces body) {
   if (link_ == nullptr) return;
   link_->send(kind, std::move(body));
   publish_queue();
 }
 
-void Host::ServedLink::on_sent() {
+void ServedLink::on_sent() {
   publish_queue();
   answers_.release();
 }
 
-void Host::ServedLink::publish_queue() const {
+void ServedLink::publish_queue() const {
   if (loop_number_ != 0) remote_.load->queued_bytes = queued_bytes();
 }
 

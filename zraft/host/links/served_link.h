@@ -10,26 +10,25 @@
 #include <memory>
 #include <string>
 
-#include "zraft/host/host.h"
 #include "zraft/host/links/large_answers.h"
 #include "zraft/host/links/link_rules.h"
-#include "zraft/host/links/link_watches.h"
+#include "zraft/host/links/links.h"
 
 namespace zraft::host {
 
-class Host::ServedLink : protected node::LinkHandler {
+class ServedLink : protected node::LinkHandler {
  public:
   // The other side.
   struct Remote {
     std::uint64_t link = 0;  // the id of the connection
     std::string address;
     bool is_host = false;
-    bool is_front_end = false;                        // it runs in a node, and logs the requests of its clients itself
-    bool is_in_budget = false;                        // its requests take Options::request_memory
-    std::uint16_t version = net::wire_version;        // that both sides use
-    roles::Rights rights = {};                        // of a client
-    std::shared_ptr<const node::Principal> outsider;  // see net::Request
-    Shard::Sender sender = {};                        // of a host
+    bool is_front_end = false;                      // it runs in a node, and logs the requests of its clients itself
+    bool is_in_budget = false;                      // its requests take Options::request_memory
+    std::uint16_t version = net::wire_version;      // that both sides use
+    roles::Rights rights = {};                      // of a client
+    std::shared_ptr<const node::Principal> caller;  // see net::Request::outsider
+    Shard::Sender sender = {};                      // of a host
     std::shared_ptr<LinkLoad> load = std::make_shared<LinkLoad>();
   };
 
@@ -42,7 +41,7 @@ class Host::ServedLink : protected node::LinkHandler {
   void on_sent() override;
 
  protected:
-  ServedLink(Host& host, std::size_t shard, std::unique_ptr<node::Link> link, Remote remote);
+  ServedLink(Links& links, std::size_t shard, std::unique_ptr<node::Link> link, Remote remote);
 
   [[nodiscard]] bool may_send_requests() const { return !remote_.is_host || remote_.version >= versions::v12; }
   [[nodiscard]] bool has_too_many_requests() const;
@@ -54,11 +53,13 @@ class Host::ServedLink : protected node::LinkHandler {
   void send_answer(net::Reply&& reply);
   void publish_queue() const;
 
-  Host& host_;
+  Links& links_;
+  HostContext& host_ = links_.around().host;
+  Shards& shards_ = links_.around().shards;
   const std::size_t loop_number_;     // of the shard whose loop runs this object
   std::unique_ptr<node::Link> link_;  // null: closed
   Remote remote_;
-  LinkWatches watches_{host_, loop_number_, remote_.link, remote_.address, *this};
+  LinkWatches watches_{links_, loop_number_, remote_.link, remote_.address, *this};
   node::Lifetime lifetime_;
 
  private:

@@ -130,8 +130,8 @@ void LocalRoute::serve(net::Request&& request, Answer answer) {
   if (may_be_refused) {
     auto check = [request = std::move(request), share = at_host_.take(bytes)](Host& host, Answer back) mutable {
       if (share == nullptr) return back(too_many_waiting());
-      host.serve_front_end(std::move(request), [share = std::move(share), back = std::move(back)](
-                                                   net::Reply reply) mutable { back(std::move(reply)); });
+      host.access().serve_front_end(std::move(request), [share = std::move(share), back = std::move(back)](
+                                                            net::Reply reply) mutable { back(std::move(reply)); });
     };
     return run_at(0, bytes, std::move(check), way_back(0, std::move(answer), is_query));
   }

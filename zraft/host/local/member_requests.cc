@@ -53,12 +53,6 @@ void tell_hosts(const GroupView& view, client::AsyncClient& client) {
   }
 }
 
-node::Task MemberRequests::OwnLoop::while_alive(node::Task task) const {
-  return [life = lifetime_.watch(), task = std::move(task)]() mutable {
-    if (!life.is_over()) task();
-  };
-}
-
 MemberRequests::MemberRequests(MemberHub& hub, const std::string& group)
     : loop_(hub.loop()),
       route_(std::make_shared<LocalRoute>(hub.port().shared_from_this(), hub.loop())),

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "zraft/client/async_client.h"
+#include "zraft/host/host_context.h"
 #include "zraft/host/local/local_route.h"
 #include "zraft/host/local/member_hub.h"
 
@@ -59,15 +60,13 @@ class MemberRequests {
    public:
     explicit OwnLoop(node::Loop& loop) : loop_(loop) {}
     [[nodiscard]] Instant now() const override { return loop_.now(); }
-    void post(node::Task task) override { loop_.post(while_alive(std::move(task))); }
+    void post(node::Task task) override { loop_.post(while_alive(lifetime_, std::move(task))); }
     node::TimerId wake_at(Instant when, node::Task task) override {
-      return loop_.wake_at(when, while_alive(std::move(task)));
+      return loop_.wake_at(when, while_alive(lifetime_, std::move(task)));
     }
     void cancel(node::TimerId timer) override { loop_.cancel(timer); }
 
    private:
-    [[nodiscard]] node::Task while_alive(node::Task task) const;
-
     node::Loop& loop_;
     node::Lifetime lifetime_;
   };

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See member_loading.h.
-#include "zraft/host/members/member_loading.h"
-
+// Starts the members of the catalogue after a restart, a few at a time, so that the first ones serve while the others
+// wait. A damaged member does not prevent the others from running.
 #include "zraft/directories/log_check.h"
 #include "zraft/directories/member_files.h"
+#include "zraft/host/members/member_table.h"
 #include "zraft/storage/recovery.h"
 
 namespace zraft::host {

@@ -80,9 +80,10 @@ std::unique_ptr<snapshots::PeerSnapshots> snapshots_of(ShardContext& shard, cons
 }
 
 std::unique_ptr<Group> start_group(ShardContext& shard, const directories::CatalogueEntry& entry, PreparedPeer prepared,
-                                   std::uint64_t members_ended, GroupEvents events) {
+                                   std::uint64_t members_ended, Group::Callbacks callbacks,
+                                   std::function<Group*()> find) {
   for (const std::string& line : prepared.story) shard.say(LogLevel::warning, entry, ": " + line);
-  const auto from_here = [&hello = shard.hello, find = std::move(events.find)](raft::Message message) {
+  const auto from_here = [&hello = shard.hello, find = std::move(find)](raft::Message message) {
     if (Group* const member = find()) deliver(*member, std::move(message), hello.address, hello.bulk_address);
   };
   const KeyFinder keys = prepared.machine->machine().key_finder();
@@ -96,28 +97,11 @@ std::unique_ptr<Group> start_group(ShardContext& shard, const directories::Catal
                      .snapshots = snapshots_of(shard, entry, std::move(found)),
                      .transport = shard.mesh->transport_for(entry.group_id, entry.self, from_here),
                      .log = shard.wal->log_of(entry.log),
-                     .own_room = shard.own_room,
-                     .keys = keys,
-                     .room = shard.host.room,
-                     .memory = shard.options.memory,
-                     .serves_only_peers = shard.options.serves_only_peers,
-                     .host_name = shard.options.name};
-  Group::Callbacks callbacks{.log_sink = shard.host.log_sink,
-                             .watcher = shard.host.watcher,
-                             .removed = std::move(events.removed),
-                             .stopped = std::move(events.stopped),
-                             .watch_told = shard.events.tell_watch,
-                             .tell = [&shard](const MemberEvent& event) { tell_program(shard, event); },
-                             .view_may_differ = std::move(events.view_may_differ),
-                             .roles_read = entry.group == roles::roles_group ? shard.events.roles_read : nullptr,
-                             .roots_read = shard.events.roots_read,
-                             .measurements = shard.measurements,
-                             .slow_requests = shard.slow_requests};
+                     .keys = keys};
   node::Node::Options options = node_options(shard, entry, members_ended);
   options.half_fetched = prepared.half_fetched;
-  return std::make_unique<Group>(entry, std::move(parts), shard.loop, shard.seams.worker, options,
-                                 std::move(prepared.recovered), std::move(callbacks),
-                                 shard.options.watch_history_bytes);
+  return std::make_unique<Group>(shard, entry, std::move(parts), options, std::move(prepared.recovered),
+                                 std::move(callbacks));
 }
 
 // For a snapshot offer, first records where to fetch. The sender's address in the membership is preferred to its listen

@@ -3,22 +3,15 @@
 // Connects a member to its shard: the log, the mesh, the snapshots, the settings and the program's callbacks.
 #pragma once
 
+#include "zraft/host/group.h"
 #include "zraft/host/peer_start.h"
-#include "zraft/host/shard_context.h"
 
 namespace zraft::host {
 
-struct GroupEvents {
-  std::function<void()> removed;  // see Group::Callbacks, like the next two
-  std::function<void(const Error&)> stopped;
-  std::function<void()> view_may_differ;
-  std::function<Group*()> find;  // returns the member, or null if it no longer runs
-};
-
-// `members_ended`: how many have stopped on this shard.
+// `members_ended`: how many have stopped on this shard. `find` returns the member, or null if it no longer runs.
 [[nodiscard]] std::unique_ptr<Group> start_group(ShardContext& shard, const directories::CatalogueEntry& entry,
                                                  PreparedPeer prepared, std::uint64_t members_ended,
-                                                 GroupEvents events);
+                                                 Group::Callbacks callbacks, std::function<Group*()> find);
 [[nodiscard]] std::unique_ptr<snapshots::PeerSnapshots> snapshots_of(ShardContext& shard,
                                                                      const directories::CatalogueEntry& entry,
                                                                      snapshots::PeerSnapshots::Found found);

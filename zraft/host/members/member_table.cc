@@ -240,11 +240,11 @@ void MemberTable::run(MemberRow& member, PreparedPeer prepared) {
   const directories::CatalogueEntry entry = member.current_entry();
   if (std::exchange(member.repair, nullptr) != nullptr) shard_.say(LogLevel::info, entry, " runs again");
   if (member.last_failure && !member.last_failure->was_running) member.last_failure.reset();
-  GroupEvents events{.removed = [this, &member] { post(member, members::Remove{}); },
-                     .stopped = [this, &member](const Error& why) { post(member, members::Failed{why}); },
-                     .view_may_differ = [this, &member] { tell_view(member); },
-                     .find = [this, key = member.key()] { return running(key); }};
-  member.group = start_group(shard_, entry, std::move(prepared), members_ended_, std::move(events));
+  Group::Callbacks callbacks{.removed = [this, &member] { post(member, members::Remove{}); },
+                             .stopped = [this, &member](const Error& why) { post(member, members::Failed{why}); },
+                             .view_may_differ = [this, &member] { tell_view(member); }};
+  member.group = start_group(shard_, entry, std::move(prepared), members_ended_, std::move(callbacks),
+                             [this, key = member.key()] { return running(key); });
   const auto place = std::ranges::lower_bound(by_key_, member.key(), {}, &Running::value_type::first);
   by_key_.emplace(place, member.key(), member.group.get());
   by_name_[entry.group].push_back(member.group.get());

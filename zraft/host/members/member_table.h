@@ -9,7 +9,8 @@
 #include <map>
 #include <set>
 
-#include "zraft/host/catalogue_saver.h"
+#include "zraft/host/group.h"
+#include "zraft/host/members/catalogue_saver.h"
 #include "zraft/host/members/machine_lifecycle.h"
 #include "zraft/host/members/member_state.h"
 #include "zraft/host/members/repair.h"
@@ -123,5 +124,11 @@ class MemberTable {
   StatusChanges starts_{shard_.loop};
   const std::shared_ptr<std::atomic<bool>> is_closed_ = std::make_shared<std::atomic<bool>>(false);  // for the workers
 };
+
+// Starts the members of the catalogue after a restart (member_loading.cc). `logs`: what the shard's log has. Calls
+// `loaded` when no member is Loading any more. If the catalogue and the log do not match, returns the error instead,
+// and changes nothing on the disk.
+[[nodiscard]] Result<> load_members(ShardContext& shard, MemberTable& table,
+                                    std::map<raft::GroupId, raft::Recovered> logs, node::Task loaded);
 
 }  // namespace zraft::host

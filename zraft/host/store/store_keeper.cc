@@ -59,15 +59,8 @@ std::uint64_t SharedRoom::memory_needed() const {
   return empty_node_bytes + static_cast<std::uint64_t>(static_cast<double>(total) * factor);
 }
 
-StoreKeeper::StoreKeeper(node::Loop& loop, node::Node& node, const kv::StoreUsage& usage,
-                         const node::Transport& transport, StoreRoom room, node::RoomHistory& own_room, Say say)
-    : loop_(loop),
-      node_(node),
-      usage_(usage),
-      transport_(transport),
-      room_(std::move(room)),
-      own_room_(own_room),
-      say_(std::move(say)) {
+StoreKeeper::StoreKeeper(const MachineRules::Member& member, const kv::StoreUsage& usage)
+    : member_(member), usage_(usage) {
   on_applied();
 }
 
@@ -97,11 +90,11 @@ std::uint64_t StoreKeeper::recent_bytes() const {
 // The report of a member that is down never changes. Yet it will have more room when it has applied the deletions.
 void StoreKeeper::note_reports(bool shrinks) {
   std::erase_if(reports_, [this](const auto& one) {
-    return transport_.room_of(one.first).value_or(node::Room{}).left != one.second.left;
+    return member_.transport.room_of(one.first).value_or(node::Room{}).left != one.second.left;
   });
   if (!shrinks) return;
   for (const raft::Member& member : node_.core().membership().members) {
-    const std::int64_t left = transport_.room_of(member.id).value_or(node::Room{}).left;
+    const std::int64_t left = member_.transport.room_of(member.id).value_or(node::Room{}).left;
     if (left != node::Room::unlimited) reports_.try_emplace(member.id, Report{left, recent_bytes()});
   }
 }
@@ -121,10 +114,10 @@ std::optional<node::Room> StoreKeeper::room_of(raft::NodeId member) const {
   if (member == node_.core().config().self) {
     node::Room own = room_ == nullptr ? node::Room{} : room_->now();
     own.left -= recent - static_cast<std::int64_t>(bytes_);  // it is never out of date
-    own.age = own_room_.note(own.total, 0, loop_.now());
+    own.age = member_.own_room.note(own.total, 0, loop_.now());
     return own;
   }
-  std::optional<node::Room> there = transport_.room_of(member);
+  std::optional<node::Room> there = member_.transport.room_of(member);
   if (const auto old = reports_.find(member); there && old != reports_.end() && old->second.left == there->left) {
     there->left = std::min(there->left, room_max) +
                   std::max<std::int64_t>(static_cast<std::int64_t>(old->second.bytes) - recent, 0);
@@ -152,16 +145,17 @@ void StoreKeeper::warn(const kv::StoreUsage& usage) {
   const std::string used = "the store uses " +
                            std::to_string(usage.counted_bytes * 100 / std::max<std::uint64_t>(usage.quota_bytes, 1)) +
                            " % of its quota of " + std::to_string(usage.quota_bytes >> 20) + " MiB";
-  if (!is_nearly_full) return say_(LogLevel::info, "the store has room again");
-  say_(LogLevel::warning, used +
-                              ". At 100 % it refuses writes that add data: delete keys and compact the history, or "
-                              "raise the quota, or give each node more memory if the quota is the default");
+  if (!is_nearly_full) return member_.say(LogLevel::info, "the store has room again");
+  member_.say(LogLevel::warning,
+              used +
+                  ". At 100 % it refuses writes that add data: delete keys and compact the history, or "
+                  "raise the quota, or give each node more memory if the quota is the default");
 }
 
 void StoreKeeper::warn_of(std::vector<raft::NodeId> too_small) {
   for (const raft::NodeId id : too_small) {
     if (std::ranges::count(told_small_, id) != 0) continue;
-    say_(LogLevel::warning, client::problem_of_small(node_.core().membership().find(id)->peer, memory_needed()));
+    member_.say(LogLevel::warning, client::problem_of_small(node_.core().membership().find(id)->peer, memory_needed()));
   }
   told_small_ = std::move(too_small);
 }

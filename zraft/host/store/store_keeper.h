@@ -12,24 +12,21 @@
 
 #include <atomic>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "zraft/base/log_sink.h"
+#include "zraft/host/machine_rules.h"
 #include "zraft/host/store/default_quota.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/kv/store.h"
 #include "zraft/node/memory_account.h"
-#include "zraft/node/node.h"
-#include "zraft/node/room_history.h"
 
 namespace zraft::host {
 
-// The memory for the stores of a host, shared by its shards. A null StoreRoom means that there is no limit.
+// The memory for the stores of a host, shared by its shards.
 struct SharedRoom {
   // With an account, the room follows its limit, and is less while the reserve needs the memory.
   explicit SharedRoom(std::uint64_t quota_bytes, std::shared_ptr<const node::MemoryAccount> its_account = nullptr);
@@ -43,18 +40,14 @@ struct SharedRoom {
   std::atomic<std::int64_t> used = 0;
   std::atomic<std::int64_t> doubled = 0;  // the part of it in stores with a chosen quota
 };
-using StoreRoom = std::shared_ptr<SharedRoom>;
 
 // Returns a command that the node itself proposes to its store: signed, if the store checks users.
 [[nodiscard]] Bytes from_node(const kv::StoreUsage& store, Bytes command);
 
 class StoreKeeper {
  public:
-  using Say = std::function<void(LogLevel, const std::string&)>;
-
-  // The referenced objects must outlive this one. `usage` follows the store, and `own_room` the totals of `room`.
-  StoreKeeper(node::Loop& loop, node::Node& node, const kv::StoreUsage& usage, const node::Transport& transport,
-              StoreRoom room, node::RoomHistory& own_room, Say say);
+  // The arguments must outlive this object. `usage` follows the store.
+  StoreKeeper(const MachineRules::Member& member, const kv::StoreUsage& usage);
   ~StoreKeeper();
   StoreKeeper(const StoreKeeper&) = delete;
   StoreKeeper& operator=(const StoreKeeper&) = delete;
@@ -82,13 +75,11 @@ class StoreKeeper {
   void tend();
   void propose(const kv::RevisionCommand& command);
 
-  node::Loop& loop_;
-  node::Node& node_;
+  const MachineRules::Member& member_;
   const kv::StoreUsage& usage_;
-  const node::Transport& transport_;
-  const StoreRoom room_;
-  node::RoomHistory& own_room_;
-  const Say say_;
+  node::Loop& loop_ = member_.loop;
+  node::Node& node_ = member_.node;
+  SharedRoom* const room_ = member_.room.get();
   std::uint64_t bytes_ = 0;       // the bytes that this store has taken from `room_`
   std::uint64_t doubled_ = 0;     // the same, if it has a chosen quota
   std::uint64_t peak_bytes_ = 0;  // the size before the store shrank; counts until `peak_until_`

@@ -21,8 +21,7 @@ class StoreRules final : public MachineRules {
   StoreRules(Member member, kv::Store& store)
       : member_(std::move(member)),
         store_(store),
-        keeper_(member_.loop, member_.node, usage_ = store.usage(), member_.transport, member_.room, member_.own_room,
-                member_.say),
+        keeper_(member_, usage_ = store.usage()),
         leases_(member_.loop, member_.node, member_.writes, store, usage_),
         users_(member_.node, usage_, member_.host_name) {
     on_state_changed();

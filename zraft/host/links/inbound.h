@@ -18,10 +18,10 @@
 
 namespace zraft::host {
 
-class Host::Inbound final : public ServedLink {
+class Inbound final : public ServedLink {
  public:
-  Inbound(Host& host, std::uint64_t id, std::unique_ptr<node::Link> link);
-  ~Inbound() override { host_.seams_.front().loop.cancel(hello_timer_); }
+  Inbound(Links& links, std::uint64_t id, std::unique_ptr<node::Link> link);
+  ~Inbound() override { host_.loop().cancel(hello_timer_); }
 
   void on_frame(node::FrameKind kind, const SharedBytes& body) override;
   void on_closed(const Error& why) override;
@@ -35,8 +35,6 @@ class Host::Inbound final : public ServedLink {
   // The roles have changed. Closes the connection of a client that lost or gained rights if it has watches or is
   // receiving a snapshot, because these were allowed by its previous roles. The client requests them again.
   void update_rights();
-  // Receives a snapshot over this connection, for a member that is being restored.
-  void fetch(snapshots::SnapshotFetcher::Wanted wanted, snapshots::SnapshotFetcher::Done done);
   // The progress of the snapshot that is being sent over this connection.
   [[nodiscard]] std::optional<snapshots::SnapshotSender::Progress> sending() const;
   [[nodiscard]] const Shard::Sender& sender() const { return remote_.sender; }
@@ -49,15 +47,19 @@ class Host::Inbound final : public ServedLink {
   void serve(net::Request&& request, bool may_wait = true);
   void serve_after_look(net::Request request);
   [[nodiscard]] Result<> serve_bulk(const SharedBytes& body);
-  [[nodiscard]] std::shared_ptr<const node::Principal> as_outsider(const net::Hello& theirs) const;
+  [[nodiscard]] std::shared_ptr<const node::Principal> caller_of(const net::Hello& theirs) const;
   [[nodiscard]] roles::Rights present_rights() const;
   void place(std::size_t shard);
   void move_to(std::size_t shard);
-  void restore(net::RestorePeer body, Answer answer);
+  void restore(const net::RestorePeer& body, Answer answer);
+  // Receives a snapshot over this connection, for a member that is being restored.
+  void fetch(snapshots::SnapshotFetcher::Wanted wanted, snapshots::SnapshotFetcher::Done done);
   void watch(net::Request request, std::shared_ptr<const void> memory);
   void cancel_watch(std::uint64_t watch, std::uint64_t request);
   void close();
 
+  Access& access_ = links_.access();
+  HostServices& services_ = links_.around().services;
   node::TimerId hello_timer_;  // running until the hello arrives
   bool has_greeted_ = false;
   std::unique_ptr<snapshots::SnapshotSender> snapshots_;  // null: no snapshot was requested

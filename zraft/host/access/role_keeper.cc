@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // See role_keeper.h.
-#include "zraft/host/role_keeper.h"
+#include "zraft/host/access/role_keeper.h"
 
 #include <algorithm>
 #include <iomanip>
@@ -38,17 +38,18 @@ constexpr std::int64_t attempts_to_enrol = 10;
 
 }  // namespace
 
-Host::RoleKeeper::RoleKeeper(Host& host) : host_(host), saves_(host.seams_.front().worker) {}
+RoleKeeper::RoleKeeper(const Surroundings& around, const Formations& formations, Changed changed)
+    : around_(around), formations_(formations), changed_(std::move(changed)), saves_(host_.seams.front().worker) {}
 
-Result<> Host::RoleKeeper::open() {
-  if (host_.places_.contains(roles::roles_group)) own_.state = State::unknown;
+Result<> RoleKeeper::open() {
+  if (around_.shards.has(roles::roles_group)) own_.state = State::unknown;
   if (may_ask_) {
-    const Result<Bytes> saved = storage::read_file(host_.seams_.front().files, guarded_file, guarded_bytes_max);
+    const Result<Bytes> saved = storage::read_file(host_.seams.front().files, guarded_file, guarded_bytes_max);
     if (!saved && saved.error().code != Code::not_found) return fail(saved);
     std::istringstream lines(saved.value_or(""));
     for (std::string first, second; lines >> first;) {
       if (const std::optional<raft::GroupId> group = directories::log_named(first)) {
-        if (lines >> std::quoted(second) && host_.shards_by_id_.contains(*group)) roots_[*group].insert(second);
+        if (lines >> std::quoted(second) && around_.shards.has(*group)) roots_[*group].insert(second);
       } else if (first == "member") {
         had_member_ = true;
       } else if (first == "rival" && lines >> second) {
@@ -59,17 +60,17 @@ Result<> Host::RoleKeeper::open() {
       }
     }
     if (rival_ && own_.state == State::off) keepers_ = std::exchange(rival_, {})->addresses;
-    is_starting_ = !host_.places_.empty() || !keepers_.empty();
+    is_starting_ = !around_.shards.is_empty() || !keepers_.empty();
   }
   publish();
   return {};
 }
 
 // Its disk may be a copy from the time before the roles.
-void Host::RoleKeeper::on_loaded() {
+void RoleKeeper::on_loaded() {
   if (!is_starting_) return;
   is_looking_ = true;
-  host_.serve({.body = net::GetStatus{}}, [this, life = lifetime_.watch()](const net::Reply& reply) {
+  around_.services.serve({.body = net::GetStatus{}}, [this, life = lifetime_.watch()](const net::Reply& reply) {
     if (life.is_over()) return;
     meet(net::address_in(reply.leader));
     for (const net::PeerStatus& row : std::get<net::Status>(reply.body).peers) {
@@ -82,7 +83,7 @@ void Host::RoleKeeper::on_loaded() {
   });
 }
 
-void Host::RoleKeeper::on_report(roles::KnownRoles own) {
+void RoleKeeper::on_report(roles::KnownRoles own) {
   const bool has_started = own.state == State::unknown && !own.hosts.empty();
   if (has_started && own_.state == State::known) return;  // a second member
   if (own_.state == State::known) told_ = {.hosts = own_.hosts};
@@ -104,11 +105,11 @@ void Host::RoleKeeper::on_report(roles::KnownRoles own) {
   if (own_.state != State::known) look_soon(is_over ? roles_pause : Duration{});
 }
 
-void Host::RoleKeeper::on_stranger() {
+void RoleKeeper::on_stranger() {
   if (timer_ == node::TimerId{}) look_soon(std::max(looked_at_ + roles_pause - loop_.now(), Duration{}));
 }
 
-void Host::RoleKeeper::on_roots(raft::GroupId group, const std::vector<Bytes>& users) {
+void RoleKeeper::on_roots(raft::GroupId group, const std::vector<Bytes>& users) {
   if (!may_ask_) return;
   const auto some = users | std::views::take(roots_max);
   const std::set<std::string> now(some.begin(), some.end());
@@ -117,47 +118,44 @@ void Host::RoleKeeper::on_roots(raft::GroupId group, const std::vector<Bytes>& u
   if (has_changed) save();
 }
 
-bool Host::RoleKeeper::was_root(raft::GroupId group, const node::Principal* client) const {
+bool RoleKeeper::was_root(raft::GroupId group, const node::Principal* client) const {
   const auto roots = roots_.find(group);
   if (roots == roots_.end()) return true;
   if (client == nullptr) return false;
-  const bool is_own_node = client->may_be_host && client->has(host_.options_.name);
+  const bool is_own_node = client->may_be_host && client->has(host_.options.name);
   return is_own_node || client->common_name == kv::root_name || roots->second.contains(client->common_name);
 }
 
-bool Host::RoleKeeper::must_ask_before(const net::RequestBody& request) {
-  if (!can_look() || host_.roles_.state != State::off) return false;
+bool RoleKeeper::must_ask_before(const net::RequestBody& request) {
+  if (!can_look() || roles_.state != State::off) return false;
   bool must_ask = false;
   for (const raft::Member& member : roles::membership_in(request).members | std::views::take(met_max / 2)) {
     const std::string address = net::address_in(member.peer);
-    if (net::name_in(member.peer) == host_.options_.name || !net::parse_address(address)) continue;
+    if (net::name_in(member.peer) == host_.options.name || !net::parse_address(address)) continue;
     meet(address);
     must_ask = must_ask || !asked_.contains(address) || looked_at_ + answers_last < loop_.now();
   }
   return must_ask;
 }
 
-void Host::RoleKeeper::after_look(node::Task task) {
+void RoleKeeper::after_look(node::Task task) {
   (is_starting_ ? served_ : waiting_).push_back(std::move(task));
   if (!is_starting_) look_soon({});
 }
 
-void Host::RoleKeeper::meet(const std::string& address) {
+void RoleKeeper::meet(const std::string& address) {
   if (met_.size() >= met_max) met_.clear();
   if (net::parse_address(address)) met_.insert(address);
 }
 
-client::AsyncClient& Host::RoleKeeper::client() {
-  if (client_ == nullptr) {
-    client_ = std::make_unique<client::AsyncClient>(loop_, host_.seams_.front().network, host_.client_settings(),
-                                                    host_.random_.fork());
-  }
+client::AsyncClient& RoleKeeper::client() {
+  if (client_ == nullptr) client_ = around_.services.new_client();
   return *client_;
 }
 
 // --- a look at the other nodes ---
 
-void Host::RoleKeeper::look_soon(Duration pause) {
+void RoleKeeper::look_soon(Duration pause) {
   if (!can_look()) return;
   is_due_ = is_looking_;
   if (is_looking_) return;
@@ -165,7 +163,7 @@ void Host::RoleKeeper::look_soon(Duration pause) {
   timer_ = loop_.wake_at(loop_.now() + pause, [this] { look(); });
 }
 
-void Host::RoleKeeper::look() {
+void RoleKeeper::look() {
   timer_ = {};
   is_looking_ = true;
   std::ranges::move(std::exchange(waiting_, {}), std::back_inserter(served_));
@@ -173,7 +171,7 @@ void Host::RoleKeeper::look() {
   if (rival_) addresses.insert(rival_->addresses.begin(), rival_->addresses.end());
   addresses.insert(own_.addresses.begin(), own_.addresses.end());
   addresses.insert(keepers_.begin(), keepers_.end());
-  for (std::string& caller : host_.callers().hosts) addresses.insert(std::move(caller));
+  for (std::string& caller : around_.services.callers().hosts) addresses.insert(std::move(caller));
   if (addresses.empty()) return take({});
   client::gather_status(
       loop_, client(), {addresses.begin(), addresses.end()}, roles::roles_group,
@@ -186,33 +184,33 @@ void Host::RoleKeeper::look() {
       client::Former::leads_on);
 }
 
-bool Host::RoleKeeper::is_destroyed(raft::GroupId group) const {
-  return host_.formations_->destroyed(roles::roles_group) == directories::PeerKey{group, {}};
+bool RoleKeeper::is_destroyed(raft::GroupId group) const {
+  return formations_.destroyed(roles::roles_group) == directories::PeerKey{group, {}};
 }
 
 // Somebody may have created a second group with this name on empty nodes.
-bool Host::RoleKeeper::is_own_group(const net::PeerStatus& row) const {
+bool RoleKeeper::is_own_group(const net::PeerStatus& row) const {
   return own_.roles.empty() || row.group_id == own_.group || raft::continues(row.membership, own_.group);
 }
 
 // For answers without a copy of the group. Nodes that have lost their disks have none either. A client before version
 // 13 destroys a group member by member, so each of them must remember that. A node before version 13 remembers
 // nothing, and leaves the file as it was before the downgrade.
-bool Host::RoleKeeper::has_ended(const Rows& rows) const {
+bool RoleKeeper::has_ended(const Rows& rows) const {
   bool is_gone = false;
   bool are_all_destroyed = true;
-  const bool was_downgraded = had_member_ && !host_.formations_->destroyed(roles::roles_group);
+  const bool was_downgraded = had_member_ && !formations_.destroyed(roles::roles_group);
   for (const client::MemberStatus& row : rows) {
     if (!keepers_.contains(row.address)) continue;
-    is_gone = is_gone || (row.is_group_gone && client_->node_at(row.address) != host_.options_.name);
+    is_gone = is_gone || (row.is_group_gone && client_->node_at(row.address) != host_.options.name);
     are_all_destroyed = are_all_destroyed && (was_downgraded ? row.error.code == Code::not_found : row.was_destroyed);
   }
   return is_gone || are_all_destroyed;
 }
 
 // Any group can list this node as a learner. That must not stop a node whose own group has others.
-void Host::RoleKeeper::find_rival(const Rows& rows) {
-  std::map<raft::GroupId, std::set<std::string>> nodes{{own_.group, {host_.options_.name}}};
+void RoleKeeper::find_rival(const Rows& rows) {
+  std::map<raft::GroupId, std::set<std::string>> nodes{{own_.group, {host_.options.name}}};
   const raft::Membership* own = nullptr;
   bool may_be_hidden = false;
   for (const client::MemberStatus& row : rows) {
@@ -228,8 +226,7 @@ void Host::RoleKeeper::find_rival(const Rows& rows) {
     if (row.error.code != Code::ok || nodes[copy.group_id].size() <= own_nodes) return false;
     if (own != nullptr && raft::continues(*own, copy.group_id)) return false;
     return std::ranges::any_of(copy.membership.members, [&](const raft::Member& member) {
-      return net::name_in(member.peer) == host_.options_.name &&
-             (own_nodes == 1 || copy.membership.is_voter(member.id));
+      return net::name_in(member.peer) == host_.options.name && (own_nodes == 1 || copy.membership.is_voter(member.id));
     });
   };
   if (const auto found = std::ranges::find_if(rows, is_rival); found != rows.end()) {
@@ -239,7 +236,7 @@ void Host::RoleKeeper::find_rival(const Rows& rows) {
   }
 }
 
-void Host::RoleKeeper::take(const Rows& rows) {
+void RoleKeeper::take(const Rows& rows) {
   if (!own_.hosts.empty()) find_rival(rows);
   if (own_.state == State::known) return end_look();
   std::vector<net::PeerStatus> copies;
@@ -283,13 +280,13 @@ void Host::RoleKeeper::take(const Rows& rows) {
   end_look();
 }
 
-void Host::RoleKeeper::join(const std::vector<net::PeerStatus>& copies) {
-  const Wish wish{.group = roles::roles_group, .node = host_.options_.name, .address = host_.address()};
-  if (own_id_ == raft::NodeId{}) own_id_ = draw_own_id(host_.random_, wish.node, loop_.now());
+void RoleKeeper::join(const std::vector<net::PeerStatus>& copies) {
+  const Wish wish{.group = roles::roles_group, .node = host_.options.name, .address = around_.services.address()};
+  if (own_id_ == raft::NodeId{}) own_id_ = draw_own_id(host_.random, wish.node, loop_.now());
   const Step step = next_step(wish, {.others = copies,
-                                     .destroyed = host_.formations_->destroyed(wish.group),
+                                     .destroyed = formations_.destroyed(wish.group),
                                      .own_id = own_id_,
-                                     .is_called = !host_.callers().hosts.empty()});
+                                     .is_called = !around_.services.callers().hosts.empty()});
   const bool is_listed = std::ranges::any_of(copies, [this](const auto& row) { return row.membership.find(own_id_); });
   // The next look repeats a step that has failed.
   const auto* const replacing = std::get_if<Replace>(&step);
@@ -304,11 +301,11 @@ void Host::RoleKeeper::join(const std::vector<net::PeerStatus>& copies) {
   } else if (const auto* joining = std::get_if<Join>(&step)) {
     publish();
     own_id_ = {};
-    host_.serve({.body = joining->start}, [](const net::Reply& /*reply*/) {});
+    around_.services.serve({.body = joining->start}, [](const net::Reply& /*reply*/) {});
   }
 }
 
-void Host::RoleKeeper::read_at(const client::MemberStatus& leader) {
+void RoleKeeper::read_at(const client::MemberStatus& leader) {
   publish();
   const auto then = [this, group = leader.status](const net::Reply& reply) {
     if (is_destroyed(group.group_id) && keepers_.empty()) return end_look();
@@ -317,7 +314,7 @@ void Host::RoleKeeper::read_at(const client::MemberStatus& leader) {
     if (auto read = roles::roles_in_answer(answer == nullptr ? BytesView() : answer->data)) {
       told_.state = State::known;
       told_.roles = std::move(*read);
-      told_.has_left = !told_.roles.empty() && std::ranges::count(told_.hosts, host_.options_.name) == 0;
+      told_.has_left = !told_.roles.empty() && std::ranges::count(told_.hosts, host_.options.name) == 0;
     }
     end_look();
   };
@@ -325,11 +322,11 @@ void Host::RoleKeeper::read_at(const client::MemberStatus& leader) {
                loop_.now() + client().attempt_timeout(), then);
 }
 
-void Host::RoleKeeper::end_look() {
+void RoleKeeper::end_look() {
   is_starting_ = is_looking_ = false;
   looked_at_ = loop_.now();
   publish();
-  const bool is_settled = (own_.state == State::known && !rival_) || host_.roles_.state == State::off;
+  const bool is_settled = (own_.state == State::known && !rival_) || roles_.state == State::off;
   if (is_settled && waiting_.empty()) met_.clear();
   if (!is_settled || is_due_) look_soon(waiting_.empty() ? roles_pause : Duration{});
   // Posted, because the client is the caller. A node that has its answer keeps no connections for the question.
@@ -342,7 +339,7 @@ void Host::RoleKeeper::end_look() {
 
 // --- what follows from it ---
 
-void Host::RoleKeeper::publish() {
+void RoleKeeper::publish() {
   roles::KnownRoles now = own_.state != State::known && told_.state == State::known ? told_ : own_;
   if (now.state != State::known) {
     if (is_starting_ || !keepers_.empty()) now.state = State::unknown;
@@ -351,11 +348,11 @@ void Host::RoleKeeper::publish() {
   }
   if (now.state == State::off) now = {};
   if (rival_) now = *rival_;
-  now.self = host_.options_.name;
-  host_.set_roles(std::move(now));
+  now.self = host_.options.name;
+  if (now != roles_) changed_(std::exchange(roles_, std::move(now)));
 }
 
-void Host::RoleKeeper::set_guarded(std::set<std::string> keepers) {
+void RoleKeeper::set_guarded(std::set<std::string> keepers) {
   const bool has_member = !keepers.empty() && own_.state != State::off;
   if (keepers == keepers_ && has_member == had_member_) return;
   keepers_ = std::move(keepers);
@@ -363,13 +360,13 @@ void Host::RoleKeeper::set_guarded(std::set<std::string> keepers) {
   save();
 }
 
-void Host::RoleKeeper::set_rival(std::optional<roles::KnownRoles> rival) {
+void RoleKeeper::set_rival(std::optional<roles::KnownRoles> rival) {
   if (rival == rival_) return;
   rival_ = std::move(rival);
   save();
 }
 
-void Host::RoleKeeper::save() {
+void RoleKeeper::save() {
   std::ostringstream lines;
   for (const std::string& address : keepers_) lines << address << '\n';
   if (had_member_) lines << "member\n";
@@ -381,7 +378,7 @@ void Host::RoleKeeper::save() {
   }
   const std::string text = lines.str();
   saves_.compute<Result<>>(
-      [&files = host_.seams_.front().files, text] { return std::optional(replace_file(files, guarded_file, text)); },
+      [&files = host_.seams.front().files, text] { return std::optional(replace_file(files, guarded_file, text)); },
       lifetime_.watch(),
       [this, number = ++saves_begun_](const Result<>& saved) {
         if (saved) return;
@@ -392,33 +389,33 @@ void Host::RoleKeeper::save() {
       });
 }
 
-void Host::RoleKeeper::set_open() {
+void RoleKeeper::set_open() {
   told_ = {};
   if (!keepers_.empty()) host_.say(LogLevel::warning, "the roles were destroyed: every client may do everything");
   set_guarded({});
 }
 
-Result<> Host::RoleKeeper::check_start(const net::RequestBody& request) const {
+Result<> RoleKeeper::check_start(const net::RequestBody& request) const {
   const raft::Membership& members = roles::membership_in(request);
   const auto* const start = std::get_if<net::StartPeer>(&request);
   if (start != nullptr && start->group == roles::roles_group && is_replacing_) {
-    return fail(Code::loading, "the node " + host_.options_.name + " is getting its member of _roles by itself");
+    return fail(Code::loading, "the node " + host_.options.name + " is getting its member of _roles by itself");
   }
   if ((start == nullptr && members.members.empty()) || roles::group_of(request) == roles::roles_group) return {};
-  const std::string& self = host_.options_.name;
+  const std::string& self = host_.options.name;
   if (rival_) return fail(Code::busy, "the node " + self + " " + has_rival);
   if (start == nullptr || (members.find(start->self) != nullptr && !start->is_incomplete)) return {};
   const auto is_elsewhere = [&self](const raft::Member& member) { return net::name_in(member.peer) != self; };
-  const auto strangers = std::ranges::count_if(roles::members_without_roles(host_.roles_, members), is_elsewhere);
+  const auto strangers = std::ranges::count_if(roles::members_without_roles(roles_, members), is_elsewhere);
   if (strangers == 0 || strangers < std::ranges::count_if(members.members, is_elsewhere)) return {};
   return fail(Code::busy, "no node of " + start->group + " is in the group _roles of node " + self +
                               ", so they may have other roles; see zraft health");
 }
 
-std::string Host::RoleKeeper::problem(const std::string& group) const {
+std::string RoleKeeper::problem(const std::string& group) const {
   if (rival_) return std::string("its node ") + has_rival;
   if (group == roles::roles_group) return {};
-  const bool refuses = host_.roles_.state == State::unknown || host_.roles_.has_left;
+  const bool refuses = roles_.state == State::unknown || roles_.has_left;
   if (!refuses || is_starting_ || !own_.hosts.empty()) return {};
   if (told_.has_no_leader && told_.hosts.empty()) {
     return "its node finds no copy of the group _roles, and refuses clients. Start the nodes that have one. If all are "
@@ -428,7 +425,7 @@ std::string Host::RoleKeeper::problem(const std::string& group) const {
 }
 
 // A learner cannot cost the group its majority. The node may still have a member that was removed.
-Error Host::RoleKeeper::enrol(const raft::Member& member) {
+Error RoleKeeper::enrol(const raft::Member& member) {
   if (!may_ask_) return roles::has_no_roles(member);
   const std::string peer = member.peer;
   if (enrolling_.size() < met_max && enrolling_.insert(peer).second) {
@@ -438,8 +435,8 @@ Error Host::RoleKeeper::enrol(const raft::Member& member) {
                             .gone = {peer},
                             .keeps_kinds = true,
                             .is_only_if_needed = true},
-                           loop_.now() + (client().attempt_timeout() * attempts_to_enrol), host_.random_.fork(),
-                           nullptr, [this, peer](const Result<>& added) {
+                           loop_.now() + (client().attempt_timeout() * attempts_to_enrol), host_.random.fork(), nullptr,
+                           [this, peer](const Result<>& added) {
                              enrolling_.erase(peer);
                              if (added) host_.say(LogLevel::info, peer + " has joined the group _roles, as a learner");
                              refused_ = added ? decltype(refused_)() : std::pair(peer, added.error());

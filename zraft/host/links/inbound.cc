@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // See inbound.h.
-#include "zraft/host/inbound.h"
+#include "zraft/host/links/inbound.h"
 
 #include <algorithm>
 #include <limits>
 #include <utility>
 
 #include "zraft/host/links/moved_link.h"
-#include "zraft/host/role_keeper.h"
 #include "zraft/net/address.h"
 #include "zraft/net/frame.h"
 #include "zraft/roles/access.h"
@@ -36,29 +35,29 @@ bool is_of_node(const net::Hello& hello) {
 
 }  // namespace
 
-Host::Inbound::Inbound(Host& host, std::uint64_t id, std::unique_ptr<node::Link> link)
-    : ServedLink(host, 0, nullptr, {.link = id, .address = link->remote(), .outsider = nullptr}) {
+Inbound::Inbound(Links& links, std::uint64_t id, std::unique_ptr<node::Link> link)
+    : ServedLink(links, 0, nullptr, {.link = id, .address = link->remote(), .caller = nullptr}) {
   link_ = std::move(link);
   link_->set_handler(this);
   link_->set_frame_bytes_max(hello_bytes_max);
-  node::Loop& loop = host_.seams_.front().loop;
-  hello_timer_ = loop.wake_at(loop.now() + host_.options_.hello_timeout,
+  node::Loop& loop = host_.loop();
+  hello_timer_ = loop.wake_at(loop.now() + host_.options.hello_timeout,
                               [this] { refuse("no hello arrived within hello_timeout"); });
 }
 
-void Host::Inbound::refuse(const std::string& why) {
+void Inbound::refuse(const std::string& why) {
   if (link_ == nullptr) return;
   host_.say(LogLevel::warning, "closed the connection from " + remote_.address + ": " + why);
   close();
 }
 
-void Host::Inbound::on_frame(node::FrameKind kind, const SharedBytes& body) {
+void Inbound::on_frame(node::FrameKind kind, const SharedBytes& body) {
   if (const Result<> taken = take(kind, body); !taken) refuse(taken.error().text);
 }
 
-void Host::Inbound::on_closed(const Error& why) {
+void Inbound::on_closed(const Error& why) {
   if (why.code == Code::bad_request) {  // see net::FrameReader
-    host_.on_call_of_etcd(remote_.address);
+    links_.on_call_of_etcd(remote_.address);
     return close();
   }
   // A closed connection is routine. An invalid frame is not.
@@ -67,8 +66,8 @@ void Host::Inbound::on_closed(const Error& why) {
   close();
 }
 
-void Host::Inbound::close() {
-  host_.seams_.front().loop.cancel(std::exchange(hello_timer_, {}));
+void Inbound::close() {
+  host_.loop().cancel(std::exchange(hello_timer_, {}));
   remote_.load->is_closed = true;
   watches_.end_all();
   if (fetch_ != nullptr) fetch_->give_up();
@@ -77,11 +76,11 @@ void Host::Inbound::close() {
   link_.reset();
   // The client that requested a restore cannot learn the result any more, so the restore is undone.
   if (restoring_)
-    host_.serve({.body = *std::exchange(restoring_, {}), .outsider = remote_.outsider}, [](net::Reply) {});
-  host_.drop(remote_.link);
+    services_.serve({.body = *std::exchange(restoring_, {}), .outsider = remote_.caller}, [](net::Reply) {});
+  links_.drop(remote_.link);
 }
 
-Result<> Host::Inbound::take(node::FrameKind kind, const SharedBytes& body) {
+Result<> Inbound::take(node::FrameKind kind, const SharedBytes& body) {
   if (!has_greeted_) {
     if (kind == node::FrameKind::hello) return greet(body);
     return fail(Code::corrupt, "the first frame is not a hello; the sender is not zraft, or its data is corrupt");
@@ -97,7 +96,10 @@ Result<> Host::Inbound::take(node::FrameKind kind, const SharedBytes& body) {
   if (kind == node::FrameKind::beat && is_host) {
     const auto beat = net::decode_beat(*body);
     if (!beat) return fail(beat);
-    host_.heard_beat(*beat);
+    // A heartbeat of another host counts for the groups of all shards, although one shard of that host sent it.
+    shards_.at_each([beat = *beat](Shard& shard) {
+      if (shard.mesh() != nullptr) shard.mesh()->heard_beat(beat);
+    });
     return {};
   }
   if (kind == node::FrameKind::peer && is_host) return route(net::decode_peer_frame(body));
@@ -108,20 +110,27 @@ Result<> Host::Inbound::take(node::FrameKind kind, const SharedBytes& body) {
   return {};
 }
 
-Result<> Host::Inbound::route(Result<net::PeerFrame> frame) {
+Result<> Inbound::route(Result<net::PeerFrame> frame) {
   if (!frame) return fail(frame);
-  if (!is_placed_) place(host_.shard_of(frame->group));
-  host_.route(std::move(*frame), remote_.link, remote_.sender);
+  const std::size_t shard = shards_.shard_of(frame->group);
+  if (!is_placed_) place(shard);
+  if (shard == 0) {
+    shards_.all().front()->receive(std::move(*frame), remote_.link, remote_.sender);
+  } else {
+    shards_.at(shard, [frame = std::move(*frame), link = remote_.link, sender = remote_.sender](Shard& there) mutable {
+      there.receive(std::move(frame), link, sender);
+    });
+  }
   return {};
 }
 
 // A client of the library works with one group. Another host has a connection for each of its shards, whose groups are
 // on one shard here too if both hosts have had the same number of shards.
-void Host::Inbound::place(std::size_t shard) {
+void Inbound::place(std::size_t shard) {
   is_placed_ = true;
   if (shard == 0) return;
   after_move_.emplace();
-  host_.seams_.front().loop.post([this, shard, life = lifetime_.watch()] {
+  host_.loop().post([this, shard, life = lifetime_.watch()] {
     if (life.is_over()) return;
     move_to(shard);
     auto waiting = std::exchange(after_move_, std::nullopt);
@@ -129,24 +138,25 @@ void Host::Inbound::place(std::size_t shard) {
   });
 }
 
-void Host::Inbound::move_to(std::size_t shard) {
+void Inbound::move_to(std::size_t shard) {
   if (link_ == nullptr || snapshots_ != nullptr || fetch_ != nullptr) return;  // transfers refer to the link
-  if (MovedLink::move(host_, shard, link_, remote_)) shard_ = shard;
+  if (MovedLink::move(links_, shard, link_, remote_)) shard_ = shard;
 }
 
-Result<> Host::Inbound::greet(const SharedBytes& body) {
+Result<> Inbound::greet(const SharedBytes& body) {
   auto theirs = net::decode_hello(*body);
   if (!theirs) return fail(theirs);
   // Send our hello even if the versions do not match: it shows the other side why.
-  const net::Hello ours = host_.hello();
+  const net::Hello ours = services_.hello();
   link_->send(node::FrameKind::hello, {piece_of(net::encode(ours))});
   const auto version = net::agree(ours, *theirs);
   if (!version) return fail(version);
   remote_.version = *version;
   // With TLS, a host must have a host certificate that contains its name.
   if (Result<> proved = net::check_identity(*theirs, link_->principal()); !proved) return proved;
-  if (Result<> admitted = host_.admit(remote_.link, *theirs, link_->principal() != nullptr); !admitted) return admitted;
-  host_.seams_.front().loop.cancel(std::exchange(hello_timer_, {}));
+  if (Result<> admitted = links_.admit(remote_.link, *theirs, link_->principal() != nullptr); !admitted)
+    return admitted;
+  host_.loop().cancel(std::exchange(hello_timer_, {}));
   link_->set_frame_bytes_max(std::numeric_limits<std::size_t>::max());
   if (theirs->role == net::Hello::Role::host) link_->set_of_host();
   remote_.sender = {.name = theirs->name,
@@ -158,28 +168,34 @@ Result<> Host::Inbound::greet(const SharedBytes& body) {
   remote_.is_front_end = link_->principal() != nullptr && link_->principal()->may_be_host && is_of_node(*theirs);
   // The front ends of nodes limit the requests of their clients themselves.
   remote_.is_in_budget =
-      (host_.options_.request_memory != nullptr || host_.options_.memory != nullptr) && !is_of_node(*theirs);
+      (host_.options.request_memory != nullptr || host_.options.memory != nullptr) && !is_of_node(*theirs);
   remote_.rights = present_rights();
-  remote_.outsider = as_outsider(*theirs);
-  if (!remote_.sender.address.empty()) host_.heard_at(remote_.sender);
+  remote_.caller = caller_of(*theirs);
+  if (remote_.sender.address.empty()) return {};
+  access_.keeper().on_stranger();
+  shards_.at_each([sender = remote_.sender](Shard& shard) {
+    if (shard.mesh() != nullptr) shard.mesh()->heard_at(sender.address, sender.name);
+  });
   return {};
 }
 
-void Host::Inbound::serve(net::Request&& request, bool may_wait) {
+void Inbound::serve(net::Request&& request, bool may_wait) {
   const std::uint64_t id = request.id;
   if (has_too_many_requests()) {
-    return send_answer({.id = id,
-                        .error = {Code::busy, "too many requests in progress on this connection (requests_per_link_max "
-                                              "is " + std::to_string(host_.options_.requests_per_link_max) +
-                                              "); wait for answers first"}});
+    return send_answer(
+        {.id = id,
+         .error = {Code::busy,
+                   "too many requests in progress on this connection (requests_per_link_max "
+                   "is " +
+                       std::to_string(host_.options.requests_per_link_max) + "); wait for answers first"}});
   }
   if (const auto* cancel = std::get_if<net::CancelWatch>(&request.body)) {
     cancel_watch(cancel->watch, id);
     return;
   }
-  if (may_wait && host_.needs_look(remote_.rights, request.body)) return serve_after_look(std::move(request));
-  request.outsider = remote_.outsider;
-  Result<> allowed = host_.admit(remote_.rights, link_->principal(), remote_.address, request);
+  if (may_wait && access_.needs_look(remote_.rights, request.body)) return serve_after_look(std::move(request));
+  request.outsider = remote_.caller;
+  Result<> allowed = access_.admit(remote_.rights, link_->principal(), remote_.address, request);
   const bool is_logged = is_audited(request.body);
   if (allowed && is_logged && std::holds_alternative<net::SessionWrites>(request.body)) {
     allowed = std::unexpected(roles::only_single_writes());
@@ -187,38 +203,38 @@ void Host::Inbound::serve(net::Request&& request, bool may_wait) {
   auto memory = allowed ? begin_request(request) : fail(allowed);
   if (!memory) return send_answer({.id = id, .error = memory.error()});
   const bool is_watch = std::holds_alternative<net::Watch>(request.body);
-  if (!is_placed_ && (is_watch || is_for_member(request.body))) place(host_.shard_of(roles::group_of(request.body)));
+  if (!is_placed_ && (is_watch || is_for_member(request.body))) place(shards_.shard_of(roles::group_of(request.body)));
   if (is_watch) return watch(std::move(request), std::move(*memory));
   Answer done = answer_of(request, std::move(*memory));
   if (is_logged) {
-    done = [answer = std::move(done), audited = host_.audited(*link_->principal(), remote_.address, request.body)](
-               net::Reply reply) mutable {
+    done = [answer = std::move(done),
+            audited = access_.audited(*link_->principal(), remote_.address, request.body)](net::Reply reply) mutable {
       audited(reply.error);
       answer(std::move(reply));
     };
   }
   if (auto* peer = std::get_if<net::RestorePeer>(&request.body)) {
-    restore(std::move(*peer), std::move(done));
+    restore(*peer, std::move(done));
   } else {
-    host_.serve(std::move(request), std::move(done));
+    services_.serve(std::move(request), std::move(done));
   }
 }
 
-void Host::Inbound::serve_after_look(net::Request request) {
+void Inbound::serve_after_look(net::Request request) {
   auto memory = begin_request(request);
   if (!memory) return send_answer({.id = request.id, .error = memory.error()});
-  host_.role_keeper_->after_look([this, life = lifetime_.watch(), request = std::move(request),
-                                  memory = std::move(*memory)]() mutable {
-    if (life.is_over() || link_ == nullptr) return;
-    memory.reset();
-    --remote_.load->requests;
-    serve(std::move(request), /*may_wait=*/false);
-  });
+  access_.keeper().after_look(
+      [this, life = lifetime_.watch(), request = std::move(request), memory = std::move(*memory)]() mutable {
+        if (life.is_over() || link_ == nullptr) return;
+        memory.reset();
+        --remote_.load->requests;
+        serve(std::move(request), /*may_wait=*/false);
+      });
 }
 
 // Without names in certificates, whoever reaches the port can send Raft messages, and so has all keys anyway. A front
 // end has the certificate of its node, which says nothing about its clients.
-std::shared_ptr<const node::Principal> Host::Inbound::as_outsider(const net::Hello& theirs) const {
+std::shared_ptr<const node::Principal> Inbound::caller_of(const net::Hello& theirs) const {
   const bool speaks_as_node = remote_.is_host || theirs.origin == net::Origin::node;
   if (link_->principal() == nullptr) return speaks_as_node ? nullptr : std::make_shared<node::Principal>();
   node::Principal client = *link_->principal();
@@ -227,16 +243,17 @@ std::shared_ptr<const node::Principal> Host::Inbound::as_outsider(const net::Hel
   return std::make_shared<node::Principal>(std::move(client));
 }
 
-roles::Rights Host::Inbound::present_rights() const {
-  return roles::rights_of(host_.roles_, link_->principal(), remote_.is_host || remote_.is_front_end);
+roles::Rights Inbound::present_rights() const {
+  return roles::rights_of(access_.keeper().roles(), link_->principal(), remote_.is_host || remote_.is_front_end);
 }
 
-void Host::Inbound::update_rights() {
+void Inbound::update_rights() {
   if (!has_greeted_ || link_ == nullptr) return;
   roles::Rights now = present_rights();
   if (now == remote_.rights) return;
   const bool were_known = std::exchange(remote_.rights, std::move(now)).kind != roles::Rights::Kind::unknown;
-  if (shard_ != 0) MovedLink::set_rights(host_, shard_, remote_.link, remote_.rights);
+  const auto pass_on = [rights = remote_.rights](MovedLink& link) { link.set_rights(rights); };
+  if (shard_ != 0) MovedLink::at_shard(links_, shard_, remote_.link, pass_on);
   if (!were_known) return;
   if (snapshots_ != nullptr) return refuse(roles_have_changed);
   with_watches([](LinkWatches* watches) {
@@ -245,46 +262,49 @@ void Host::Inbound::update_rights() {
 }
 
 // Watches never move. Those of a connection that is about to move wait until it has arrived.
-void Host::Inbound::with_watches(LinkWatches::Task task) {
+void Inbound::with_watches(LinkWatches::Task task) {
   if (link_ == nullptr) return task(nullptr);
   if (after_move_) return after_move_->push_back(std::move(task));
   if (shard_ == 0) return task(&watches_);
-  MovedLink::with_watches(host_, shard_, remote_.link, std::move(task));
+  shards_.at(shard_, [&moved = links_.moved_to(shard_), id = remote_.link, task = std::move(task)](Shard&) mutable {
+    const auto found = moved.find(id);
+    task(found == moved.end() ? nullptr : &found->second->watches());
+  });
 }
 
-void Host::Inbound::watch(net::Request request, std::shared_ptr<const void> memory) {
-  const std::size_t shard = host_.shard_of(roles::group_of(request.body));
+void Inbound::watch(net::Request request, std::shared_ptr<const void> memory) {
+  const std::size_t shard = shards_.shard_of(roles::group_of(request.body));
   with_watches([request = std::move(request), shard, memory = std::move(memory)](LinkWatches* watches) mutable {
     if (watches != nullptr) watches->set(std::move(request), shard, std::move(memory));
   });
 }
 
 // A moved connection sends the answer after it has cancelled the watch, so no event follows the answer.
-void Host::Inbound::cancel_watch(std::uint64_t watch, std::uint64_t request) {
+void Inbound::cancel_watch(std::uint64_t watch, std::uint64_t request) {
   with_watches([watch](LinkWatches* watches) {
     if (watches != nullptr) watches->cancel(watch);
   });
   send_answer({.id = request});
 }
 
-void Host::Inbound::restore(net::RestorePeer body, Answer answer) {
+void Inbound::restore(const net::RestorePeer& body, Answer answer) {
   if (restoring_) {
-    return answer({.id = 0,
-                   .error = {Code::busy, "a restore is in progress on this connection; use a separate connection"},
-                   .leader = {},
-                   .body = {}});
+    return answer(reply_of({Code::busy, "a restore is in progress on this connection; use a separate connection"}));
   }
   restoring_ = net::UndoPeer{.group = body.group, .group_id = body.group_id, .self = body.self};
-  host_.restore(std::move(body), remote_.link, remote_.outsider,
-                [this, life = lifetime_.watch(), answer = std::move(answer)](net::Reply reply) mutable {
-                  if (!life.is_over()) restoring_.reset();
-                  answer(std::move(reply));
-                });
+  const auto fetch_here = [this, life = lifetime_.watch()](auto wanted, snapshots::SnapshotFetcher::Done done) {
+    if (!life.is_over() && is_open()) return fetch(std::move(wanted), std::move(done));
+    done(fail(Code::stopped, "the connection that supplies the snapshot was closed"));
+  };
+  shards_.restore(body, remote_.caller, fetch_here,
+                  [this, life = lifetime_.watch(), answer = std::move(answer)](net::Reply reply) mutable {
+                    if (!life.is_over()) restoring_.reset();
+                    answer(std::move(reply));
+                  });
 }
 
-void Host::Inbound::fetch(snapshots::SnapshotFetcher::Wanted wanted, snapshots::SnapshotFetcher::Done done) {
-  if (link_ == nullptr) return done(fail(Code::stopped, "the connection that supplies the snapshot was closed"));
-  const Host::Seams& seams = host_.seams_.front();
+void Inbound::fetch(snapshots::SnapshotFetcher::Wanted wanted, snapshots::SnapshotFetcher::Done done) {
+  const ShardSeams& seams = host_.seams.front();
   wanted.address = remote_.address;
   const auto tell = [this, group = restoring_ ? restoring_->group : std::string()](LogLevel level,
                                                                                    std::string_view line) {
@@ -292,39 +312,31 @@ void Host::Inbound::fetch(snapshots::SnapshotFetcher::Wanted wanted, snapshots::
   };
   fetch_ = std::make_unique<snapshots::InboundFetch>(
       snapshots::InboundFetch::Seams{.loop = seams.loop, .worker = seams.worker}, *link_, std::move(wanted),
-      host_.random_.fork(), tell, std::move(done));
+      host_.random.fork(), tell, std::move(done));
 }
 
-Result<> Host::Inbound::serve_bulk(const SharedBytes& body) {
+Result<> Inbound::serve_bulk(const SharedBytes& body) {
   if (fetch_ != nullptr) return fetch_->on_message(body);
   if (snapshots_ == nullptr) {
     const auto lookup = [this](const net::FetchSnapshot& asked, snapshots::SnapshotSender::Found found) {
-      Result<> allowed = host_.check_peers_only(remote_.outsider.get());
-      roles::Rights rights = remote_.rights;
-      // A group must repair itself while the roles are unknown. For that, the newest ones on the disk count, if any.
-      if (rights.kind == roles::Rights::Kind::unknown && remote_.is_host &&
-          !host_.roles_.roles.empty()) {
-        roles::KnownRoles newest = host_.roles_;
-        newest.state = roles::KnownRoles::State::known;
-        rights = roles::rights_of(newest, link_->principal(), /*speaks_as_host=*/true);
-      }
-      if (allowed) allowed = roles::check_snapshot_access(rights, link_->principal());
-      if (allowed) return host_.open_snapshot(asked, remote_.outsider, std::move(found));
-      host_.audit_.add_refusal(remote_.address, allowed.error());
-      found(fail(allowed));
+      const Result<> allowed = access_.admit_to_snapshot(remote_.rights, link_->principal(), remote_.address,
+                                                         remote_.caller.get(), remote_.is_host);
+      if (!allowed) return found(fail(allowed));
+      const std::size_t number = shards_.shard_of(asked.group);
+      shards_.at(number, [asked, caller = remote_.caller, found = shards_.to_host(number, std::move(found))](
+                             Shard& shard) mutable { shard.open_snapshot(asked, caller.get(), std::move(found)); });
     };
-    snapshots_ =
-        std::make_unique<snapshots::SnapshotSender>(host_.seams_.front().loop, *link_, host_.bulk_rate_, lookup);
+    snapshots_ = std::make_unique<snapshots::SnapshotSender>(host_.loop(), *link_, links_.bulk_rate(), lookup);
   }
   return snapshots_->on_message(*body);
 }
 
-std::optional<snapshots::SnapshotSender::Progress> Host::Inbound::sending() const {
+std::optional<snapshots::SnapshotSender::Progress> Inbound::sending() const {
   return snapshots_ == nullptr ? std::nullopt : snapshots_->progress();
 }
 
 // Sends nothing if the other side has not read earlier frames yet. The notice will be repeated.
-void Host::Inbound::turn_away(const net::TurnedAway& told) {
+void Inbound::turn_away(const net::TurnedAway& told) {
   if (link_ == nullptr || link_->queued_bytes() > 0) return;
   link_->send(node::FrameKind::turned_away, {piece_of(net::encode(told))});
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // See audit.h.
-#include "zraft/host/audit.h"
+#include "zraft/host/access/audit.h"
 
 #include <utility>
 

@@ -25,22 +25,25 @@
 
 #include "zraft/client/admin.h"
 #include "zraft/client/async_client.h"
-#include "zraft/host/host.h"
+#include "zraft/host/shards.h"
 #include "zraft/snapshots/task_queue.h"
 
 namespace zraft::host {
 
-class Host::RoleKeeper {
+class Formations;
+
+class RoleKeeper {
  public:
-  explicit RoleKeeper(Host& host);
+  using Changed = std::function<void(const roles::KnownRoles& before)>;
+
+  RoleKeeper(const Surroundings& around, const Formations& formations, Changed changed);
   ~RoleKeeper() { loop_.cancel(timer_); }
-  RoleKeeper(const RoleKeeper&) = delete;
-  RoleKeeper& operator=(const RoleKeeper&) = delete;
 
   // Reads the file, and blocks. Errors: io.
   [[nodiscard]] Result<> open();
+  [[nodiscard]] const roles::KnownRoles& roles() const { return roles_; }
   void on_loaded();
-  void on_report(roles::KnownRoles own);  // see Shard::Surroundings::roles_read
+  void on_report(roles::KnownRoles own);  // see ShardEvents::roles_read
   void on_stranger();                     // a node has connected, or has sent a message for a member that is not here
 
   void on_roots(raft::GroupId group, const std::vector<Bytes>& users);  // see kv::Store::root_users()
@@ -50,8 +53,8 @@ class Host::RoleKeeper {
   // True if the request starts a member, and must wait for after_look(), because its group's nodes may have roles.
   [[nodiscard]] bool must_ask_before(const net::RequestBody& request);
   // True from the start until the other nodes have been asked.
-  [[nodiscard]] bool is_starting() const { return is_starting_ && !host_.is_loading(); }
-  [[nodiscard]] bool can_look() const { return may_ask_ && !host_.is_loading(); }
+  [[nodiscard]] bool is_starting() const { return is_starting_ && !around_.shards.is_loading(); }
+  [[nodiscard]] bool can_look() const { return may_ask_ && !around_.shards.is_loading(); }
   void after_look(node::Task task);  // Requires: can_look()
 
   // Refuses a member of a group whose nodes may have other roles. Errors: busy, loading.
@@ -83,11 +86,15 @@ class Host::RoleKeeper {
   [[nodiscard]] bool is_destroyed(raft::GroupId group) const;
   [[nodiscard]] client::AsyncClient& client();
 
-  Host& host_;
+  const Surroundings around_;
+  HostContext& host_ = around_.host;
+  const Formations& formations_;
+  const Changed changed_;
   node::Loop& loop_ = host_.loop();
-  const bool may_ask_ = host_.seams_.front().names_nodes;  // otherwise no client has a name, and roles have no effect
-  roles::KnownRoles own_;                                  // as its member has reported
-  roles::KnownRoles told_;                                 // by the other nodes
+  const bool may_ask_ = host_.seams.front().names_nodes;  // otherwise no client has a name, and roles have no effect
+  roles::KnownRoles roles_;                               // those that count
+  roles::KnownRoles own_;                                 // as its member has reported
+  roles::KnownRoles told_;                                // by the other nodes
   std::set<std::string> keepers_;  // the addresses of the group's members, as in the file; empty: not guarded
   std::set<std::string> met_;      // addresses of other nodes
   std::set<std::string> asked_;    // in the last look

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The incoming connections of a host: which are admitted, which are closed when memory is short, and on which loop each
+// one is. A connection begins on the host's loop (inbound.h). It moves to the shard for which it carries work, and then
+// bypasses the host (moved_link.h). All methods run on the loop of the host, unless they name a shard.
+#pragma once
+
+#include "zraft/host/access/access.h"
+#include "zraft/host/links/link_watches.h"
+
+namespace zraft::host {
+
+class Inbound;
+class MovedLink;
+
+constexpr std::size_t host_links_max = 8'000;  // connections from other hosts: two for each of their shards
+
+class Links {
+ public:
+  Links(const Surroundings& around, Access& access);
+  ~Links();
+
+  // --- for the host ---
+  void accept(std::unique_ptr<node::Link> link);
+  void close();  // Requires: the loops of the other shards have stopped
+  // Tells the other side of a connection that no member here accepts its message.
+  void turn_away(std::uint64_t link, net::TurnedAway told, std::size_t first_shard = 0);
+  // Sends an event over the connection of its watch. Call it on the loop of shard `from`. A client that reads too
+  // slowly loses all its watches, and gets an error for each. So it never slows down the group.
+  void deliver(std::size_t from, const WatchTold& told);
+  [[nodiscard]] Callers callers() const;
+  void on_call_of_etcd(const std::string& remote);
+  void add_transfers(net::Status& status) const;
+  void add_load(monitoring::Load& load) const;
+
+  // --- for the connections ---
+  [[nodiscard]] const Surroundings& around() const { return around_; }
+  [[nodiscard]] Access& access() const { return access_; }
+  [[nodiscard]] snapshots::RateLimiter& bulk_rate() { return bulk_rate_; }
+  [[nodiscard]] Result<> admit(std::uint64_t link, const net::Hello& theirs, bool has_tls);
+  void drop(std::uint64_t link);
+  [[nodiscard]] Inbound* find(std::uint64_t link) const;  // null: it is gone
+  using Moved = std::map<std::uint64_t, std::unique_ptr<MovedLink>>;
+  [[nodiscard]] Moved& moved_to(std::size_t shard) { return moved_[shard]; }
+  // Runs the task on the loop that has the watches of this connection. Call it on the loop of shard `from`.
+  void with_watches(std::size_t from, std::uint64_t link, LinkWatches::Task task);
+  [[nodiscard]] const Piece& encoded(std::size_t shard,
+                                     const std::shared_ptr<const std::vector<node::Change>>& changes);
+
+ private:
+  struct CallOfEtcd {
+    std::string from;
+    Instant at;
+    Instant logged;
+  };
+  struct Encoded {
+    std::shared_ptr<const std::vector<node::Change>> changes;
+    Piece bytes;
+  };
+
+  [[nodiscard]] LinkWatches* watches_at(std::size_t shard, std::uint64_t link) const;  // null: they are not there
+  [[nodiscard]] std::size_t host_links() const { return inbound_.size() - client_links_.size() - greeting_.size(); }
+  void shed_clients_later();
+  void shed_clients();
+
+  const Surroundings around_;
+  Access& access_;
+  const Options& options_ = around_.host.options;
+  node::Loop& loop_ = around_.host.loop();
+  snapshots::RateLimiter bulk_rate_{loop_, options_.snapshot_rate};
+  std::map<std::uint64_t, std::unique_ptr<Inbound>> inbound_;  // oldest first
+  std::vector<Moved> moved_;                                   // by shard
+  std::vector<Encoded> last_encoded_;  // by shard. Cached, because one change often goes to many watches
+  std::uint64_t last_id_ = 0;
+  std::set<std::uint64_t> greeting_;                                   // links without a hello yet
+  std::map<std::uint64_t, std::shared_ptr<const void>> client_links_;  // links of clients, with their memory
+  bool will_shed_clients_ = false;
+  std::optional<CallOfEtcd> call_of_etcd_;  // the last one
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::host

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The shards of a host: which one has a group, and how work gets to its loop and back.
+//
+// A group belongs to one shard. A new group goes to the shard given by its id, and stays there: after a restart the
+// catalogue entry decides. So the number of shards can be raised at any start. The host shares the loop of shard 0, and
+// all methods run there, unless they say otherwise.
+#pragma once
+
+#include "zraft/host/local/local_port.h"
+#include "zraft/host/shard.h"
+
+namespace zraft::host {
+
+class Shards {
+ public:
+  using Task = MoveOnlyFunction<void(Shard&)>;
+
+  Shards(HostContext& host, LocalPort& port) : host_(host), port_(port) {}
+
+  // Blocks. The events are called on the host's loop, except for tell_watch.
+  [[nodiscard]] Result<> open(const ShardEvents& events);
+  // Calls `loaded` when all shards have loaded, and for each one that fails to.
+  void load(const net::Hello& hello, const Shard::Loaded& loaded);
+  void close() { shards_.clear(); }
+  [[nodiscard]] bool is_loading() const { return loading_ > 0; }
+  [[nodiscard]] net::Reply still_loading() const;
+  // Any thread may call it. Use a shard only on its loop.
+  [[nodiscard]] const std::vector<std::unique_ptr<Shard>>& all() const { return shards_; }
+
+  // --- where a group is. One that is being created or destroyed counts too ---
+  [[nodiscard]] bool is_empty() const { return places_.empty(); }
+  [[nodiscard]] bool has(const std::string& group) const { return places_.contains(group); }
+  [[nodiscard]] bool has(raft::GroupId id) const { return shards_by_id_.contains(id); }
+  [[nodiscard]] bool has(const std::string& group, raft::GroupId id) const {
+    return has(group) && places_.at(group).ids.contains(id);
+  }
+  [[nodiscard]] std::size_t shard_of(const std::string& group) const;  // 0 if there is no such group
+  [[nodiscard]] std::size_t shard_of(raft::GroupId group) const;
+  // Of the state machine of the request's group. Errors, with which a client asks another node: not_found, loading.
+  [[nodiscard]] Result<KeyFinder> keys_of(const net::RequestBody& request) const;
+
+  // --- between the loops ---
+  void at(std::size_t shard, Task task);  // at once for shard 0
+  void at_each(const std::function<void(Shard&)>& task);
+  void post_to(std::size_t shard, Task task);       // from any loop
+  void at_host(std::size_t from, node::Task task);  // from the loop of shard `from`
+  // Returns a callback for the loop of shard `from`, which passes its arguments to `then` on the host's loop. If `then`
+  // cannot be copied, the callback may be called only once.
+  template <class Then>
+  [[nodiscard]] auto to_host(std::size_t from, Then then) {
+    return [this, from, then = std::move(then)](auto... arguments) mutable {
+      using Passed = std::conditional_t<std::copy_constructible<Then>, const Then&, Then&&>;
+      at_host(from, [then = Then(static_cast<Passed>(then)), ... arguments = std::move(arguments)]() mutable {
+        then(std::move(arguments)...);
+      });
+    };
+  }
+  // Calls `question` on the loop of the shard, and `then` with its result on the host's loop.
+  void ask(std::size_t shard, auto question, auto then) {
+    at(shard, [question, then = to_host(shard, std::move(then))](Shard& there) mutable { then(question(there)); });
+  }
+  [[nodiscard]] Answer answer_at_host(std::size_t from, Answer answer);  // like to_host(), also for early replies
+
+  // --- requests ---
+  // `group`: that of the request. Requires: no shard is loading, if the request creates or removes a member.
+  void serve(const std::string& group, net::Request&& request, Answer answer);
+  // Starts a member from a snapshot. `fetch` gets the place for it, on the host's loop.
+  using Fetch = std::function<void(snapshots::SnapshotFetcher::Wanted, Creations::Fetched)>;
+  void restore(const net::RestorePeer& body, std::shared_ptr<const node::Principal> caller, Fetch fetch, Answer answer);
+
+ private:
+  // The shard of a group, by the name of the group.
+  struct Place {
+    std::size_t shard = 0;
+    std::set<raft::GroupId> ids = {};
+    std::size_t in_flight = 0;           // requests that may create or remove the group
+    std::optional<KeyFinder> keys = {};  // of its state machine, once a member has run
+  };
+
+  [[nodiscard]] Result<> check_count() const;
+  std::size_t claim(const std::string& group, raft::GroupId id);
+  void settle(const std::string& group, std::set<raft::GroupId> there);
+  [[nodiscard]] Answer hold_place(std::size_t number, const std::string& group, Answer answer);
+  void serve_at(std::size_t number, net::Request request, Answer answer);
+  void serve_at_all(const net::Request& request, Answer answer);
+
+  HostContext& host_;
+  LocalPort& port_;
+  std::vector<std::unique_ptr<Shard>> shards_;
+  std::size_t loading_ = 0;  // shards
+  std::map<std::string, Place> places_;
+  std::map<raft::GroupId, std::size_t> shards_by_id_;  // the same, by group id
+  node::Lifetime lifetime_;
+};
+
+// What the connections, the access and the forming of groups work with. All of it outlives them.
+struct Surroundings {
+  HostContext& host;
+  Shards& shards;
+  HostServices& services;
+};
+
+}  // namespace zraft::host
