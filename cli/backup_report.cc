@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "cli/output.h"
-#include "zraft/client/json.h"
+#include "zraft/admin/json.h"
 
 namespace zraft::cli {
 

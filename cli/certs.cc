@@ -14,7 +14,7 @@
 #include <iterator>
 #include <utility>
 
-#include "zraft/client/json.h"
+#include "zraft/admin/json.h"
 #include "zraft/net/address.h"
 #include "zraft/net/tls_certificates.h"
 

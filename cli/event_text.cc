@@ -5,7 +5,7 @@
 
 #include <utility>
 
-#include "zraft/client/json.h"
+#include "zraft/admin/json.h"
 
 namespace zraft::cli {
 

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <map>
 
-#include "zraft/client/change_plan.h"
+#include "zraft/admin/change_plan.h"
 
 namespace zraft::cli {
 namespace {

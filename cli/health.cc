@@ -11,12 +11,11 @@
 #include <tuple>
 #include <utility>
 
+#include "zraft/admin/advice.h"
+#include "zraft/admin/change_plan.h"
+#include "zraft/admin/copy_gate.h"
+#include "zraft/admin/json.h"
 #include "zraft/base/printable.h"
-#include "zraft/client/advice.h"
-#include "zraft/client/change_plan.h"
-#include "zraft/client/copy_gate.h"
-#include "zraft/client/json.h"
-#include "zraft/client/member_problem.h"
 #include "zraft/etcd/group/notes.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/lineage.h"

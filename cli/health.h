@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The findings of `zraft health`, from the statuses of the members. Advice is the next step for the state that the rows
-// show. It deletes only what client/copy_gate.h lets go, or a group that has never had a key.
+// show. It deletes only what admin/copy_gate.h lets go, or a group that has never had a key.
 #pragma once
 
 #include <cstdint>

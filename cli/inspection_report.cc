@@ -7,8 +7,8 @@
 #include <string_view>
 #include <tuple>
 
-#include "zraft/client/json.h"
 #include "cli/output.h"
+#include "zraft/admin/json.h"
 #include "zraft/storage/directory.h"
 
 namespace zraft::cli {

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "cli/output.h"
-#include "zraft/client/json.h"
+#include "zraft/admin/json.h"
 #include "zraft/net/peer_name.h"
 
 namespace zraft::cli {

@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
+#include "zraft/admin/leader_lines.h"
 #include "zraft/base/time.h"
 #include "zraft/client/admin.h"
-#include "zraft/client/leader_lines.h"
 
 namespace zraft::cli {
 

@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "cli/transfers.h"
+#include "zraft/admin/json.h"
 #include "zraft/base/printable.h"
-#include "zraft/client/json.h"
 
 namespace zraft::cli {
 

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "cli/output.h"
-#include "zraft/client/recovery_check.h"
+#include "zraft/admin/recovery_check.h"
 #include "zraft/directories/stopped_hosts.h"
 #include "zraft/raft/quorum.h"
 #include "zraft/storage/recovery.h"

@@ -9,9 +9,9 @@
 #include <set>
 #include <utility>
 
+#include "zraft/admin/advice.h"
+#include "zraft/admin/json.h"
 #include "zraft/base/versions.h"
-#include "zraft/client/advice.h"
-#include "zraft/client/json.h"
 #include "zraft/client/kv_client.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/roles/access.h"

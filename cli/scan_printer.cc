@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "cli/printing.h"
-#include "zraft/client/json.h"
+#include "zraft/admin/json.h"
 
 namespace zraft::cli {
 namespace {

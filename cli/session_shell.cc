@@ -24,7 +24,7 @@
 #include "cli/output.h"
 #include "cli/printing.h"
 #include "cli/running_client.h"
-#include "zraft/client/async_admin.h"
+#include "zraft/admin/async_admin.h"
 #include "zraft/net/frame.h"
 
 namespace zraft::cli {

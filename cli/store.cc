@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "cli/output.h"
+#include "zraft/admin/json.h"
 #include "zraft/base/sizes.h"
-#include "zraft/client/json.h"
 
 namespace zraft::cli {
 namespace {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "zraft/client/async_admin.h"
-#include "zraft/client/snapshot_progress.h"
+#include "zraft/admin/advice.h"
+#include "zraft/admin/async_admin.h"
 
 namespace zraft::cli {
 

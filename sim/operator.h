@@ -10,7 +10,7 @@
 
 #include "sim/network.h"
 #include "sim/world.h"
-#include "zraft/client/async_admin.h"
+#include "zraft/admin/async_admin.h"
 
 namespace zraft::sim {
 

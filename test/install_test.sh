@@ -154,7 +154,7 @@ mkdir -p "$sysroot/usr/include" "$sysroot/usr/lib"
 ln -s "$(folder_of openssl/ssl.h)/openssl" "$(folder_of nlohmann/json.hpp)/nlohmann" "$sysroot/usr/include"
 ln -s "$("$cxx" -print-file-name=libssl.so)" "$("$cxx" -print-file-name=libcrypto.so)" "$sysroot/usr/lib"
 expect_configured
-libraries='base client directories host kv monitoring net node raft roles session snapshots storage'
+libraries='admin base client directories host kv monitoring net node raft roles session snapshots storage'
 expect_compiled all "$libraries"
 others='#include <(rocksdb|google|nghttp2|zstd|zlib|brotli)'
 if (cd "$source_dir/zraft" && xargs grep -rE "$others" <<<"$libraries"); then
@@ -195,7 +195,8 @@ run_counter "$parent"
 # A project that links no library gets the programs without asking.
 echo 'target_link_libraries(counter zraft::rocksdb zraft::backup)' >>"$parent/CMakeLists.txt"
 expect_configured -DCMAKE_FIND_ROOT_PATH=/
-expect_compiled all "backup ${libraries/kv/kv machines}"
+with_backup=${libraries/base/backup base}
+expect_compiled all "${with_backup/kv/kv machines}"
 expect_compiled zraftd '* etcd * server *'
 expect_compiled zraft-cli '* cli *'
 sed -i /target_link_libraries/d "$parent/CMakeLists.txt"

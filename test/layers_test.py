@@ -48,7 +48,7 @@ MAY_TOUCH_WORLD = [
     "zraft/host/local/*",
     "zraft/client/blocking*", "zraft/client/client.h", "zraft/client/client_session.h",  # block the caller's thread
     "zraft/c/zraft_c_node.cc",  # runs the blocking functions of a node on a thread, for a caller with a callback
-    "zraft/client/leader_lines.cc",  # formats times
+    "zraft/admin/leader_lines.cc",  # formats times
     "zraft/http/*",  # the sockets and the loop of the admin port, and the sockets of the etcd API
     "zraft/etcd/front_end.cc",  # reads the name of the machine, and keeps the addresses of the members in a file
     "zraft/etcd/auth/*",  # calls OpenSSL and bcrypt, and reads the JWT key files and the current date

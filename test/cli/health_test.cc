@@ -9,7 +9,7 @@
 
 #include "cli/output.h"
 #include "test/cli/three_voters.h"
-#include "zraft/client/advice.h"
+#include "zraft/admin/advice.h"
 #include "zraft/node/recovery_point.h"
 #include "zraft/raft/lineage.h"
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Creates groups with hosts that are available, refuse, or are down; and reads the status of a cluster.
+#include "zraft/admin/async_admin.h"
 #include "zraft/base/move_only_function.h"
-#include "zraft/client/async_admin.h"
 
 #include <optional>
 #include <set>

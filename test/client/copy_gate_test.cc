@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // When a copy may be deleted, and when a group may be rebuilt from one.
-#include "zraft/client/copy_gate.h"
+#include "zraft/admin/copy_gate.h"
 
 #include <gtest/gtest.h>
 

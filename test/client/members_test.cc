@@ -2,7 +2,7 @@
 //
 // Changes the members of a group through the client library. The group is a small model that completes each change at
 // once. Each host answers its requests in order, and tests add faults.
-#include "zraft/client/async_admin.h"
+#include "zraft/admin/async_admin.h"
 
 #include <algorithm>
 #include <functional>

@@ -8,7 +8,7 @@
 #include <deque>
 
 #include "test/host/host_world.h"
-#include "zraft/client/async_admin.h"
+#include "zraft/admin/async_admin.h"
 #include "zraft/machines/memory_kv.h"
 
 namespace zraft::host::test {

@@ -7,7 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "test/host/five_hosts.h"
-#include "zraft/client/first_ids.h"
+#include "zraft/admin/first_ids.h"
 #include "zraft/host/forming/spares.h"
 
 namespace zraft::host::test {

@@ -3,7 +3,7 @@
 // A node keeps a client without rights out while its member of the group `_roles` is lost, removed or destroyed.
 #include "test/host/caller.h"
 #include "test/host/five_hosts.h"
-#include "zraft/client/change_plan.h"
+#include "zraft/admin/change_plan.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/net/wire_bulk.h"

@@ -7,11 +7,10 @@
 #include <tuple>
 #include <utility>
 
+#include "zraft/admin/advice.h"
+#include "zraft/admin/async_admin.h"
+#include "zraft/admin/copy_gate.h"
 #include "zraft/base/versions.h"
-#include "zraft/client/advice.h"
-#include "zraft/client/async_admin.h"
-#include "zraft/client/copy_gate.h"
-#include "zraft/client/status_rows.h"
 #include "zraft/net/address.h"
 
 namespace zraft::backup {

@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/admin/async_admin.h"
 #include "zraft/backup/backup_file.h"
 #include "zraft/base/digest.h"
-#include "zraft/client/async_admin.h"
 #include "zraft/net/address.h"
 
 namespace zraft::backup {

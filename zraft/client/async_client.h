@@ -99,8 +99,6 @@ class AsyncClient {
   // Requires: the loop and the network outlive it; hosts is not empty.
   AsyncClient(node::Loop& loop, node::Network& network, Settings settings, Random random, Place place = Place::outside);
   ~AsyncClient();  // callbacks of requests in progress are not called
-  AsyncClient(const AsyncClient&) = delete;
-  AsyncClient& operator=(const AsyncClient&) = delete;
 
   RequestNumber propose(Bytes command, Instant deadline, Done done);
   RequestNumber query(Bytes query, net::ReadChoice choice, Instant deadline, Done done);

@@ -23,8 +23,6 @@ class Session {
           OnState on_state = nullptr);
   // Callbacks of requests in progress are not called. The group keeps the session until its timeout; see close().
   ~Session() = default;
-  Session(const Session&) = delete;
-  Session& operator=(const Session&) = delete;
 
   // See Proposer for these four.
   std::uint64_t write(Bytes command, bool is_ephemeral, Instant deadline, Done done) {

@@ -25,8 +25,7 @@ class BlockingGuard {
       once->timer = loop_->wake_at(deadline, [once] {
         once->give({.error = {Code::timeout_unknown_outcome,
                               "the callback that began this request blocks the client's thread, so the request is not "
-                              "sent until it returns; wait for futures on another thread"},
-                    .data = {}});
+                              "sent until it returns; wait for futures on another thread"}});
       });
     });
     loop.post([this, once] { loop_->post([this, once] { loop_->cancel(once->timer); }); });

@@ -9,16 +9,9 @@
 #include <utility>
 
 #include "zraft/base/check.h"
-#include "zraft/client/async_admin.h"
-#include "zraft/client/blocking.h"
-#include "zraft/client/blocking_guard.h"
-#include "zraft/client/client_session.h"
+#include "zraft/client/client_world.h"
 #include "zraft/client/completion.h"
-#include "zraft/client/status_rows.h"
-#include "zraft/client/watches.h"
-#include "zraft/client/writes/proposer.h"
 #include "zraft/net/address.h"
-#include "zraft/net/event_loop.h"
 #include "zraft/net/system_seed.h"
 #include "zraft/net/tcp_network.h"
 
@@ -28,20 +21,6 @@ namespace {
 constexpr Duration session_end_timeout = Duration::milliseconds(100);
 
 }  // namespace
-
-struct ClientInside::World {
-  std::unique_ptr<net::EventLoop> loop;
-  std::unique_ptr<node::Network> network;
-  std::unique_ptr<AsyncClient> session;
-  std::unique_ptr<Proposer> writes;
-  std::unique_ptr<Watches> watches;
-  Settings settings;
-  Random random{0};
-  StatusReader members;
-  BlockingGuard guard;
-  std::thread::id thread_id;
-  std::optional<net::LoopThread> thread;  // last, so it stops first
-};
 
 ClientInside::ClientInside(std::unique_ptr<World> world) : world_(std::move(world)) {}
 ClientInside::~ClientInside() = default;
@@ -83,7 +62,6 @@ Result<std::unique_ptr<Client>> Client::connect(Settings settings) {
   world->loop = std::move(*loop);
   world->network = std::make_unique<net::TcpNetwork>(*world->loop, net::NetworkSettings{.tls = settings.loaded_tls});
   world->settings = settings;
-  world->members = StatusReader(settings.hosts, scope_of(settings));
   world->random = Random(net::seed_of_the_system());
   world->session =
       std::make_unique<AsyncClient>(*world->loop, *world->network, std::move(settings), world->random.fork());
@@ -195,16 +173,13 @@ Result<std::unique_ptr<ClientSession>> Client::open_session(SessionOptions optio
 
 WatchNumber Client::watch(WatchOptions options, Duration timeout, OnEvent on_event) {
   if (is_in_child()) {
-    on_event({.what = Event::What::closed, .is_last = true, .index = {}, .data = {}, .changes = {},
-              .error = may_block().error()});
+    on_event({.what = Event::What::closed, .is_last = true, .error = may_block().error()});
     return {};
   }
-  WatchNumber number;
-  run([&](AsyncClient&, node::Loop& loop) {
-    number =
-        world_->watches->watch(std::move(options), deadline_of(loop, timeout), without_exceptions(std::move(on_event)));
+  return read_from(*this, [&](node::Loop& loop) {
+    return world_->watches->watch(std::move(options), deadline_of(loop, timeout),
+                                  without_exceptions(std::move(on_event)));
   });
-  return number;
 }
 
 void Client::cancel(WatchNumber watch) {
@@ -212,9 +187,7 @@ void Client::cancel(WatchNumber watch) {
 }
 
 std::optional<WatchPosition> Client::position(WatchNumber watch) {
-  std::optional<WatchPosition> position;
-  run([&](AsyncClient&, node::Loop&) { position = world_->watches->position(watch); });
-  return position;
+  return read_from(*this, [&](node::Loop&) { return world_->watches->position(watch); });
 }
 
 // --- blocking ---
@@ -230,99 +203,10 @@ Result<Bytes> Client::query(Bytes query, Duration timeout, net::ReadChoice choic
 }
 
 net::Reply ClientInside::ask(const std::string& address, net::RequestBody body, Duration timeout) {
-  if (Result<> good = may_block(); !good) return {.id = 0, .error = std::move(good.error()), .leader = {}, .body = {}};
-  Awaited<net::Reply> answer;
-  post([&](AsyncClient& session, node::Loop& loop) {
-    session.ask(address, std::move(body), deadline_of(loop, timeout),
-                [&answer](net::Reply reply) { answer.give(std::move(reply)); });
+  if (Result<> good = may_block(); !good) return {.error = std::move(good.error())};
+  return wait_for<net::Reply>(*this, [&](AsyncClient& session, node::Loop& loop, auto give) {
+    session.ask(address, std::move(body), deadline_of(loop, timeout), give);
   });
-  return answer.wait();
-}
-
-Result<> Client::create_group(const NewGroup& group, Duration timeout) {
-  if (const Result<> good = may_block(); !good) return fail(good);
-  Awaited<Result<>> answer;
-  post([&](AsyncClient& session, node::Loop& loop) {
-    client::create_group(loop, session, group, deadline_of(loop, timeout), world_->random.fork(),
-                         [&answer](Result<> result) { answer.give(std::move(result)); });
-  });
-  return answer.wait();
-}
-
-Result<> Client::ensure_group(const NewGroup& group, Duration timeout) {
-  if (const Result<> good = may_block(); !good) return fail(good);
-  Awaited<Result<>> answer;
-  post([&](AsyncClient& session, node::Loop& loop) {
-    client::ensure_group(loop, session, group, deadline_of(loop, timeout), world_->random.fork(),
-                         [&answer](Result<> result) { answer.give(std::move(result)); });
-  });
-  return answer.wait();
-}
-
-std::vector<MemberStatus> Client::status(Duration timeout) { return gather(timeout, false); }
-
-std::vector<MemberStatus> Client::patient_status(Duration timeout) { return gather(timeout, true); }
-
-std::vector<MemberStatus> Client::gather(Duration timeout, bool is_patient) {
-  if (Result<> good = may_block(); !good) {
-    return {{.peer = {}, .host = {}, .version = {}, .error = std::move(good.error()), .status = {}}};
-  }
-  Awaited<std::vector<MemberStatus>> answer;
-  post([&](AsyncClient& session, node::Loop& loop) {
-    const auto give = [&answer](std::vector<MemberStatus> rows) { answer.give(std::move(rows)); };
-    is_patient ? gather_patiently(loop, session, world_->members, deadline_of(loop, timeout), give)
-               : world_->members.gather(loop, session, deadline_of(loop, timeout), give);
-  });
-  return answer.wait();
-}
-
-Result<> Client::change_members(const MemberChange& change, Progress progress, Duration timeout) {
-  if (const Result<> good = may_block(); !good) return fail(good);
-  Awaited<Result<>> answer;
-  post([&](AsyncClient& session, node::Loop& loop) {
-    client::change_members(loop, session, change, deadline_of(loop, timeout), world_->random.fork(),
-                           without_exceptions(std::move(progress)),
-                           [&answer](Result<> result) { answer.give(std::move(result)); });
-  });
-  return answer.wait();
-}
-
-Result<std::string> Client::transfer_leadership(const std::string& group, const std::string& peer, Duration timeout) {
-  if (const Result<> good = may_block(); !good) return fail(good);
-  Awaited<Result<std::string>> answer;
-  post([&](AsyncClient& session, node::Loop& loop) {
-    client::transfer_leadership(loop, session, group, peer, deadline_of(loop, timeout),
-                                [&answer](Result<std::string> result) { answer.give(std::move(result)); });
-  });
-  return answer.wait();
-}
-
-Result<> Client::upgrade_group(Duration timeout) {
-  if (const Result<> good = may_block(); !good) return fail(good);
-  Awaited<Repeated> answer;
-  post([&](AsyncClient& session, node::Loop& loop) {
-    session.repeat({.body = net::UpgradeGroup{world_->settings.group},
-                    .deadline = deadline_of(loop, timeout),
-                    .refresh = nullptr,
-                    .done = [&answer](Repeated ended) { answer.give(std::move(ended)); }});
-  });
-  Error error = answer.wait().reply.error;
-  return error.code == Code::ok ? Result<>() : std::unexpected(std::move(error));
-}
-
-Result<std::vector<std::string>> Client::destroy(const Destruction& wanted, Duration timeout) {
-  if (const Result<> good = may_block(); !good) return fail(good);
-  Awaited<Result<std::vector<std::string>>> answer;
-  post([&](AsyncClient& session, node::Loop& loop) {
-    client::destroy(loop, session, wanted, deadline_of(loop, timeout),
-                    [&answer](Result<std::vector<std::string>> result) { answer.give(std::move(result)); });
-  });
-  return answer.wait();
-}
-
-Result<> Client::destroy_group(const std::string& group, const std::string& at, Duration timeout) {
-  const auto gone = destroy({.group = group, .peer = at.empty() ? std::nullopt : std::optional(at)}, timeout);
-  return gone ? Result<>() : fail(gone);
 }
 
 }  // namespace zraft::client

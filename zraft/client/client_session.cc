@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "zraft/client/async_session.h"
-#include "zraft/client/blocking.h"
 #include "zraft/client/client.h"
 #include "zraft/client/completion.h"
 #include "zraft/net/system_seed.h"
@@ -82,9 +81,7 @@ Result<Bytes> ClientSession::query(Bytes query, Duration timeout, net::ReadChoic
 }
 
 std::uint64_t ClientSession::reserve() {
-  std::uint64_t sequence = 0;
-  client_.run([&](AsyncClient&, node::Loop&) { sequence = session_->reserve(); });
-  return sequence;
+  return read_from(client_, [&](node::Loop&) { return session_->reserve(); });
 }
 
 Result<Bytes> ClientSession::write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral, Duration timeout) {
@@ -100,22 +97,16 @@ Result<Bytes> ClientSession::write_as(std::uint64_t sequence, Bytes command, boo
 }
 
 Result<> ClientSession::close(Duration timeout) {
-  if (const Result<> good = client_.may_block(); !good) return fail(good);
-  Awaited<Result<>> answer;
-  client_.post([&](AsyncClient&, node::Loop& loop) {
-    session_->close(deadline_of(loop, timeout), [&answer](Result<> result) { answer.give(std::move(result)); });
-  });
-  return answer.wait();
+  return call_blocking<void>(
+      client_, [&](AsyncClient&, node::Loop& loop, auto give) { session_->close(deadline_of(loop, timeout), give); });
 }
 
 // --- calls that wait only for the client's thread ---
 
 WatchNumber ClientSession::watch(WatchOptions options, Duration timeout, OnEvent on_event) {
-  WatchNumber number;
-  client_.run([&](AsyncClient&, node::Loop& loop) {
-    number = session_->watch(std::move(options), deadline_of(loop, timeout), without_exceptions(std::move(on_event)));
+  return read_from(client_, [&](node::Loop& loop) {
+    return session_->watch(std::move(options), deadline_of(loop, timeout), without_exceptions(std::move(on_event)));
   });
-  return number;
 }
 
 void ClientSession::cancel(WatchNumber watch) {
@@ -123,9 +114,7 @@ void ClientSession::cancel(WatchNumber watch) {
 }
 
 std::optional<WatchPosition> ClientSession::position(WatchNumber watch) {
-  std::optional<WatchPosition> position;
-  client_.run([&](AsyncClient&, node::Loop&) { position = session_->watches().position(watch); });
-  return position;
+  return read_from(client_, [&](node::Loop&) { return session_->watches().position(watch); });
 }
 
 SessionState ClientSession::state() {
@@ -135,16 +124,14 @@ SessionState ClientSession::state() {
 }
 
 Duration ClientSession::safe_for() {
-  Duration left;
-  client_.run([&](AsyncClient&, node::Loop& loop) { left = session_->safe_until() - loop.now(); });
-  return std::max(left, Duration{});
+  const auto left = [&](node::Loop& loop) { return session_->safe_until() - loop.now(); };
+  return std::max(read_from(client_, left), Duration{});
 }
 
 SessionOptions::Known ClientSession::known() {
-  SessionOptions::Known known;
-  client_.run(
-      [&](AsyncClient&, node::Loop&) { known = {.id = session_->id(), .last_sequence = session_->last_sequence()}; });
-  return known;
+  return read_from(client_, [&](node::Loop&) {
+    return SessionOptions::Known{.id = session_->id(), .last_sequence = session_->last_sequence()};
+  });
 }
 
 }  // namespace zraft::client

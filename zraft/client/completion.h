@@ -13,6 +13,7 @@
 #include "zraft/client/async_client.h"
 #include "zraft/client/blocking.h"
 #include "zraft/client/callback_guard.h"
+#include "zraft/client/client_inside.h"
 
 namespace zraft::client {
 
@@ -45,15 +46,39 @@ class Completion {
   return std::move(outcome.data);
 }
 
-// Returns a future for the result that `ask` passes to its Done.
-template <class Ask>
-[[nodiscard]] std::future<Result<Bytes>> future_of(Ask ask) {
-  std::promise<Result<Bytes>> promise;
+// Returns a future for the result that `ask` passes to its Done, as `read` decodes it.
+template <class Read = std::identity>
+[[nodiscard]] auto future_of(auto ask, Read read = {}) {
+  std::promise<std::decay_t<std::invoke_result_t<Read, Result<Bytes>>>> promise;
   auto future = promise.get_future();
-  ask(Done([promise = std::move(promise)](Outcome outcome) mutable {
-    promise.set_value(result_of(std::move(outcome)));
+  ask(Done([promise = std::move(promise), read](Outcome outcome) mutable {
+    promise.set_value(read(result_of(std::move(outcome))));
   }));
   return future;
+}
+
+// Calls `begin` on the client's thread, and waits until the callback that it gets has a result. Requires: may_block().
+template <class T>
+[[nodiscard]] T wait_for(ClientInside& client, auto begin) {
+  Awaited<T> answer;
+  client.post([&](AsyncClient& session, node::Loop& loop) {
+    begin(session, loop, [&answer](T result) { answer.give(std::move(result)); });
+  });
+  return answer.wait();
+}
+
+// The same for a Result, which also tells why the caller may not block.
+template <class T>
+[[nodiscard]] Result<T> call_blocking(ClientInside& client, auto begin) {
+  if (const Result<> good = client.may_block(); !good) return fail(good);
+  return wait_for<Result<T>>(client, begin);
+}
+
+// Returns what `read` returns on the client's thread. In a child of fork(), returns the default value.
+[[nodiscard]] auto read_from(ClientInside& client, auto read) {
+  std::invoke_result_t<decltype(read), node::Loop&> value{};
+  client.run([&](AsyncClient&, node::Loop& loop) { value = read(loop); });
+  return value;
 }
 
 // Cancels a request in progress. Null: the request was refused, and cannot be cancelled.

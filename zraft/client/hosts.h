@@ -42,4 +42,10 @@ class Hosts {
   raft::Term term_;  // the latest term with a known leader
 };
 
+// True if the same request to a host may succeed later, for example because the host is still starting.
+[[nodiscard]] inline bool may_pass(const Error& error) {
+  return error.code == Code::all_failed || error.code == Code::busy || error.code == Code::loading ||
+         error.code == Code::timeout;
+}
+
 }  // namespace zraft::client

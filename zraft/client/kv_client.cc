@@ -40,24 +40,13 @@ Result<std::optional<kv::Found>> found_of(const Result<Bytes>& answer) {
   return std::move(*found);
 }
 
-// Sends a request with `ask`, and returns a future for its answer, decoded by `read`.
-template <class T, class Ask>
-std::future<Result<T>> begin(Ask ask, Result<T> (*read)(Result<Bytes>)) {
-  std::promise<Result<T>> promise;
-  auto future = promise.get_future();
-  ask([promise = std::move(promise), read](Outcome outcome) mutable {
-    promise.set_value(read(result_of(std::move(outcome))));
-  });
-  return future;
-}
-
 template <class T>
 std::future<Result<T>> begin_write(KvClient& client, const kv::Command& command, Duration timeout,
                                    Result<T> (*read)(Result<Bytes>)) {
   const auto ask = [&](Done done) {
     client.write(command, timeout, client.client().for_future(timeout, std::move(done)));
   };
-  return begin<T>(ask, read);
+  return future_of(ask, read);
 }
 
 // --- events ---
@@ -170,12 +159,11 @@ Result<Committed> KvClient::commit(const kv::Transaction& transaction, Duration 
 
 std::future<Result<std::optional<kv::Found>>> KvClient::begin_get(Bytes key, Duration timeout,
                                                                   net::ReadChoice choice) {
-  return begin<std::optional<kv::Found>>(
-      [&](Done done) {
-        client_->query(kv::encode(kv::Query(kv::Get{std::move(key)})), choice, timeout,
-                       client_->for_future(timeout, std::move(done)));
-      },
-      [](Result<Bytes> answer) { return found_of(answer); });
+  const auto ask = [&](Done done) {
+    client_->query(kv::encode(kv::Query(kv::Get{std::move(key)})), choice, timeout,
+                   client_->for_future(timeout, std::move(done)));
+  };
+  return future_of(ask, found_of);
 }
 
 Result<std::optional<kv::Found>> KvClient::get(Bytes key, Duration timeout, net::ReadChoice choice) {

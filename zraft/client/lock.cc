@@ -135,9 +135,8 @@ Lock::~Lock() {
 }
 
 Duration Lock::safe_for() {
-  Duration left;
-  client_.run([&](AsyncClient&, node::Loop& loop) { left = state_->session.safe_until() - loop.now(); });
-  return std::max(left, Duration{});
+  const auto left = [&](node::Loop& loop) { return state_->session.safe_until() - loop.now(); };
+  return std::max(read_from(client_, left), Duration{});
 }
 
 Result<std::unique_ptr<Election>> Election::campaign(Client& client, const std::string& election, Bytes name,

@@ -8,7 +8,6 @@
 #include <tuple>
 #include <utility>
 
-#include "zraft/client/async_admin.h"
 
 namespace zraft::client {
 namespace {

@@ -80,8 +80,6 @@ class LockQueue {
 
   // Requires: the session outlives the queue, and is used for this queue only. `timeout` applies to each query.
   LockQueue(node::Loop& loop, Session& session, std::string name, Bytes value, Duration timeout, Callbacks callbacks);
-  LockQueue(const LockQueue&) = delete;
-  LockQueue& operator=(const LockQueue&) = delete;
 
   // Requires: the session is open.
   void enter();

@@ -111,10 +111,8 @@ void Watches::ask(WatchNumber number) {
   net::Watch body{.group = light_.group(),
                   .session = *session_,
                   .is_persistent = watch.options.is_persistent,
-                  .query = {},
                   .consistency = watch.options.consistency,
-                  .after = std::nullopt,
-                  .watchable = {}};
+                  .after = std::nullopt};
   const bool is_first = !watch.position.has_value();
   if (const auto& from = is_first ? watch.options.from : watch.position; from) {
     body.after = from->after;
@@ -125,7 +123,6 @@ void Watches::ask(WatchNumber number) {
   }
   light_.repeat({.body = std::move(body),
                  .deadline = is_first ? watch.deadline : loop_.now() + resume_timeout,
-                 .refresh = nullptr,
                  .done = [this, &light = light_, number, life = lifetime_.watch()](Repeated answer) {
                    if (!life.is_over() && watches_.contains(number)) return on_answer(number, std::move(answer));
                    // The watch was cancelled in the meantime.
@@ -153,11 +150,7 @@ void Watches::on_answer(WatchNumber number, Repeated answer) {
   }
   if (watching->life != raft::GroupId{}) watch.position->group_id = watching->life;
   if (is_resumed) return;
-  tell(number, {.what = Event::What::set,
-                .index = watch.position->after,
-                .data = std::move(watching->data),
-                .changes = {},
-                .error = {}});
+  tell(number, {.what = Event::What::set, .index = watch.position->after, .data = std::move(watching->data)});
 }
 
 void Watches::on_refusal(WatchNumber number, Error error) {
@@ -214,12 +207,8 @@ void Watches::on_changed(WatchNumber number, net::WatchEvent& event) {
     watch.position->after = event.index;
     watch.pause = {};
     if (is_over && !event.is_last) light_.cancel_watch(watch.host, watch.id);
-    tell(number, {.what = Event::What::changed,
-                  .is_last = is_over,
-                  .index = event.index,
-                  .data = {},
-                  .changes = std::move(event.changes),
-                  .error = {}});
+    tell(number,
+         {.what = Event::What::changed, .is_last = is_over, .index = event.index, .changes = std::move(event.changes)});
   }
   if (event.is_last && !is_over && watches_.contains(number)) on_gone(number, gone);
 }

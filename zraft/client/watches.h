@@ -22,8 +22,6 @@ class Watches final : private EventSink {
   Watches(node::Loop& loop, AsyncClient& light, Random random,
           std::optional<node::SessionId> session = node::SessionId{});
   ~Watches() override;
-  Watches(const Watches&) = delete;
-  Watches& operator=(const Watches&) = delete;
 
   // Reports `set`, or `closed` if the watch is refused or not set by the deadline.
   WatchNumber watch(WatchOptions options, Instant deadline, OnEvent on_event);

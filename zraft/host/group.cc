@@ -7,8 +7,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/admin/advice.h"
 #include "zraft/base/versions.h"
-#include "zraft/client/advice.h"
 #include "zraft/host/logged_rights.h"
 #include "zraft/host/members/member_parts.h"
 #include "zraft/host/store/store_keeper.h"
@@ -83,8 +83,7 @@ std::vector<net::FollowerStatus> followers_of(const raft::Core& core, Instant no
                    .match = progress.match(),
                    .is_replicating = progress.state() == raft::Progress::State::replicate,
                    .heard_ms = static_cast<std::uint32_t>(heard_ms),
-                   .needs_snapshot = progress.state() == raft::Progress::State::snapshot,
-                   .sending = {}});
+                   .needs_snapshot = progress.state() == raft::Progress::State::snapshot});
   }
   return out;
 }

@@ -64,8 +64,6 @@ class Group final : private node::Observer, private session::Watches::Sink {
   Group(ShardContext& shard, directories::CatalogueEntry entry, Parts parts, const node::Node::Options& options,
         raft::Recovered recovered, Callbacks callbacks);
   ~Group() override;
-  Group(const Group&) = delete;
-  Group& operator=(const Group&) = delete;
 
   void receive(raft::Message message) { probe_ ? probe_->receive(message) : node_.receive(std::move(message)); }
   // Answers all requests and completes the log, because this object is about to be destroyed while its host lives.

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The steps of a DestroyPeer at the host: the client's rights, the gate (client/copy_gate.h), the memory of the disk,
+// The steps of a DestroyPeer at the host: the client's rights, the gate (admin/copy_gate.h), the memory of the disk,
 // and then the shard. Meanwhile, other requests that create or remove a member of the group wait.
 #include <algorithm>
 #include <iterator>
 #include <utility>
 
-#include "zraft/client/async_admin.h"
-#include "zraft/client/copy_gate.h"
+#include "zraft/admin/async_admin.h"
+#include "zraft/admin/copy_gate.h"
 #include "zraft/host/forming/formations.h"
 #include "zraft/host/host.h"
 #include "zraft/net/peer_name.h"

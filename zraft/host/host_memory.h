@@ -58,8 +58,6 @@ class MemberMemory {
   MemberMemory(std::shared_ptr<HostMemory> all, node::Loop& loop, node::Node& node,
                const session::SessionMachine& machine, const kv::StoreUsage& usage, session::Watches& watches);
   ~MemberMemory();
-  MemberMemory(const MemberMemory&) = delete;
-  MemberMemory& operator=(const MemberMemory&) = delete;
 
   // Call when the log or the state has changed.
   void count();

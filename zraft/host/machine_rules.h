@@ -49,8 +49,6 @@ class MachineRules {
   virtual ~MachineRules() = default;
   MachineRules(const MachineRules&) = delete;
   MachineRules& operator=(const MachineRules&) = delete;
-  MachineRules(MachineRules&&) = delete;
-  MachineRules& operator=(MachineRules&&) = delete;
 
   // --- the life of the member ---
 

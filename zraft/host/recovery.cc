@@ -5,7 +5,7 @@
 
 #include <utility>
 
-#include "zraft/client/recovery_check.h"
+#include "zraft/admin/recovery_check.h"
 #include "zraft/directories/stopped_hosts.h"
 
 namespace zraft::host {

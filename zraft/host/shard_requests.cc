@@ -85,7 +85,6 @@ session::Write write_of(const auto& request) {
           .sequence = request.sequence,
           .acknowledged = request.acknowledged,
           .is_ephemeral = request.is_ephemeral,
-          .command = {},
           .is_ordered = request.is_ordered,
           .skipped = request.skipped,
           .opening = request.opening};

@@ -14,13 +14,12 @@
 #include <set>
 #include <utility>
 
+#include "zraft/admin/json.h"
+#include "zraft/admin/leader_lines.h"
 #include "zraft/base/move_only_function.h"
-#include "zraft/client/json.h"
-#include "zraft/client/leader_lines.h"
-#include "zraft/host/embedded_access.h"
 #include "zraft/host/embed.h"
+#include "zraft/host/embedded_access.h"
 #include "zraft/host/local/local_route.h"
-#include "zraft/net/tcp_network.h"
 #include "zraft/http/api.h"
 #include "zraft/http/host_load.h"
 #include "zraft/http/http_server.h"
@@ -32,6 +31,7 @@
 #include "zraft/http/session_api.h"
 #include "zraft/net/address.h"
 #include "zraft/net/system_seed.h"
+#include "zraft/net/tcp_network.h"
 
 namespace zraft::http {
 namespace {

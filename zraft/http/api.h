@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "zraft/client/json.h"
+#include "zraft/admin/json.h"
 #include "zraft/client/kv_client.h"
 #include "zraft/http/router.h"
 

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/admin/json.h"
 #include "zraft/base/move_only_function.h"
-#include "zraft/client/json.h"
 #include "zraft/http/request.h"
 
 namespace zraft::http {

@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
+#include "zraft/admin/async_admin.h"
 #include "zraft/base/move_only_function.h"
-#include "zraft/client/async_admin.h"
 #include "zraft/client/kv_client.h"
 #include "zraft/client/watches.h"
 #include "zraft/client/writes/proposer.h"

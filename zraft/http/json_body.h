@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "zraft/admin/json.h"
 #include "zraft/base/result.h"
-#include "zraft/client/json.h"
 #include "zraft/kv/messages.h"
 
 namespace zraft::http {

@@ -8,9 +8,9 @@
 #include <map>
 #include <utility>
 
-#include "zraft/client/json.h"
-#include "zraft/client/leader_lines.h"
-#include "zraft/client/member_problem.h"
+#include "zraft/admin/advice.h"
+#include "zraft/admin/json.h"
+#include "zraft/admin/leader_lines.h"
 #include "zraft/http/metrics_text.h"
 #include "zraft/monitoring/host_metrics.h"
 

@@ -185,7 +185,7 @@ struct DestroyPeer {
   bool is_remembered = true;               // the node does not bring the member or its group back by itself
   std::optional<raft::Index> only_at = {};  // conflict, unless the member's log ends here
   // On the wire since version 13: the host asks the other members, and answers conflict unless the copy may go
-  // (client/copy_gate.h).
+  // (admin/copy_gate.h).
   bool is_checked = false;
   bool ends_group = false;  // likewise, instead: no member remains on other nodes than those that get such a request
 };

@@ -56,10 +56,6 @@ class Proposer final : private SessionLease::Owner {
   Proposer(node::Loop& loop, AsyncClient& client, Random random, const SessionOptions& options, OnSessionState on_state,
            std::function<void(const Error&)> on_ending);
   ~Proposer() override;  // callbacks of writes in progress are not called
-  Proposer(const Proposer&) = delete;
-  Proposer& operator=(const Proposer&) = delete;
-  Proposer(Proposer&&) = delete;
-  Proposer& operator=(Proposer&&) = delete;
 
   // Returns the sequence number of the write; 0: refused, and `done` gets the reason. The write waits until the session
   // is open, and while the window is full. Outcomes, besides those of AsyncClient::propose():

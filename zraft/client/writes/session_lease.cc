@@ -64,7 +64,6 @@ void SessionLease::open() {
   }
   open_request_ = client_.repeat({.body = std::move(body),
                                   .deadline = loop_.now() + options_.open_timeout,
-                                  .refresh = nullptr,
                                   .done = [this, life = lifetime_.watch()](Repeated answer) {
                                     if (!life.is_over()) on_opened(std::move(answer));
                                   }});
@@ -108,7 +107,6 @@ void SessionLease::on_opened(Repeated answer) {
     // close() has ended before the session was open.
     client_.repeat({.body = net::CloseSession{client_.group(), id_},
                     .deadline = loop_.now() + farewell_timeout,
-                    .refresh = nullptr,
                     .done = [](const Repeated&) {}});
     return;
   }
@@ -134,10 +132,7 @@ void SessionLease::ask_version() {
     if (const auto* status = std::get_if<net::Status>(&answer.reply.body)) client_.learn(*status);
     if (!life.is_over()) owner_.on_writable();
   };
-  client_.repeat({.body = net::GetStatus{client_.group()},
-                  .deadline = loop_.now() + options_.timeout,
-                  .refresh = nullptr,
-                  .done = done});
+  client_.repeat({.body = net::GetStatus{client_.group()}, .deadline = loop_.now() + options_.timeout, .done = done});
 }
 
 std::string SessionLease::why_starting() const {
@@ -251,7 +246,6 @@ void SessionLease::send_close() {
   arm();
   client_.repeat({.body = net::CloseSession{client_.group(), id_},
                   .deadline = closing_->deadline,
-                  .refresh = nullptr,
                   .done = [this, life = lifetime_.watch()](const Repeated& answer) {
                     if (!life.is_over()) on_closed(answer);
                   }});

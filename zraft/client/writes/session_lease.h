@@ -33,10 +33,6 @@ class SessionLease {
   SessionLease(node::Loop& loop, AsyncClient& client, Owner& owner, SessionOptions options, Random random,
                OnSessionState on_state, Opens opens);
   ~SessionLease();  // the group keeps the session until its timeout
-  SessionLease(const SessionLease&) = delete;
-  SessionLease& operator=(const SessionLease&) = delete;
-  SessionLease(SessionLease&&) = delete;
-  SessionLease& operator=(SessionLease&&) = delete;
 
   // After any error except session_expired, the group ends the session after its timeout.
   void close(Instant deadline, MoveOnlyFunction<void(Result<>)> done);

@@ -9,9 +9,9 @@
 #include <variant>
 #include <vector>
 
+#include "zraft/admin/async_admin.h"
 #include "zraft/base/checksum.h"
 #include "zraft/base/versions.h"
-#include "zraft/client/async_admin.h"
 #include "zraft/etcd/calls/node_health.h"
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/cluster/member.h"

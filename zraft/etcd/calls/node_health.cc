@@ -5,8 +5,8 @@
 
 #include <algorithm>
 
+#include "zraft/admin/advice.h"
 #include "zraft/base/versions.h"
-#include "zraft/client/member_problem.h"
 
 namespace zraft::etcd {
 namespace {

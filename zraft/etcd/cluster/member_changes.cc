@@ -7,7 +7,7 @@
 #include <optional>
 #include <utility>
 
-#include "zraft/client/change_plan.h"
+#include "zraft/admin/change_plan.h"
 #include "zraft/etcd/group/notes.h"
 #include "zraft/etcd/group/statuses.h"
 

@@ -9,7 +9,7 @@
 #include <sstream>
 #include <utility>
 
-#include "zraft/client/async_admin.h"
+#include "zraft/admin/async_admin.h"
 #include "zraft/directories/member_files.h"
 #include "zraft/host/forming/formations.h"
 #include "zraft/kv/accounts.h"

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "zraft/client/async_admin.h"
+#include "zraft/admin/async_admin.h"
 #include "zraft/host/members/creations.h"
 #include "zraft/net/peer_name.h"
 

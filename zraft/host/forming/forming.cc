@@ -7,9 +7,9 @@
 #include <tuple>
 #include <utility>
 
-#include "zraft/client/advice.h"
-#include "zraft/client/change_plan.h"
-#include "zraft/client/first_ids.h"
+#include "zraft/admin/advice.h"
+#include "zraft/admin/change_plan.h"
+#include "zraft/admin/first_ids.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/lineage.h"
 #include "zraft/raft/quorum.h"

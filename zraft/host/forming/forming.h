@@ -29,8 +29,9 @@
 #include <variant>
 #include <vector>
 
-#include "zraft/client/copy_gate.h"
-#include "zraft/client/first_ids.h"
+#include "zraft/admin/copy_gate.h"
+#include "zraft/admin/first_ids.h"
+#include "zraft/base/random.h"
 #include "zraft/directories/catalogue.h"
 #include "zraft/net/wire.h"
 

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "zraft/client/change_plan.h"
+#include "zraft/admin/change_plan.h"
 #include "zraft/host/forming/forming.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/lineage.h"

@@ -32,8 +32,6 @@ class LargeAnswers {
   LargeAnswers(node::Loop& loop, const Options& options, Connection connection)
       : loop_(loop), options_(options), connection_(std::move(connection)) {}
   ~LargeAnswers() { loop_.cancel(timer_); }
-  LargeAnswers(const LargeAnswers&) = delete;
-  LargeAnswers& operator=(const LargeAnswers&) = delete;
 
   struct Asked {
     bool is_of_host = false;

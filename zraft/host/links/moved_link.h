@@ -30,8 +30,6 @@ class MovedLink final : private ServedLink {
   // Requires: `link` is suspended.
   MovedLink(Links& links, std::size_t shard, std::unique_ptr<node::Link> link, Remote remote);
   ~MovedLink() override;
-  MovedLink(const MovedLink&) = delete;
-  MovedLink& operator=(const MovedLink&) = delete;
 
   void set_rights(roles::Rights rights) { remote_.rights = std::move(rights); }
   [[nodiscard]] LinkWatches& watches() { return watches_; }

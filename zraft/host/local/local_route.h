@@ -28,8 +28,6 @@ class LocalRoute final : public client::LocalNode {
   ~LocalRoute() override;
   LocalRoute(const LocalRoute&) = delete;
   LocalRoute& operator=(const LocalRoute&) = delete;
-  LocalRoute(LocalRoute&&) = delete;
-  LocalRoute& operator=(LocalRoute&&) = delete;
 
   void serve(net::Request&& request, Answer answer) override;
   [[nodiscard]] bool has_address(const std::string& address) const override;

@@ -7,7 +7,7 @@
 #include <memory>
 #include <utility>
 
-#include "zraft/client/async_admin.h"
+#include "zraft/admin/async_admin.h"
 #include "zraft/host/host.h"
 #include "zraft/monitoring/host_metrics.h"
 
@@ -152,7 +152,6 @@ void MemberRequests::upgrade(Instant deadline, Done<void> done) {
   });
   client_->repeat({.body = net::UpgradeGroup{client_->group()},
                    .deadline = deadline,
-                   .refresh = nullptr,
                    .done = [then = std::move(then)](client::Repeated ended) mutable {
                      then(without_body(std::move(ended.reply)));
                    }});

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <utility>
 
+#include "zraft/admin/copy_gate.h"
 #include "zraft/base/codec.h"
-#include "zraft/client/copy_gate.h"
 #include "zraft/directories/member_files.h"
 #include "zraft/host/members/member_parts.h"
 #include "zraft/host/store/store_keeper.h"

@@ -22,10 +22,8 @@ constexpr raft::Index future_membership{UINT64_MAX};
 // The term of a failed member may not be durable, so the request names none.
 void ask_for_leader(node::Transport& transport, raft::NodeId self, raft::NodeId other, raft::Index membership) {
   if (other == self) return;
-  transport.send({.from = self,
-                  .to = other,
-                  .term = {},
-                  .body = raft::RequestPreVote{.proposed = {}, .last = {}, .membership = membership}});
+  transport.send(
+      {.from = self, .to = other, .body = raft::RequestPreVote{.proposed = {}, .last = {}, .membership = membership}});
 }
 
 }  // namespace

@@ -29,8 +29,6 @@ class RemovalProbe {
   ~RemovalProbe() { loop_.cancel(timer_); }
   RemovalProbe(const RemovalProbe&) = delete;
   RemovalProbe& operator=(const RemovalProbe&) = delete;
-  RemovalProbe(RemovalProbe&&) = delete;
-  RemovalProbe& operator=(RemovalProbe&&) = delete;
 
   void receive(const raft::Message& message);
   [[nodiscard]] const raft::Membership& membership() const { return newest_.membership; }

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "zraft/client/member_problem.h"
+#include "zraft/admin/advice.h"
 
 namespace zraft::host {
 namespace {

@@ -49,8 +49,6 @@ class StoreKeeper {
   // The arguments must outlive this object. `usage` follows the store.
   StoreKeeper(const MachineRules::Member& member, const kv::StoreUsage& usage);
   ~StoreKeeper();
-  StoreKeeper(const StoreKeeper&) = delete;
-  StoreKeeper& operator=(const StoreKeeper&) = delete;
 
   // Call when the member has applied entries or a snapshot.
   void on_applied();

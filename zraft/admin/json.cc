@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // See json.h.
-#include "zraft/client/json.h"
+#include "zraft/admin/json.h"
 
 #include <utility>
 
+#include "zraft/admin/advice.h"
 #include "zraft/base/base64.h"
-#include "zraft/client/snapshot_progress.h"
 #include "zraft/kv/revisions.h"
 
 namespace zraft::client {

@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // See change_plan.h.
-#include "zraft/client/change_plan.h"
+#include "zraft/admin/change_plan.h"
 
 #include <utility>
 
+#include "zraft/admin/advice.h"
+#include "zraft/admin/async_admin.h"
+#include "zraft/admin/copy_gate.h"
 #include "zraft/base/digest.h"
 #include "zraft/base/versions.h"
-#include "zraft/client/advice.h"
-#include "zraft/client/async_admin.h"
-#include "zraft/client/copy_gate.h"
-#include "zraft/client/status_rows.h"
 #include "zraft/net/address.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/quorum.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // See copy_gate.h.
-#include "zraft/client/copy_gate.h"
+#include "zraft/admin/copy_gate.h"
 
 #include <algorithm>
 #include <optional>

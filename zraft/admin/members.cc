@@ -9,11 +9,10 @@
 #include <optional>
 #include <utility>
 
+#include "zraft/admin/async_admin.h"
+#include "zraft/admin/change_plan.h"
+#include "zraft/admin/copy_gate.h"
 #include "zraft/base/move_only_function.h"
-#include "zraft/client/async_admin.h"
-#include "zraft/client/change_plan.h"
-#include "zraft/client/copy_gate.h"
-#include "zraft/client/status_rows.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/quorum.h"
 

@@ -8,17 +8,17 @@
 #include <span>
 #include <utility>
 
+#include "zraft/admin/async_admin.h"
+#include "zraft/admin/first_ids.h"
 #include "zraft/base/move_only_function.h"
-#include "zraft/client/async_admin.h"
-#include "zraft/client/first_ids.h"
 #include "zraft/net/address.h"
 #include "zraft/raft/lineage.h"
 
 namespace zraft::client {
 namespace {
 
-constexpr Duration pause_min = Duration::milliseconds(20);
-constexpr Duration pause_max = Duration::milliseconds(500);
+constexpr Duration round_pause_min = Duration::milliseconds(20);
+constexpr Duration round_pause_max = Duration::milliseconds(500);
 
 class Ensuring : public std::enable_shared_from_this<Ensuring> {
  public:
@@ -153,7 +153,7 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
   }
 
   void look_again() {
-    const Duration pause = std::clamp((loop_.now() - begun_) / 8, pause_min, pause_max);
+    const Duration pause = std::clamp((loop_.now() - begun_) / 8, round_pause_min, round_pause_max);
     const Instant next = loop_.now() + Duration::nanoseconds(random_.between(pause.ns / 2, pause.ns));
     if (next < deadline_) {
       last_why_ = std::exchange(why_, {});

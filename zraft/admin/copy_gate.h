@@ -8,8 +8,8 @@
 
 #include <vector>
 
+#include "zraft/admin/first_ids.h"
 #include "zraft/base/result.h"
-#include "zraft/client/first_ids.h"
 #include "zraft/net/status.h"
 
 namespace zraft::client {

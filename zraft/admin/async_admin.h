@@ -25,7 +25,7 @@
 
 namespace zraft::client {
 
-// --- admin.cc, ensure_group.cc ---
+// --- create_group.cc, ensure_group.cc ---
 
 // See Client::create_group().
 void create_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instant deadline, Random random,
@@ -37,8 +37,6 @@ void create_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instan
 // Any number but 0, because it selects the shard.
 [[nodiscard]] inline raft::GroupId draw_group_id(Random& random) { return {std::max<std::uint64_t>(random.next(), 1)}; }
 
-// True if the same request to a host may succeed later, for example because the host is still starting.
-[[nodiscard]] bool may_pass(const Error& error);
 // Nodes of different clusters refuse each other, so they cannot have members of the same group. Requires: all `hosts`
 // ("host:port") have answered a request of this client. Errors: wrong_owner.
 [[nodiscard]] Result<> check_clusters(AsyncClient& session, const std::vector<std::string>& hosts);
@@ -56,6 +54,8 @@ using Bring = MoveOnlyFunction<void(const net::RestorePeer& first, MoveOnlyFunct
 // unless it is 0, it becomes the upper half of the group's id. Errors: those of create_group().
 void restore_group(node::Loop& loop, AsyncClient& session, NewGroup group, Bring bring, Duration timeout, Random random,
                    MoveOnlyFunction<void(Result<>)> done, raft::Term term = {}, std::uint32_t digest = 0);
+
+// --- gather_status.cc ---
 
 // A host whose member was removed from the group can name one that is still in it.
 enum class Former : std::uint8_t { is_the_end, leads_on };
@@ -91,6 +91,15 @@ class StatusReader {
   Scope group_;
   std::set<std::string> met_;
 };
+
+// A gathering gives a silent node up after about a second. It may only be slow, so this one asks until the deadline.
+// Requires: `reader` lives until `done` was called.
+void gather_patiently(node::Loop& loop, AsyncClient& session, StatusReader& reader, Instant deadline,
+                      MoveOnlyFunction<void(std::vector<MemberStatus>)> done);
+// Of the members that have answered.
+[[nodiscard]] std::vector<net::PeerStatus> statuses_in(const std::vector<MemberStatus>& rows);
+// For the rows of one name. Errors: conflict (groups with different ids have leaders).
+[[nodiscard]] Result<> check_one_group(const std::vector<MemberStatus>& rows);
 
 // --- members.cc ---
 

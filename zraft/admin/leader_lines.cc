@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // See leader_lines.h.
-#include "zraft/client/leader_lines.h"
+#include "zraft/admin/leader_lines.h"
 
 #include <ctime>
 #include <map>
 #include <utility>
 
-#include "zraft/client/json.h"
+#include "zraft/admin/json.h"
 
 namespace zraft::client {
 

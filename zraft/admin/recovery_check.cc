@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // See recovery_check.h.
-#include "zraft/client/recovery_check.h"
+#include "zraft/admin/recovery_check.h"
 
 #include <utility>
 
+#include "zraft/admin/async_admin.h"
+#include "zraft/admin/copy_gate.h"
 #include "zraft/client/client.h"
-#include "zraft/client/copy_gate.h"
-#include "zraft/client/status_rows.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/tcp_network.h"
 

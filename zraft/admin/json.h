@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "zraft/client/leader_lines.h"
+#include "zraft/admin/leader_lines.h"
 #include "zraft/client/members.h"
 #include "zraft/kv/messages.h"
 
