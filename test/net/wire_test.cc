@@ -401,5 +401,21 @@ TEST(Wire, BuildsBeforeVersionTenGetNoNotes) {
   EXPECT_TRUE(std::get<StartPeer>(decode_request(encode(start, 5))->body).membership.notes.empty());
 }
 
+TEST(Wire, TheDecoderTranslatesTextsToValues) {
+  const auto decoded = [](const PeerStatus& sent) {
+    return std::get<Status>(decode_reply(encode(Reply{.body = Status{.peers = {sent}}})).value().body).peers.at(0);
+  };
+  EXPECT_EQ(decoded({.role = "leader"}).state, MemberRole::leader);
+  EXPECT_EQ(decoded({.role = "founding"}).state, MemberRole::founding);
+  EXPECT_EQ(decoded({.role = "of a later release"}).state, std::nullopt);
+  EXPECT_EQ(decoded({.problem = "the disk of its log is full"}).fault, MemberFault::log_is_full);
+  EXPECT_EQ(decoded({.problem = "it is slow"}).fault, MemberFault::other);
+  const auto was_continued = [](std::string_view why) {
+    return decode_turned_away(encode(TurnedAway{.why = std::string(why)})).value().was_continued;
+  };
+  EXPECT_TRUE(was_continued(group_was_continued));
+  EXPECT_FALSE(was_continued("no such member"));
+}
+
 }  // namespace
 }  // namespace zraft::net

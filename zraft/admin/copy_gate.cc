@@ -35,7 +35,7 @@ bool is_voting(const Reports& rows, raft::GroupId group, raft::NodeId id) {
 
 }  // namespace
 
-bool is_candidate(const net::PeerStatus& row) { return row.role == forming_role || row.role == founding_role; }
+bool is_candidate(const net::PeerStatus& row) { return row.is(MemberRole::forming, MemberRole::founding); }
 
 bool can_vote(const net::PeerStatus& member) {
   using enum MemberRole;

@@ -14,9 +14,7 @@
 
 namespace zraft::client {
 
-// The roles of a node that has no member yet (host/forming/forming.h).
-constexpr const char* forming_role = "forming";
-constexpr const char* founding_role = "founding";
+// True if the row is that of a node that has no member yet (host/forming/forming.h).
 [[nodiscard]] bool is_candidate(const net::PeerStatus& row);
 
 // True if the member runs with its whole log, and is not about to be destroyed.

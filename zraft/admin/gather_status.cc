@@ -43,7 +43,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
       }
     } else {
       failures_[address] = reply.error;
-      if (const auto* told = std::get_if<net::Data>(&reply.body)) destroyed_[address] = !told->data.empty();
+      destroyed_[address] = net::destroyed_in(reply);
     }
     if (--under_way_ == 0) finish();
   }
@@ -57,8 +57,8 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
       if (peers.empty()) peers.push_back(address);
       for (const std::string& peer : peers) {
         rows_.push_back({.peer = peer, .host = {}, .version = {}, .error = error, .status = {}, .address = address});
-        rows_.back().was_destroyed = destroyed_.contains(address);
-        rows_.back().is_group_gone = rows_.back().was_destroyed && destroyed_.at(address);
+        rows_.back().was_destroyed = destroyed_.at(address) != net::Destroyed::nothing;
+        rows_.back().is_group_gone = destroyed_.at(address) == net::Destroyed::group;
         if (error.code == Code::not_found && is_member(peer)) {
           rows_.back().error.text = problem_of_lost(group_, peer, leader_of(rows_) != nullptr);
         }
@@ -87,7 +87,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
   std::size_t under_way_ = 0;
   std::map<std::string, bool> asked_;
   std::map<std::string, Error> failures_;
-  std::map<std::string, bool> destroyed_;                  // true: the whole group
+  std::map<std::string, net::Destroyed> destroyed_;
   std::map<std::string, std::vector<std::string>> named_;  // peers at each address, according to the memberships
   std::vector<MemberStatus> rows_;
 };

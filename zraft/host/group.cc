@@ -249,7 +249,6 @@ net::PeerStatus Group::status(Instant now) const {
                          .backend = entry_.backend,
                          .peer = current_peer(),
                          .self = entry_.self,
-                         .role = name_of(role_of(node_)),
                          .leader = node_.stopped() ? std::string{} : peer_of(core.leader()),
                          .term = core.term(),
                          .first = core.log().first(),
@@ -265,7 +264,6 @@ net::PeerStatus Group::status(Instant now) const {
                          .membership = core.membership(),
                          .membership_index = core.log().membership_index(),
                          .followers = followers_of(core, now),
-                         .problem = problem(),
                          .sessions = keeper_.open(),
                          .watches = watches_.size(),
                          .version = parts_.machine->version(),
@@ -273,6 +271,8 @@ net::PeerStatus Group::status(Instant now) const {
                          .last_term = core.log().last().term,
                          .memory_needed = shard_.host.room == nullptr ? 0 : shard_.host.room->memory_needed(),
                          .has_had_leader = core.has_had_leader()};
+  status.set_state(role_of(node_));
+  std::tie(status.problem, status.fault) = problem();
   rules_->add_to(status);
   return status;
 }
@@ -309,33 +309,38 @@ void Group::add_recent_changes(net::PeerStatus& status, Instant now) const {
   std::erase_if(status.leader_changes, [](const net::LeaderChange& change) { return change.ago_ms > recent_ms; });
 }
 
-std::string Group::problem() const {
-  if (node_.stopped()) return node_.stopped()->text;
+std::pair<std::string, net::MemberFault> Group::problem() const {
+  using enum net::MemberFault;
+  if (node_.stopped()) return {node_.stopped()->text, other};
   // Small writes may still fit.
   const raft::Core& core = node_.core();
   const std::size_t largest = core.config().command_bytes_max;
-  if (!parts_.log->has_room(largest)) return "the disk of its log is full, so it refuses writes: free space there";
+  if (!parts_.log->has_room(largest)) {
+    return {"the disk of its log is full, so it refuses writes: free space there", log_is_full};
+  }
   if (core.log().bytes() + largest > core.config().log_bytes_max) {
+    std::string why = "see its log output for the reason why no snapshot frees it";
     if (core.log().bytes_after(core.applied()) > core.log().bytes() / 2 && core.applied() < core.commit()) {
-      const std::string why = stall(core.config().election_timeout);
-      return "its log is full (log_bytes_max), so it refuses writes: " +
-             (why.empty() ? "its state machine applies the commands too slowly" : why);
+      why = stall(core.config().election_timeout);
+      if (why.empty()) why = "its state machine applies the commands too slowly";
     }
-    return "its log is full (log_bytes_max), so it refuses writes: see its log output for the reason why no "
-           "snapshot frees it";
+    return {"its log is full (log_bytes_max), so it refuses writes: " + why, log_is_full};
   }
   const std::string way_out = core.is_leader() ? "; to let another member lead: zraft transfer " + entry_.group : "";
-  if (const std::string why = stall(leads_ ? leader_stalled_after : stalled_after); !why.empty()) return why + way_out;
+  const std::string stalled = stall(leads_ ? leader_stalled_after : stalled_after);
+  if (!stalled.empty()) return {stalled + way_out, other};
   const bool replays = leads_ && !told_term_ && core.applied() < core.commit();
   if (replays && loop_.now() - leads_since_ >= core.config().election_timeout) {
-    return "it leads, but answers no write until its state machine has applied " +
-           std::to_string(core.commit() - core.applied()) + " earlier entries" + way_out;
+    return {"it leads, but answers no write until its state machine has applied " +
+                std::to_string(core.commit() - core.applied()) + " earlier entries" + way_out,
+            other};
   }
   if (const auto& why = node_.saver().unreplaced(); why && node_.saver().can_sync()) {
-    return "it cannot write the snapshot that another member needs: " + why->text + way_out;
+    return {"it cannot write the snapshot that another member needs: " + why->text + way_out, other};
   }
-  if (std::string differs = difference(); !differs.empty() || snapshot_fault_.empty()) return differs;
-  return "its log grows, because its state machine writes no snapshot: " + snapshot_fault_;
+  if (comparison_.difference()) return {difference(), data_differs};
+  if (snapshot_fault_.empty()) return {};
+  return {"its log grows, because its state machine writes no snapshot: " + snapshot_fault_, other};
 }
 
 std::string Group::stall(Duration at_least) const {

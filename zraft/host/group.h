@@ -113,7 +113,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void note_deletion(raft::NodeId member);
   [[nodiscard]] bool counts_on_deleted(const raft::Membership& wanted) const;
   // Why this member cannot do its part; empty: it can.
-  [[nodiscard]] std::string problem() const;
+  [[nodiscard]] std::pair<std::string, net::MemberFault> problem() const;
   // How the data of this member and of the leader differ, and what to do. Empty: no difference is known.
   [[nodiscard]] std::string difference() const;
   // "name@host:port" of a member; empty if there is no such member.

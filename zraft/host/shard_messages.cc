@@ -131,7 +131,7 @@ void Shard::take_rejection(const net::TurnedAwayEvent& event) {
   const directories::CatalogueEntry entry = member->current_entry();
   const raft::Member* const other = member->membership()->find(event.to);
   const bool is_of_member = other != nullptr && other->peer.ends_with("@" + event.address);
-  if (!is_of_member || !event.why.starts_with(net::group_was_continued)) {
+  if (!is_of_member || !event.was_continued) {
     return context_.host.say(LogLevel::warning, "group " + entry.group + ": " + event.address +
                                                     " rejects messages of " + entry.peer + ": " + event.why);
   }

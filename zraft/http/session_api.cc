@@ -76,7 +76,8 @@ void SessionApi::list(const CallPtr& call) {
   const std::string group = group_in(call->request());
   groups_.open(call, group, net::GetStatus{.group = group}, [call](GroupRequests& found, net::RequestBody&) {
     found.status(found.request_time(), [call](const std::vector<client::MemberStatus>& members) {
-      const auto leader = std::ranges::find(members, "leader", [](const auto& member) { return member.status.role; });
+      const auto leader =
+          std::ranges::find_if(members, [](const auto& member) { return member.status.is(net::MemberRole::leader); });
       if (leader == members.end()) return call->refuse({Code::busy, "the group has no leader; try again later"});
       Json sessions = Json::array();
       for (const net::SessionStatus& one : leader->status.first_sessions) {

@@ -307,15 +307,15 @@ void PeerMesh::HostLink::on_frame(Lane& lane, node::FrameKind kind, const Shared
 Result<> PeerMesh::HostLink::take_turned_away(const SharedBytes& body) {
   auto told = decode_turned_away(*body);
   if (!told) return fail(told.error().code, status_.address + " sent an invalid " + told.error().text);
-  const bool is_due = told->why.starts_with(group_was_continued) ||
-                      (turned_away_.size() < turned_away_max &&
-                       ++turned_away_[{told->group, told->from, told->to}] == 2);
+  const bool is_due = told->was_continued || (turned_away_.size() < turned_away_max &&
+                                              ++turned_away_[{told->group, told->from, told->to}] == 2);
   if (!is_due || !mesh_.on_turned_away_ || mesh_.find({told->group, told->from}) == nullptr) return {};
   mesh_.on_turned_away_({.address = status_.address,
                          .group = told->group,
                          .from = told->from,
                          .to = told->to,
-                         .why = std::move(told->why)});
+                         .why = std::move(told->why),
+                         .was_continued = told->was_continued});
   return {};
 }
 

@@ -64,9 +64,6 @@ struct LinkEvent {
   Error why;  // if !is_up
 };
 
-// The start of TurnedAway::why, if the group was recovered without the sender (raft/lineage.h).
-constexpr std::string_view group_was_continued = "the group was continued without this member";
-
 // A host does not run the member to which a message was sent.
 struct TurnedAwayEvent {
   std::string address;  // of the other host
@@ -74,6 +71,7 @@ struct TurnedAwayEvent {
   raft::NodeId from;  // the member here
   raft::NodeId to;    // the member there
   std::string why;
+  bool was_continued = false;  // see TurnedAway
 };
 
 struct LinkStatus {

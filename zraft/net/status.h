@@ -7,6 +7,7 @@
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -53,7 +54,7 @@ struct SessionStatus {
   std::uint64_t timeout_ms = 0;  // the session ends after this time without contact, in milliseconds
 };
 
-// The values of PeerStatus::role. `zraft status --help` explains them.
+// The values of PeerStatus::state. `zraft status --help` explains them.
 enum class MemberRole : std::uint8_t {
   leader,
   follower,
@@ -64,14 +65,23 @@ enum class MemberRole : std::uint8_t {
   stopped,
   damaged,
   removed,
+  forming,   // the node has no member of the group yet, and waits for the others
+  founding,  // the same, and it is about to found the group
 };
 
 // Returns the name of a role, for example "leader".
 [[nodiscard]] constexpr const char* name_of(MemberRole role) {
-  constexpr std::array names{"leader",  "follower", "learner", "candidate", "incomplete",
-                             "loading", "stopped",  "damaged", "removed"};
+  constexpr std::array names{"leader",  "follower", "learner", "candidate", "incomplete", "loading",
+                             "stopped", "damaged",  "removed", "forming",   "founding"};
   return names[static_cast<std::size_t>(role)];
 }
+
+// The kinds of PeerStatus::problem that a program may have to tell apart.
+enum class MemberFault : std::uint8_t {
+  other,         // or none
+  log_is_full,   // in memory or on its disk, so the member refuses writes
+  data_differs,  // from that of its leader
+};
 
 // The status of a member, as it reports it itself.
 struct PeerStatus {
@@ -80,7 +90,7 @@ struct PeerStatus {
   std::string backend;     // name of the state machine
   std::string peer;        // "name@host:port"
   raft::NodeId self;       // id of the member
-  std::string role;    // the name of a MemberRole
+  std::string role;        // the name of `state`
   std::string leader;  // "name@host:port"; empty: unknown
   raft::Term term;     // current term
   raft::Index first;                 // first entry in memory
@@ -125,9 +135,19 @@ struct PeerStatus {
   std::uint64_t memory_needed = 0;  // with so many bytes, a node holds the stores of this one well; 0: unknown
   std::vector<raft::NodeId> too_small = {};  // of a leader: the members whose nodes have too little memory
   bool has_had_leader = false;               // since the member has started. Since version 14
+  // Empty: a later release has sent a role that this one does not know, or a program has set only `role`.
+  std::optional<MemberRole> state = {};
+  MemberFault fault = MemberFault::other;  // of `problem`
 
+  // Sets `state` and `role`.
+  void set_state(MemberRole value) {
+    state = value;
+    role = name_of(value);
+  }
   // True if the member has one of these roles.
-  [[nodiscard]] bool is(std::same_as<MemberRole> auto... roles) const { return ((role == name_of(roles)) || ...); }
+  [[nodiscard]] bool is(std::same_as<MemberRole> auto... roles) const {
+    return state ? ((*state == roles) || ...) : ((role == name_of(roles)) || ...);
+  }
 };
 
 }  // namespace zraft::net

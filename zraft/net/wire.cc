@@ -172,6 +172,7 @@ Result<TurnedAway> decode_turned_away(BytesView bytes) {
     return fail(Code::corrupt, "turned_away: invalid format");
   }
   if (turned_away.why.size() > why_max) return fail(Code::corrupt, "turned_away: the reason is longer than 1024 bytes");
+  turned_away.was_continued = turned_away.why.starts_with(group_was_continued);
   return turned_away;
 }
 

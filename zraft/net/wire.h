@@ -64,12 +64,16 @@ struct Beat {
   std::uint32_t program_version = 0;    // the latest that the program of the host supports; since version 11
 };
 
+// TurnedAway::why begins with these words if a recovery or a forced new cluster has replaced the sender's group.
+constexpr std::string_view group_was_continued = "the group was continued without this member";
+
 // The answer to a Raft message for a member that does not run on this host.
 struct TurnedAway {
   raft::GroupId group;
   raft::NodeId from;  // sender of the rejected message
   raft::NodeId to;
   std::string why;  // for people; truncated to 1,024 bytes
+  bool was_continued = false;  // not encoded: the decoder sets it if `why` begins with group_was_continued
 };
 
 // A Raft message of one group. The records of an Append are copied as they are, not encoded again.
@@ -392,6 +396,16 @@ struct Reply {
     return early != nullptr ? &early->results : std::get_if<Results>(&body);
   }
 };
+
+// What an operator has destroyed. A node tells it in the body of its answer not_found to a GetStatus.
+enum class Destroyed : std::uint8_t { nothing, member, group };
+[[nodiscard]] inline ReplyBody body_of(Destroyed what) {
+  return what == Destroyed::nothing ? ReplyBody() : Data{what == Destroyed::group ? "group" : ""};
+}
+[[nodiscard]] inline Destroyed destroyed_in(const Reply& reply) {
+  const auto* const told = std::get_if<Data>(&reply.body);
+  return told == nullptr ? Destroyed::nothing : told->data.empty() ? Destroyed::member : Destroyed::group;
+}
 
 [[nodiscard]] Bytes encode(const Hello& hello);
 [[nodiscard]] Result<Hello> decode_hello(BytesView bytes);

@@ -42,6 +42,15 @@ bool is_known(Consistency consistency) {
   return Consistency::linearizable <= consistency && consistency <= Consistency::after;
 }
 
+// The wire has the state and the fault of a member only as texts. No other code reads those.
+void translate_texts(PeerStatus& status) {
+  for (std::uint8_t number = 0; number <= static_cast<std::uint8_t>(MemberRole::founding); ++number) {
+    if (status.role == name_of(MemberRole{number})) status.state = MemberRole{number};
+  }
+  if (status.problem.contains(" log is full")) status.fault = MemberFault::log_is_full;
+  if (status.problem.contains(" have different data")) status.fault = MemberFault::data_differs;
+}
+
 struct ServiceFields {
   // A membership without members has no bytes. A peer that is still starting has none.
   static void list(const raft::Membership& self, auto& fields) {
@@ -203,6 +212,7 @@ struct ServiceFields {
     fields(self.term, self.first, self.last, self.durable, self.commit, self.applied, self.log_bytes);
     fields(self.snapshot, self.snapshot_bytes, self.is_saving, self.fetching);
     fields(self.membership, self.membership_index, self.followers, self.problem, self.sessions, self.watches);
+    if constexpr (requires { self.state.reset(); }) translate_texts(self);
   }
   // Fields that were added later.
   static void list_added(Is<Data> auto& self, auto& fields, std::uint16_t version) {

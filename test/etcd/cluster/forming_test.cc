@@ -52,7 +52,7 @@ net::PeerStatus founder(const Candidacy& node, const Candidacy& other) {
   net::PeerStatus row = waiting(node);
   row.membership = std::get<Found>(next_step(node, {waiting(other)})).start.membership;
   row.group_id = {77};
-  row.role = "follower";
+  row.set_state(net::MemberRole::follower);
   row.term = cluster_note_of(row).first_term;
   row.last = {2};
   return row;
@@ -60,7 +60,7 @@ net::PeerStatus founder(const Candidacy& node, const Candidacy& other) {
 
 net::PeerStatus elected(net::PeerStatus row) {
   row.term = next(row.term);
-  row.role = "leader";
+  row.set_state(net::MemberRole::leader);
   row.leader = row.peer;
   return row;
 }
@@ -195,7 +195,7 @@ TEST(Forming, EmptyNodesFoundNothingUntilAListedNodeWithAClusterOfAnotherIdIsEmp
     return why_it_waits(host::next_step(wish, survey));
   };
   net::PeerStatus leaderless = elected(founder(survivor, lost));
-  leaderless.role = "follower";
+  leaderless.set_state(net::MemberRole::follower);
   leaderless.leader.clear();
   EXPECT_TRUE(step_if_it_answers({leaderless}).contains("--initial-cluster-state existing, and add it"));
   EXPECT_TRUE(step_if_it_answers({}).contains("in use")) << "it is silent, or its group was destroyed";

@@ -25,14 +25,13 @@ std::string unsuitability_of(const net::PeerStatus& member) {
 
 }  // namespace
 
-// Matches the problem's text, because a status has no code for it (host::Group::problem). A damaged log raises no
-// alarm: a liveness probe would stop the node, which could not start again.
+// A damaged log raises no alarm: a liveness probe would stop the node, which could not start again.
 Health::Alarm alarm_of(const GroupClient& group) {
   if (!group.status().has_member()) return Health::Alarm::none;
-  const std::string& problem = group.status().member().problem;
-  if (problem.contains(" have different data")) return Health::Alarm::corrupt;
-  return problem.contains(" log is full") || !group.reads().alarms().empty() ? Health::Alarm::no_space
-                                                                             : Health::Alarm::none;
+  const net::MemberFault fault = group.status().member().fault;
+  if (fault == net::MemberFault::data_differs) return Health::Alarm::corrupt;
+  return fault == net::MemberFault::log_is_full || !group.reads().alarms().empty() ? Health::Alarm::no_space
+                                                                                   : Health::Alarm::none;
 }
 
 // Listens to notice when the member has caught up, because the first probe may come only after the leader is lost.

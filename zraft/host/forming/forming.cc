@@ -18,8 +18,6 @@ namespace zraft::host {
 namespace {
 
 using For = Wait::For;
-using client::forming_role;
-using client::founding_role;
 using net::address_in;
 using net::MemberRole;
 using net::name_in;
@@ -204,7 +202,7 @@ Step found_with(const Wish& wish, const Survey& survey, const Statuses& candidat
 Step elect_founder(const Wish& wish, const Survey& survey, const Statuses& candidates) {
   const bool has_data = wish.last != raft::Position{};
   for (const net::PeerStatus& row : candidates) {
-    if (row.role == founding_role) return Wait{For::founder, row.peer + " founds the cluster"};
+    if (row.is(net::MemberRole::founding)) return Wait{For::founder, row.peer + " founds the cluster"};
     if (!has_data && row.last != raft::Index{}) return Wait{For::answer, row.peer + " has data to found it with"};
   }
   const auto rank = [&wish](raft::Position last, raft::NodeId id) {
@@ -409,7 +407,7 @@ net::PeerStatus candidate_of(const Wish& wish, bool is_founding) {
   status.group_id = {wish.cluster_id};
   status.peer = wish.node + "@" + wish.address;
   status.self = wish.self;
-  status.role = is_founding ? founding_role : forming_role;
+  status.set_state(is_founding ? net::MemberRole::founding : net::MemberRole::forming);
   status.term = wish.last.term;
   status.last = wish.last.index;
   status.version_newest = wish.version;

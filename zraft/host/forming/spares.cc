@@ -147,7 +147,7 @@ void Spares::replace(const net::PeerStatus& leader, raft::NodeId dead) {
 void Spares::add(const net::PeerStatus& leader, const std::string& spare) {
   const auto then = [this, leader, spare](const net::Reply& reply) {
     const auto* const status = std::get_if<net::Status>(&reply.body);
-    const bool was_destroyed = std::holds_alternative<net::Data>(reply.body);
+    const bool was_destroyed = net::destroyed_in(reply) != net::Destroyed::nothing;
     const bool is_listed = client::member_at(leader.membership, spare) != nullptr;
     if (status == nullptr && (reply.error.code != Code::not_found || (was_destroyed && is_listed))) {
       return give_up(leader, spare, was_destroyed ? "its member was destroyed on purpose" : reply.error.text);

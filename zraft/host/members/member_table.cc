@@ -61,14 +61,14 @@ net::PeerStatus MemberRow::status(Instant now) const {
                          .backend = entry.backend,
                          .peer = entry.peer,
                          .self = entry.self};
-  status.role = name_of(net::MemberRole::loading);
+  status.set_state(net::MemberRole::loading);
   if (const auto* const removed = std::get_if<members::Removed>(&state)) {
-    status.role = name_of(net::MemberRole::removed);
+    status.set_state(net::MemberRole::removed);
     status.problem = removed->reason;
     status.last = kept ? kept->last_write.index : raft::Index{};
     status.last_term = kept ? kept->last_write.term : raft::Term{};
   } else if (damage() != nullptr) {
-    status.role = name_of(net::MemberRole::damaged);
+    status.set_state(net::MemberRole::damaged);
     status.problem = damage()->text;
     if (repair != nullptr) status.fetching = fetching_of(repair->fetching());
   }
