@@ -3,8 +3,6 @@
 // See json.h.
 #include "zraft/admin/json.h"
 
-#include <utility>
-
 #include "zraft/admin/advice.h"
 #include "zraft/base/base64.h"
 #include "zraft/kv/revisions.h"

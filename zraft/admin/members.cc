@@ -4,7 +4,6 @@
 #include "zraft/client/members.h"
 
 #include <algorithm>
-#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -37,7 +36,7 @@ class Looking : public std::enable_shared_from_this<Looking> {
     hosts.insert(hosts.end(), more_hosts_.begin(), more_hosts_.end());
     gather_status(
         loop_, session_, std::move(hosts), group_, patience,
-        [self = shared_from_this()](Rows rows) { self->take(std::move(rows)); }, Former::leads_on);
+        [self = shared_from_this()](const Rows& rows) { self->take(rows); }, Former::leads_on);
   }
 
  protected:
@@ -45,15 +44,15 @@ class Looking : public std::enable_shared_from_this<Looking> {
   virtual void end(Error why) = 0;
 
   void look_again(const std::string& why, Duration pause = pause_between_looks) {
-    waits_for_ = why;
     if (deadline_ <= loop_.now() + pause) {
-      return end({Code::timeout, "not complete in time: " + waits_for_ + "; it may still complete"});
+      return end({Code::timeout, "not complete in time: " + why + "; it may still complete"});
     }
     loop_.wake_at(loop_.now() + pause, [self = shared_from_this()] { self->look(); });
   }
 
-  void ask_leader(const MemberStatus& leader, net::RequestBody body, std::function<void(const net::Reply&)> then) {
-    session_.ask(leader.address, std::move(body), deadline_,
+  // This object lives until `then` was called.
+  void ask(const std::string& address, net::RequestBody body, std::function<void(const net::Reply&)> then) {
+    session_.ask(address, std::move(body), deadline_,
                  [self = shared_from_this(), then = std::move(then)](const net::Reply& reply) { then(reply); });
   }
 
@@ -88,16 +87,14 @@ class Looking : public std::enable_shared_from_this<Looking> {
       return end({Code::not_found, "none of the nodes has a member of the group " + group_});
     look_again(is_anybody_there ? "no member leads" : "no node answers: " + rows.front().error.text);
   }
-
-  std::string waits_for_;
 };
 
 // --- members ---
 
 class Changing final : public Looking {
  public:
-  Changing(node::Loop& loop, AsyncClient& session, ChangePlan plan, Instant deadline, Random random,
-           Progress progress, MoveOnlyFunction<void(Result<>)> done)
+  Changing(node::Loop& loop, AsyncClient& session, ChangePlan plan, Instant deadline, Random random, Progress progress,
+           MoveOnlyFunction<void(Result<>)> done)
       : Looking(loop, session, plan.change.group, deadline),
         plan_(std::move(plan)),
         random_(random),
@@ -190,17 +187,17 @@ class Changing final : public Looking {
       });
     };
     const bool is_shown = is_committed && status.membership.valid() && raft::is_quorum(status.membership, has_its_term);
-    ask_leader(leader, net::ChangeMembers{group_, status.membership_index, status.membership},
-               [this, is_shown](const net::Reply& reply) {
-                 const Code code = reply.error.code;
-                 code == Code::ok || (code == Code::denied && is_shown) ? finish({}) : look_again(reply.error.text);
-               });
+    ask(leader.address, net::ChangeMembers{group_, status.membership_index, status.membership},
+        [this, is_shown](const net::Reply& reply) {
+          const Code code = reply.error.code;
+          code == Code::ok || (code == Code::denied && is_shown) ? finish({}) : look_again(reply.error.text);
+        });
   }
 
   // If the node at the new address has the data of the member, only its address in the membership changes. If it has no
   // data, this returns false, and it joins as a new member.
   bool move(const Rows& rows, const MemberStatus& leader, const raft::Member& member, const std::string& peer) {
-    const std::string address = net::parse_peer(peer)->address;
+    const std::string address = net::address_in(peer);
     for (const MemberStatus& row : rows) {
       if (row.address != address || row.error.code == Code::not_found) continue;
       if (row.error.code != Code::ok) {
@@ -236,8 +233,8 @@ class Changing final : public Looking {
   void renew(const Rows& rows, const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     const raft::Membership& now = leader.status.membership;
     const raft::Member* const listed = member_at(now, peer);
-    const bool works = change_.is_only_if_needed && listed != nullptr &&
-                       is_running(statuses_in(rows), leader.status.group_id, id);
+    const bool works =
+        change_.is_only_if_needed && listed != nullptr && is_running(statuses_in(rows), leader.status.group_id, id);
     if (works || (listed != nullptr && listed->id != id)) return end_renewal(peer);
     for (const MemberStatus& row : rows) {
       if (row.address != net::address_in(peer) || row.error.code == Code::not_found) continue;
@@ -265,7 +262,7 @@ class Changing final : public Looking {
 
   void hand_over(const MemberStatus& leader) {
     tell({"transferring the leadership", {}});
-    ask_leader(leader, net::TransferLeadership{group_, {}}, [this](const net::Reply& reply) {
+    ask(leader.address, net::TransferLeadership{group_, {}}, [this](const net::Reply& reply) {
       if (reply.error.code == Code::denied) return end(reply.error);
       look_again(reply.error.code == Code::ok ? "the new leader is being elected" : reply.error.text);
     });
@@ -298,27 +295,25 @@ class Changing final : public Looking {
   // A node that forms the group by itself would start the old member again.
   void keep_empty(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     const net::DestroyPeer body{.group = group_, .group_id = leader.status.group_id, .self = id, .is_checked = true};
-    session_.ask(net::address_in(peer), body, deadline_,
-                 [self = shared_from_this(), this, peer](const net::Reply& reply) {
-                   if (reply.error.code == Code::denied) return end(reply.error);
-                   if (reply.error.code != Code::ok) return look_again(peer + ": " + reply.error.text);
-                   emptied_.push_back(peer);
-                   look();
-                 });
+    ask(net::address_in(peer), body, [this, peer](const net::Reply& reply) {
+      if (reply.error.code == Code::denied) return end(reply.error);
+      if (reply.error.code != Code::ok) return look_again(peer + ": " + reply.error.text);
+      emptied_.push_back(peer);
+      look();
+    });
   }
 
   // The cluster of the node is known when it has answered a request.
   void check_and_start(const MemberStatus& leader, const std::string& peer) {
     tell({"starting " + peer, {}});
-    const std::string address = net::parse_peer(peer)->address;
-    session_.ask(address, net::GetStatus{group_}, deadline_,
-                 [self = shared_from_this(), this, leader, peer, address](const net::Reply& reply) {
-                   if (may_pass(reply.error)) return look_again(peer + ": " + reply.error.text);
-                   const Result<> good = check_clusters(session_, {leader.address, address});
-                   if (!good) return end(good.error());
-                   const auto* status = std::get_if<net::Status>(&reply.body);
-                   start_peer(leader, peer, id_for(status == nullptr ? net::Status() : *status, leader, peer));
-                 });
+    const std::string address = net::address_in(peer);
+    ask(address, net::GetStatus{group_}, [this, leader, peer, address](const net::Reply& reply) {
+      if (may_pass(reply.error)) return look_again(peer + ": " + reply.error.text);
+      const Result<> good = check_clusters(session_, {leader.address, address});
+      if (!good) return end(good.error());
+      const auto* status = std::get_if<net::Status>(&reply.body);
+      start_peer(leader, peer, id_for(status == nullptr ? net::Status() : *status, leader, peer));
+    });
   }
 
   // An interrupted change may have started this peer without adding it to the group. It keeps its id. Otherwise each
@@ -336,13 +331,12 @@ class Changing final : public Looking {
   // The node refuses a peer with another name than its own. Whether it has the peer already is left to StartPeer, which
   // accepts the retry of a lost request.
   void start_peer(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
-    session_.ask(net::parse_peer(peer)->address,
-                 net::CheckPeer{.group = group_, .peer = peer, .backend = leader.status.backend}, deadline_,
-                 [self = shared_from_this(), this, leader, peer, id](const net::Reply& reply) {
-                   if (reply.error.code == Code::bad_request) return end(reply.error);
-                   if (may_pass(reply.error)) return look_again(peer + ": " + reply.error.text);
-                   start_checked(leader, peer, id);
-                 });
+    ask(net::address_in(peer), net::CheckPeer{.group = group_, .peer = peer, .backend = leader.status.backend},
+        [this, leader, peer, id](const net::Reply& reply) {
+          if (reply.error.code == Code::bad_request) return end(reply.error);
+          if (may_pass(reply.error)) return look_again(peer + ": " + reply.error.text);
+          start_checked(leader, peer, id);
+        });
   }
 
   void start_checked(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
@@ -353,19 +347,18 @@ class Changing final : public Looking {
                         .peer = peer,
                         .membership = leader.status.membership,
                         .version = leader.status.version};
-    session_.ask(net::parse_peer(peer)->address, std::move(body), deadline_,
-                 [self = shared_from_this(), this, peer, id](const net::Reply& reply) {
-                   const Code code = reply.error.code;
-                   if (code == Code::ok) {
-                     started_[peer] = id;
-                     return look();
-                   }
-                   // The node itself, or another attempt, may just have started a member that this change can use.
-                   const bool may_be_usable = code == Code::already_present && ++refused_starts_ < refusals_max;
-                   const std::string text = peer + ": " + reply.error.text;
-                   if (may_pass(reply.error) || may_be_usable) return look_again(text);
-                   end({code, text});
-                 });
+    ask(net::address_in(peer), std::move(body), [this, peer, id](const net::Reply& reply) {
+      const Code code = reply.error.code;
+      if (code == Code::ok) {
+        started_[peer] = id;
+        return look();
+      }
+      // The node itself, or another attempt, may just have started a member that this change can use.
+      const bool may_be_usable = code == Code::already_present && ++refused_starts_ < refusals_max;
+      const std::string text = peer + ": " + reply.error.text;
+      if (may_pass(reply.error) || may_be_usable) return look_again(text);
+      end({code, text});
+    });
   }
 
   // The leader checks this too, but counts on a voter for an election timeout after its last answer.
@@ -380,19 +373,19 @@ class Changing final : public Looking {
     const bool removes = std::ranges::any_of(change_.gone, [&](const std::string& peer) {
       return member_at(leader.status.membership, peer) != nullptr && member_at(wanted, peer) == nullptr;
     });
-    ask_leader(leader, net::ChangeMembers{group_, leader.status.membership_index, std::move(wanted)},
-               [this, removes](const net::Reply& reply) {
-                 const Code code = reply.error.code;
-                 const bool may_hold = code == Code::ok || code == Code::timeout_unknown_outcome;
-                 has_taken_step_ = has_taken_step_ || may_hold;
-                 has_removed_ = has_removed_ || (removes && (may_hold || code == Code::leader_changed));
-                 has_committed_ = code == Code::ok;
-                 if (code == Code::ok) return look();
-                 const bool is_final = code == Code::bad_request || code == Code::unsupported ||
-                                       code == Code::stopped || code == Code::denied;
-                 if (is_final) return end(reply.error);
-                 look_again(reply.error.text);
-               });
+    ask(leader.address, net::ChangeMembers{group_, leader.status.membership_index, std::move(wanted)},
+        [this, removes](const net::Reply& reply) {
+          const Code code = reply.error.code;
+          const bool may_hold = code == Code::ok || code == Code::timeout_unknown_outcome;
+          has_taken_step_ = has_taken_step_ || may_hold;
+          has_removed_ = has_removed_ || (removes && (may_hold || code == Code::leader_changed));
+          has_committed_ = code == Code::ok;
+          if (code == Code::ok) return look();
+          const bool is_final =
+              code == Code::bad_request || code == Code::unsupported || code == Code::stopped || code == Code::denied;
+          if (is_final) return end(reply.error);
+          look_again(reply.error.text);
+        });
   }
 
   // Returns the snapshot transfers of the members that are to become voters.
@@ -428,11 +421,11 @@ class Changing final : public Looking {
   bool is_begun_ = false;
   int refusals_ = 0;
   int refused_starts_ = 0;
-  bool has_removed_ = false;                     // this operation may have removed a peer of `gone`
-  bool has_changed_ = false;                     // this operation has asked for a change of the membership
-  bool has_committed_ = false;                   // the last one has succeeded
-  bool has_taken_step_ = false;                  // one may have taken effect, or it has deleted data
-  std::vector<std::string> emptied_;             // peers whose nodes will not start the old member again
+  bool has_removed_ = false;          // this operation may have removed a peer of `gone`
+  bool has_changed_ = false;          // this operation has asked for a change of the membership
+  bool has_committed_ = false;        // the last one has succeeded
+  bool has_taken_step_ = false;       // one may have taken effect, or it has deleted data
+  std::vector<std::string> emptied_;  // peers whose nodes will not start the old member again
   IdsOfPeers started_;
   std::vector<std::string> taken_in_;  // peers that have become members
   Waiting told_;
@@ -458,15 +451,15 @@ class Transferring final : public Looking {
     }
     if (!is_asked_) first_leader_ = leader.peer;
     is_asked_ = true;
-    ask_leader(leader, net::TransferLeadership{group_, target == nullptr ? raft::NodeId{} : target->id},
-               [this, asked = loop_.now()](const net::Reply& reply) {
-                 const Code code = reply.error.code;
-                 if (code == Code::bad_request || code == Code::denied) return end(reply.error);
-                 if (code == Code::ok) return look_again("the new leader is being elected");
-                 // The leader takes no writes during an attempt, so it gets time for them before the next one.
-                 const Duration pause = code == Code::timeout ? (loop_.now() - asked) * 3 : Duration{};
-                 look_again(reply.error.text, std::max(pause, pause_between_looks));
-               });
+    ask(leader.address, net::TransferLeadership{group_, target == nullptr ? raft::NodeId{} : target->id},
+        [this, asked = loop_.now()](const net::Reply& reply) {
+          const Code code = reply.error.code;
+          if (code == Code::bad_request || code == Code::denied) return end(reply.error);
+          if (code == Code::ok) return look_again("the new leader is being elected");
+          // The leader takes no writes during an attempt, so it gets time for them before the next one.
+          const Duration pause = code == Code::timeout ? (loop_.now() - asked) * 3 : Duration{};
+          look_again(reply.error.text, std::max(pause, pause_between_looks));
+        });
   }
   void end(Error why) override { std::exchange(done_, nullptr)(std::unexpected(std::move(why))); }
 
@@ -498,8 +491,8 @@ void change_members(node::Loop& loop, AsyncClient& session, MemberChange change,
 
 void transfer_leadership(node::Loop& loop, AsyncClient& session, std::string group, std::string peer, Instant deadline,
                          MoveOnlyFunction<void(Result<std::string>)> done) {
-  auto transferring = std::make_shared<Transferring>(loop, session, std::move(group), std::move(peer), deadline,
-                                                     std::move(done));
+  auto transferring =
+      std::make_shared<Transferring>(loop, session, std::move(group), std::move(peer), deadline, std::move(done));
   loop.post([transferring] { transferring->look(); });
 }
 

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "zraft/base/check.h"
 #include "zraft/base/fields.h"
 #include "zraft/base/versions.h"
 #include "zraft/client/connection.h"

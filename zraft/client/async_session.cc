@@ -34,8 +34,7 @@ WatchNumber Session::watch(WatchOptions options, Instant deadline, OnEvent on_ev
   Error why = writes_.session().why_over();
   loop_.post([error = std::move(why), on_event = std::move(on_event), life = lifetime_.watch()]() mutable {
     if (life.is_over()) return;
-    on_event({.what = Event::What::closed, .is_last = true, .index = {}, .data = {}, .changes = {},
-              .error = std::move(error)});
+    on_event({.what = Event::What::closed, .is_last = true, .error = std::move(error)});
   });
   return {};
 }

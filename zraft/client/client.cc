@@ -4,7 +4,6 @@
 // thread waits for ever.
 #include "zraft/client/client.h"
 
-#include <algorithm>
 #include <optional>
 #include <utility>
 

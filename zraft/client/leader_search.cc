@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <map>
 #include <set>
-#include <utility>
 
 #include "zraft/client/connection.h"
 #include "zraft/client/local_node.h"

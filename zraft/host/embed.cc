@@ -24,6 +24,7 @@
 #include <thread>
 #include <utility>
 
+#include "zraft/client/blocking.h"
 #include "zraft/client/callback_guard.h"
 #include "zraft/host/host.h"
 #include "zraft/host/host_memory.h"
@@ -35,7 +36,6 @@
 #include "zraft/net/worker_pool.h"
 #include "zraft/node/absolute_path.h"
 #include "zraft/node/guarded.h"
-#include "zraft/roles/access.h"
 #include "zraft/storage/real_files.h"
 
 namespace zraft::host {
@@ -51,26 +51,13 @@ constexpr Duration snapshot_pool_patience = Duration::milliseconds(500);
 
 thread_local const void* world_of_thread = nullptr;  // for which this thread works
 
-// Supplies one reply to a waiting thread: the error `stopped`, if it is destroyed without a reply.
-class Waiter {
- public:
-  Waiter() = default;
-  ~Waiter() {
-    if (!has_answered_) give({.id = 0, .error = {Code::stopped, "the node has stopped"}, .leader = {}, .body = {}});
-  }
-  Waiter(const Waiter&) = delete;
-  Waiter& operator=(const Waiter&) = delete;
-
-  void give(net::Reply reply) {
-    has_answered_ = true;
-    promise_.set_value(std::move(reply));
-  }
-  [[nodiscard]] std::future<net::Reply> future() { return promise_.get_future(); }
-
- private:
-  std::promise<net::Reply> promise_;
-  bool has_answered_ = false;
-};
+// Waits for the reply to the Answer that `send` gets: the error `stopped`, if the Answer is destroyed without one.
+net::Reply wait_for_reply(const std::function<void(Answer)>& send) {
+  const auto awaited = std::make_shared<client::Awaited<net::Reply>>();
+  const auto at_end = [awaited](void*) { awaited->give(reply_of({Code::stopped, "the node has stopped"})); };
+  send([awaited, end = std::shared_ptr<void>(nullptr, at_end)](net::Reply reply) { awaited->give(std::move(reply)); });
+  return awaited->wait();
+}
 
 // Adds the path of the directory to an error, because the host does not know it.
 Error naming(const std::string& directory, Error error) {
@@ -78,12 +65,6 @@ Error naming(const std::string& directory, Error error) {
       error.code == Code::wrong_owner || error.code == Code::corrupt || error.code == Code::unsupported;
   if (is_of_directory) error.text = directory + ": " + error.text;
   return error;
-}
-
-// Rounded up, because 0 means Options::request_timeout.
-std::uint32_t milliseconds_of(Duration timeout) {
-  const std::int64_t ms = (timeout + Duration::nanoseconds(999'999)).to_milliseconds();
-  return static_cast<std::uint32_t>(std::clamp<std::int64_t>(ms, 1, UINT32_MAX));
 }
 
 Result<Bytes> data_of(net::Reply reply) {
@@ -483,15 +464,13 @@ void HostInside::set_page(net::PlainPage page) {
 }
 
 void HostInside::submit(net::RequestBody body, Duration timeout, MoveOnlyFunction<void(net::Reply)> done) {
-  world_->port->submit({.id = 0, .timeout_ms = milliseconds_of(timeout), .body = std::move(body)}, std::move(done));
+  const std::uint32_t timeout_ms = client::milliseconds_until(Instant{} + timeout, {});  // never 0, the default
+  world_->port->submit({.timeout_ms = timeout_ms, .body = std::move(body)}, std::move(done));
 }
 
 net::Reply HostInside::call(net::RequestBody body, Duration timeout) {
   if (const Result<> good = world_->check_wait(!world_->is_own_thread()); !good) return reply_of(good);
-  auto waiter = std::make_unique<Waiter>();
-  std::future<net::Reply> answer = waiter->future();
-  submit(std::move(body), timeout, [waiter = std::move(waiter)](net::Reply reply) { waiter->give(std::move(reply)); });
-  return answer.get();
+  return wait_for_reply([&](Answer answer) { submit(std::move(body), timeout, std::move(answer)); });
 }
 
 Audited HostInside::from_any_thread(Audited audited) {
@@ -519,12 +498,11 @@ Result<Bytes> EmbeddedHost::query(const std::string& group, Bytes query, Duratio
 Result<std::string> EmbeddedHost::metrics() {
   net::Reply reply = call(net::GetStatus{}, Duration::seconds(1));
   if (reply.error.code != Code::ok) return std::unexpected(std::move(reply.error));
-  auto waiter = std::make_unique<Waiter>();
-  std::future<net::Reply> page = waiter->future();
-  post([status = std::get<net::Status>(std::move(reply.body)), waiter = std::move(waiter)](Host& host) {
-    waiter->give({.body = net::Data{monitoring::page_of(status.peers, host.load())}});
-  });
-  return data_of(page.get());
+  return data_of(wait_for_reply([&](Answer answer) {
+    post([status = std::get<net::Status>(std::move(reply.body)), answer = std::move(answer)](Host& host) mutable {
+      answer({.body = net::Data{monitoring::page_of(status.peers, host.load())}});
+    });
+  }));
 }
 
 Result<> EmbeddedHost::drain(Duration timeout) {

@@ -126,18 +126,13 @@ Group::Group(ShardContext& shard, directories::CatalogueEntry entry, Parts parts
             options, std::move(recovered)),
       keeper_(loop_, node_),
       comparison_(loop_, node_),
-      rules_(MachineRules::of(
-          {.loop = loop_,
-           .node = node_,
-           .writes = writes_,
-           .transport = *parts_.transport,
-           .state = parts_.machine->large_state(),
-           .host_name = shard.options.name,
-           .room = shard.host.room,
-           .own_room = shard.own_room,
-           .say = [this](LogLevel level, const std::string& text) { shard_.say(level, entry_, ": " + text); },
-           .tell_admins = std::bind_front(shard.events.roots_read, entry_.group_id),
-           .status_may_differ = [this] { status_changes_.on_changed(); }})) {
+      rules_(MachineRules::of({.shard = shard,
+                               .node = node_,
+                               .writes = writes_,
+                               .transport = *parts_.transport,
+                               .state = parts_.machine->large_state(),
+                               .entry = entry_,
+                               .status_may_differ = [this] { status_changes_.on_changed(); }})) {
   parts_.snapshots->set_lost([this] { node_.replace_snapshot(); });
   entry_.peer = current_peer();
   if (entry_.group == roles::roles_group) {

@@ -223,13 +223,6 @@ std::map<directories::PeerKey, const Group*> Host::peers() const {
   return all;
 }
 
-const Group* Host::find_peer(directories::PeerKey key) const {
-  for (const auto& shard : shards()) {
-    if (const Group* const member = shard->members().running(key)) return member;
-  }
-  return nullptr;
-}
-
 monitoring::Load Host::load() const {
   monitoring::Load load;
   for (const auto& shard : shards()) load.measured += shard->measurements().read();

@@ -80,7 +80,9 @@ class Host final : public HostServices {
   // For tests and the simulator, where all shards are on one loop.
   [[nodiscard]] const std::vector<std::unique_ptr<Shard>>& shards() const { return shards_.all(); }
   [[nodiscard]] std::map<directories::PeerKey, const Group*> peers() const;
-  [[nodiscard]] const Group* find_peer(directories::PeerKey key) const;  // null: no such member runs here
+  [[nodiscard]] const Group* find_peer(directories::PeerKey key) const {  // null: no such member runs here
+    return shard(shards_.shard_of(key.first)).members().running(key);
+  }
 
  private:
   Host(std::vector<Seams> seams, Options options, Backends backends, LogSink log_sink, Watcher* watcher);

@@ -7,37 +7,22 @@
 // It runs on the loop of its member.
 #pragma once
 
-#include <cstdint>
-#include <functional>
-#include <memory>
-#include <string>
-#include <vector>
-
-#include "zraft/base/log_sink.h"
-#include "zraft/base/move_only_function.h"
+#include "zraft/host/shard_context.h"
 #include "zraft/kv/store.h"
-#include "zraft/net/wire.h"
-#include "zraft/node/room_history.h"
 #include "zraft/node/write_queue.h"
 
 namespace zraft::host {
-
-struct SharedRoom;
 
 class MachineRules {
  public:
   // The referenced objects outlive the rules.
   struct Member {
-    node::Loop& loop;
+    ShardContext& shard;
     node::Node& node;
     node::WriteQueue& writes;
     const node::Transport& transport;
     node::LargeState* state = nullptr;  // of the state machine
-    std::string host_name;
-    std::shared_ptr<SharedRoom> room;  // null: no limit
-    node::RoomHistory& own_room;       // follows the totals of `room`
-    std::function<void(LogLevel, const std::string&)> say;
-    std::function<void(std::vector<Bytes>)> tell_admins;  // the clients who may do everything with this group
+    const directories::CatalogueEntry& entry;
     std::function<void()> status_may_differ;
   };
   using Checked = MoveOnlyFunction<void(Result<>)>;

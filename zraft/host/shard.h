@@ -15,7 +15,6 @@
 #include <tuple>
 
 #include "zraft/directories/places.h"
-#include "zraft/host/handover.h"
 #include "zraft/host/members/creations.h"
 #include "zraft/host/members/log_reclaimer.h"
 
@@ -59,8 +58,8 @@ class Shard {
   // Opens a snapshot for sending. Calls `found` on this loop.
   void open_snapshot(const net::FetchSnapshot& asked, const node::Principal* caller,  // see net::Request::outsider
                      snapshots::SnapshotSender::Found found);
-  // Hands the leadership of all groups to other members; see handover.h.
-  void hand_over(Instant deadline, node::Task done) { hand_over_all(context_, members_, deadline, std::move(done)); }
+  // Hands the leadership of all groups to other members. Calls `done` in a later task, at the latest at the deadline.
+  void hand_over(Instant deadline, node::Task done);
 
   [[nodiscard]] MemberTable& members() { return members_; }
   [[nodiscard]] const MemberTable& members() const { return members_; }

@@ -39,7 +39,7 @@ struct ShardEvents {
   std::function<void(std::size_t shard, const WatchTold&)> tell_watch;
   // What the member of `_roles` on this shard knows. Unknown without hosts: it has stopped. Off: it was deleted.
   std::function<void(roles::KnownRoles)> roles_read;
-  std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read;
+  std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read;  // who may do everything with this group
   std::function<void(const std::string& group, KeyFinder keys)> member_runs;
 };
 
@@ -57,6 +57,7 @@ struct ShardContext {
   monitoring::SlowRequests slow_requests{loop, options.slow_request};
   Instant promised_until = {};  // see raft::Config
   net::Hello hello = {};
+  std::uint64_t members_ended = 0;
   bool has_failed = false;                 // the log has failed
   std::unique_ptr<storage::Wal> wal = {};  // null: the log is not read yet; the same for the mesh
   std::unique_ptr<net::PeerMesh> mesh = {};

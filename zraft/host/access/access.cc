@@ -27,7 +27,7 @@ Result<> Access::check(const roles::Rights& rights, const node::Principal* clien
   if (Result<> allowed =
           is_limited ? roles::check_access(rights, client, request, around_.shards.keys_of(request)) : Result<>();
       !allowed) {
-    audit_.add_refusal(from, allowed.error());
+    log_refusal(from, allowed.error());
     return allowed;
   }
   return roles::check_effect_on_roles(keeper_.roles(), client, request);
@@ -66,7 +66,7 @@ Result<> Access::admit_to_snapshot(roles::Rights rights, const node::Principal* 
   }
   Result<> allowed = check_peers_only(caller);
   if (allowed) allowed = roles::check_snapshot_access(rights, client);
-  if (!allowed) audit_.add_refusal(from, allowed.error());
+  if (!allowed) log_refusal(from, allowed.error());
   return allowed;
 }
 
@@ -86,7 +86,7 @@ void Access::serve_front_end(net::Request&& request, Answer answer, bool may_wai
 Result<Audited> Access::authorise(const node::Principal& client, const std::string& from, net::RequestBody& request) {
   const roles::Rights rights = rights_at_front_end(keeper_.roles(), client);
   if (const Result<> allowed = check(rights, &client, from, request); !allowed) return fail(allowed);
-  Audited audited = audit_.includes(&client, request) ? this->audited(client, from, request) : nullptr;
+  Audited audited = is_audited(&client, request) ? this->audited(client, from, request) : nullptr;
   roles::sign(rights, &client, request);
   return audited;
 }
@@ -94,22 +94,42 @@ Result<Audited> Access::authorise(const node::Principal& client, const std::stri
 Result<> Access::permit(const node::Principal& client, const std::string& from, const roles::Right& right,
                         const std::string& group) {
   Result<> allowed = roles::check_right(rights_at_front_end(keeper_.roles(), client), &client, right, group);
-  if (!allowed && !from.empty()) audit_.add_refusal(from, allowed.error());
+  if (!allowed && !from.empty()) log_refusal(from, allowed.error());
   return allowed;
 }
 
 Audited Access::audited(const node::Principal& client, const std::string& from, const net::RequestBody& request) {
   return [this, life = lifetime_.watch(), client = text_of(client), from,
           what = roles::describe(request, around_.shards.keys_of(request))](const Error& outcome) {
-    if (!life.is_over()) audit_.add(client, from, what, outcome);
+    if (life.is_over()) return;
+    const std::string how =
+        outcome.code == Code::ok ? "done" : std::string(name_of(outcome.code)) + ", " + outcome.text;
+    host_.say(LogLevel::info, "audit: " + client + " at " + from + ": " + what + ": " + how);
   };
+}
+
+bool Access::is_audited(const node::Principal* client, const net::RequestBody& request) const {
+  if (client == nullptr || host_.options.audit == Audit::none || !host_.log_sink) return false;
+  return roles::is_administrative(request) || (host_.options.audit == Audit::writes && roles::is_write(request));
+}
+
+void Access::log_refusal(const std::string& from, const Error& why) {
+  if (host_.options.audit == Audit::none || !host_.log_sink || why.code != Code::denied) return;
+  if (!refusals_.take(1)) {
+    ++unreported_;
+    return;
+  }
+  std::string text = "audit: refused a request from " + from + ": " + why.text;
+  if (const std::uint64_t others = std::exchange(unreported_, 0); others > 0) {
+    text += " (" + std::to_string(others) + " other refused requests were not logged)";
+  }
+  host_.say(LogLevel::warning, text);
 }
 
 void Access::on_roles_changed(const roles::KnownRoles& before) {
   const auto both = std::make_shared<std::pair<roles::KnownRoles, roles::KnownRoles>>(before, keeper_.roles());
   const node::Principal anybody;
-  *allows_all_keys_ =
-      keeper_.roles().state == roles::KnownRoles::State::off && !audit_.includes(&anybody, net::Propose{});
+  *allows_all_keys_ = keeper_.roles().state == roles::KnownRoles::State::off && !is_audited(&anybody, net::Propose{});
   const roles::HasLost has_lost = [both](const node::Principal& client) {
     return !roles::includes(rights_at_front_end(both->second, client), rights_at_front_end(both->first, client));
   };

@@ -3,17 +3,22 @@
 // Decides what a client may do, over whichever protocol it asks, and writes the audit log. The rules are in
 // roles/access.h, and the RoleKeeper knows the roles. All methods run on the loop of the host.
 //
+// The audit log has lines that say which client requested what, and the outcome. Only clients with a certificate have
+// names, so there is no audit log without TLS.
+//
 // `client` is the certificate of the client; null: there is no TLS. `from` is its address, for the audit log.
 #pragma once
 
 #include <atomic>
 
-#include "zraft/host/access/audit.h"
 #include "zraft/host/access/role_keeper.h"
 #include "zraft/roles/rights_table.h"
 #include "zraft/roles/role_followers.h"
 
 namespace zraft::host {
+
+// Takes the outcome of a request, for the audit log. Null: the log does not include this request.
+using Audited = MoveOnlyFunction<void(const Error& outcome)>;
 
 class Access {
  public:
@@ -48,19 +53,24 @@ class Access {
   // The same for a snapshot. `caller`: see net::Request::outsider.
   [[nodiscard]] Result<> admit_to_snapshot(roles::Rights rights, const node::Principal* client, const std::string& from,
                                            const node::Principal* caller, bool is_host);
-  [[nodiscard]] const AuditLog& audit() const { return audit_; }  // any loop may ask what it includes
+  // Whether the outcome of this request is logged. Any loop may call it.
+  [[nodiscard]] bool is_audited(const node::Principal* client, const net::RequestBody& request) const;
   [[nodiscard]] Audited audited(const node::Principal& client, const std::string& from,
                                 const net::RequestBody& request);
 
  private:
+  static constexpr std::uint64_t refusals_per_second = 10;  // in the log, so that a client cannot fill it
+
   [[nodiscard]] Result<> check(const roles::Rights& rights, const node::Principal* client, const std::string& from,
                                const net::RequestBody& request);
   [[nodiscard]] Result<> check_peers_only(const node::Principal* caller) const;
+  void log_refusal(const std::string& from, const Error& why);
   void on_roles_changed(const roles::KnownRoles& before);
 
   const Surroundings around_;
   HostContext& host_ = around_.host;
-  AuditLog audit_{host_.loop(), host_.options.audit, host_.log_sink};
+  snapshots::RateLimiter refusals_{host_.loop(), refusals_per_second};
+  std::uint64_t unreported_ = 0;  // refusals
   const std::shared_ptr<std::atomic<bool>> allows_all_keys_ = std::make_shared<std::atomic<bool>>(false);
   std::vector<std::function<bool(const roles::HasLost&)>> listeners_;
   RoleKeeper keeper_;

@@ -3,7 +3,6 @@
 // See inbound.h.
 #include "zraft/host/links/inbound.h"
 
-#include <algorithm>
 #include <limits>
 #include <utility>
 
@@ -76,7 +75,7 @@ void Inbound::close() {
   link_.reset();
   // The client that requested a restore cannot learn the result any more, so the restore is undone.
   if (restoring_)
-    services_.serve({.body = *std::exchange(restoring_, {}), .outsider = remote_.caller}, [](net::Reply) {});
+    services_.serve({.body = *std::exchange(restoring_, {}), .outsider = remote_.caller}, [](const net::Reply&) {});
   links_.drop(remote_.link);
 }
 
@@ -132,15 +131,12 @@ void Inbound::place(std::size_t shard) {
   after_move_.emplace();
   host_.loop().post([this, shard, life = lifetime_.watch()] {
     if (life.is_over()) return;
-    move_to(shard);
+    const bool may_move =
+        link_ != nullptr && snapshots_ == nullptr && fetch_ == nullptr;  // transfers refer to the link
+    if (may_move && MovedLink::move(links_, shard, link_, remote_)) shard_ = shard;
     auto waiting = std::exchange(after_move_, std::nullopt);
     for (LinkWatches::Task& task : *waiting) with_watches(std::move(task));
   });
-}
-
-void Inbound::move_to(std::size_t shard) {
-  if (link_ == nullptr || snapshots_ != nullptr || fetch_ != nullptr) return;  // transfers refer to the link
-  if (MovedLink::move(links_, shard, link_, remote_)) shard_ = shard;
 }
 
 Result<> Inbound::greet(const SharedBytes& body) {
@@ -182,17 +178,11 @@ Result<> Inbound::greet(const SharedBytes& body) {
 void Inbound::serve(net::Request&& request, bool may_wait) {
   const std::uint64_t id = request.id;
   if (has_too_many_requests()) {
-    return send_answer(
-        {.id = id,
-         .error = {Code::busy,
-                   "too many requests in progress on this connection (requests_per_link_max "
-                   "is " +
-                       std::to_string(host_.options.requests_per_link_max) + "); wait for answers first"}});
+    const std::string limit = "requests_per_link_max is " + std::to_string(host_.options.requests_per_link_max);
+    const std::string why = "too many requests in progress on this connection (" + limit + "); wait for answers first";
+    return send_answer({.id = id, .error = {Code::busy, why}});
   }
-  if (const auto* cancel = std::get_if<net::CancelWatch>(&request.body)) {
-    cancel_watch(cancel->watch, id);
-    return;
-  }
+  if (const auto* cancel = std::get_if<net::CancelWatch>(&request.body)) return cancel_watch(cancel->watch, id);
   if (may_wait && access_.needs_look(remote_.rights, request.body)) return serve_after_look(std::move(request));
   request.outsider = remote_.caller;
   Result<> allowed = access_.admit(remote_.rights, link_->principal(), remote_.address, request);
@@ -213,11 +203,8 @@ void Inbound::serve(net::Request&& request, bool may_wait) {
       answer(std::move(reply));
     };
   }
-  if (auto* peer = std::get_if<net::RestorePeer>(&request.body)) {
-    restore(*peer, std::move(done));
-  } else {
-    services_.serve(std::move(request), std::move(done));
-  }
+  if (auto* peer = std::get_if<net::RestorePeer>(&request.body)) return restore(*peer, std::move(done));
+  services_.serve(std::move(request), std::move(done));
 }
 
 void Inbound::serve_after_look(net::Request request) {
@@ -304,15 +291,14 @@ void Inbound::restore(const net::RestorePeer& body, Answer answer) {
 }
 
 void Inbound::fetch(snapshots::SnapshotFetcher::Wanted wanted, snapshots::SnapshotFetcher::Done done) {
-  const ShardSeams& seams = host_.seams.front();
   wanted.address = remote_.address;
   const auto tell = [this, group = restoring_ ? restoring_->group : std::string()](LogLevel level,
                                                                                    std::string_view line) {
     host_.say(level, "group " + group + ": " + std::string(line));
   };
   fetch_ = std::make_unique<snapshots::InboundFetch>(
-      snapshots::InboundFetch::Seams{.loop = seams.loop, .worker = seams.worker}, *link_, std::move(wanted),
-      host_.random.fork(), tell, std::move(done));
+      snapshots::InboundFetch::Seams{.loop = host_.loop(), .worker = host_.seams.front().worker}, *link_,
+      std::move(wanted), host_.random.fork(), tell, std::move(done));
 }
 
 Result<> Inbound::serve_bulk(const SharedBytes& body) {

@@ -7,7 +7,6 @@
 // there (moved_link.h).
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -37,8 +36,6 @@ class Inbound final : public ServedLink {
   void update_rights();
   // The progress of the snapshot that is being sent over this connection.
   [[nodiscard]] std::optional<snapshots::SnapshotSender::Progress> sending() const;
-  [[nodiscard]] const Shard::Sender& sender() const { return remote_.sender; }
-  [[nodiscard]] std::size_t requests() const { return remote_.load->requests; }
 
  private:
   [[nodiscard]] Result<> take(node::FrameKind kind, const SharedBytes& body);
@@ -50,7 +47,6 @@ class Inbound final : public ServedLink {
   [[nodiscard]] std::shared_ptr<const node::Principal> caller_of(const net::Hello& theirs) const;
   [[nodiscard]] roles::Rights present_rights() const;
   void place(std::size_t shard);
-  void move_to(std::size_t shard);
   void restore(const net::RestorePeer& body, Answer answer);
   // Receives a snapshot over this connection, for a member that is being restored.
   void fetch(snapshots::SnapshotFetcher::Wanted wanted, snapshots::SnapshotFetcher::Done done);

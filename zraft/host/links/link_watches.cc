@@ -11,42 +11,36 @@
 
 namespace zraft::host {
 
-LinkWatches::LinkWatches(Links& links, std::size_t owning_shard, std::uint64_t link, std::string remote,
-                         ServedLink& connection)
-    : links_(links),
-      shards_(links.around().shards),
-      owning_shard_(owning_shard),
-      link_(link),
-      remote_(std::move(remote)),
-      connection_(connection) {}
+session::WatchId LinkWatches::id_of(std::uint64_t request) const { return {connection_.remote().link, request}; }
 
 void LinkWatches::at(std::size_t shard, Shards::Task task) {
-  if (shard == owning_shard_) return task(*shards_.all()[shard]);
-  shards_.post_to(shard, std::move(task));
+  Shards& shards = links_.around().shards;
+  shard == connection_.owning_shard() ? task(*shards.all()[shard]) : shards.post_to(shard, std::move(task));
 }
 
 // The removal is posted, because the group may be iterating over its watches, or may be about to add this watch.
-void LinkWatches::unwatch_later(Shards& shards, Place place, session::WatchId watch) {
-  shards.post_to(place.shard, [group = std::move(place.group), watch](Shard& shard) { shard.unwatch(group, watch); });
+void LinkWatches::unwatch_later(Links& links, Place place, session::WatchId watch) {
+  links.around().shards.post_to(place.shard,
+                                [group = std::move(place.group), watch](Shard& shard) { shard.unwatch(group, watch); });
 }
 
 // A watch that is set after its connection has closed is removed again.
 void LinkWatches::set(net::Request request, std::size_t shard, std::shared_ptr<const void> memory) {
   ++unanswered_;
-  const session::WatchId watch{.link = link_, .request = request.id};
+  const session::WatchId watch = id_of(request.id);
   const Place place{.shard = shard, .group = std::get<net::Watch>(request.body).group, .memory = std::move(memory)};
-  Answer answer = [&links = links_, &shards = shards_, place, watch](net::Reply reply) {
+  Answer answer = [&links = links_, place, watch](net::Reply reply) {
     reply.id = watch.request;
-    links.with_watches(place.shard, watch.link,
-                       [&shards, place, watch, reply = std::move(reply)](LinkWatches* watches) mutable {
-                         const bool is_set = reply.error.code == Code::ok;
-                         if (watches == nullptr) return is_set ? unwatch_later(shards, place, watch) : void();
-                         --watches->unanswered_;
-                         if (is_set) watches->places_.insert_or_assign(watch.request, place);
-                         watches->connection_.end_request(std::move(reply));
-                       });
+    auto take = [&links, place, watch, reply = std::move(reply)](LinkWatches* watches) mutable {
+      const bool is_set = reply.error.code == Code::ok;
+      if (watches == nullptr) return is_set ? unwatch_later(links, place, watch) : void();
+      --watches->unanswered_;
+      if (is_set) watches->places_.insert_or_assign(watch.request, place);
+      watches->connection_.end_request(std::move(reply));
+    };
+    links.with_watches(place.shard, watch.link, std::move(take));
   };
-  at(shard, [request = std::move(request), answer = std::move(answer), link = link_](Shard& there) mutable {
+  at(shard, [request = std::move(request), answer = std::move(answer), link = watch.link](Shard& there) mutable {
     there.serve(std::move(request), std::move(answer), link);
   });
 }
@@ -54,9 +48,8 @@ void LinkWatches::set(net::Request request, std::size_t shard, std::shared_ptr<c
 void LinkWatches::cancel(std::uint64_t watch) {
   const auto found = places_.extract(watch);
   if (found.empty()) return;
-  at(found.mapped().shard, [group = found.mapped().group, link = link_, watch](Shard& shard) {
-    shard.unwatch(group, {.link = link, .request = watch});
-  });
+  at(found.mapped().shard,
+     [group = found.mapped().group, id = id_of(watch)](Shard& shard) { shard.unwatch(group, id); });
 }
 
 void LinkWatches::close_if_any(const std::string& why) {
@@ -64,9 +57,7 @@ void LinkWatches::close_if_any(const std::string& why) {
 }
 
 void LinkWatches::end_all() {
-  for (auto& [request, place] : std::exchange(places_, {})) {
-    unwatch_later(shards_, std::move(place), {.link = link_, .request = request});
-  }
+  for (auto& [request, place] : std::exchange(places_, {})) unwatch_later(links_, std::move(place), id_of(request));
 }
 
 void LinkWatches::tell(const WatchTold& told) {
@@ -78,10 +69,10 @@ void LinkWatches::tell(const WatchTold& told) {
 }
 
 void LinkWatches::cut_off() {
-  links_.around().host.say(LogLevel::warning, remote_ + " reads watch events too slowly; its " +
+  links_.around().host.say(LogLevel::warning, connection_.remote().address + " reads watch events too slowly; its " +
                                                   std::to_string(places_.size()) + " watches were closed");
   for (const auto& [request, place] : places_) {
-    send_event({.watch = {.link = link_, .request = request},
+    send_event({.watch = id_of(request),
                 .what = net::WatchEvent::What::closed,
                 .is_last = true,
                 .error = {Code::busy,
@@ -98,7 +89,7 @@ void LinkWatches::send_event(const WatchTold& told) {
                         .index = told.index,
                         .error = told.error};
   Pieces body = told.changes == nullptr ? Pieces{piece_of(net::encode(event))}
-                                        : net::encode(event, links_.encoded(owning_shard_, told.changes));
+                                        : net::encode(event, links_.encoded(connection_.owning_shard(), told.changes));
   if (size_of(body) > net::frame_body_max) {
     event.what = net::WatchEvent::What::closed;
     event.is_last = true;
@@ -106,7 +97,7 @@ void LinkWatches::send_event(const WatchTold& told) {
                                         " bytes that are watched, more than a message can have; read them, and watch "
                                         "again"};
     body = {piece_of(net::encode(event))};
-    if (const auto found = places_.extract(told.watch.request)) unwatch_later(shards_, found.mapped(), told.watch);
+    if (const auto found = places_.extract(told.watch.request)) unwatch_later(links_, found.mapped(), told.watch);
   }
   connection_.send(node::FrameKind::watch_event, std::move(body));
 }

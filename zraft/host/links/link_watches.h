@@ -25,8 +25,7 @@ class LinkWatches {
  public:
   using Task = MoveOnlyFunction<void(LinkWatches*)>;  // null: the connection is closed
 
-  // `owning_shard`: the shard on whose loop this object is used. `remote`: the client's address, for the log.
-  LinkWatches(Links& links, std::size_t owning_shard, std::uint64_t link, std::string remote, ServedLink& connection);
+  LinkWatches(Links& links, ServedLink& connection) : links_(links), connection_(connection) {}
 
   // Serves and answers a Watch. `shard`: the shard of the watched group. `memory` is held until the watch ends.
   void set(net::Request request, std::size_t shard, std::shared_ptr<const void> memory);
@@ -43,16 +42,13 @@ class LinkWatches {
     std::shared_ptr<const void> memory;
   };
 
-  static void unwatch_later(Shards& shards, Place place, session::WatchId watch);
+  static void unwatch_later(Links& links, Place place, session::WatchId watch);
+  [[nodiscard]] session::WatchId id_of(std::uint64_t request) const;
   void at(std::size_t shard, Shards::Task task);
   void cut_off();
   void send_event(const WatchTold& told);
 
   Links& links_;
-  Shards& shards_;
-  const std::size_t owning_shard_;
-  const std::uint64_t link_;
-  const std::string remote_;
   ServedLink& connection_;
   std::map<std::uint64_t, Place> places_;  // by the id of the request that set the watch
   std::size_t unanswered_ = 0;

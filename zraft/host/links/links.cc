@@ -3,7 +3,6 @@
 // See links.h.
 #include "zraft/host/links/links.h"
 
-#include <algorithm>
 #include <ranges>
 #include <utility>
 
@@ -165,7 +164,7 @@ void Links::add_transfers(net::Status& status) const {
 Callers Links::callers() const {
   Callers callers;
   for (const auto& [id, inbound] : inbound_) {
-    if (!inbound->sender().address.empty()) callers.hosts.push_back(inbound->sender().address);
+    if (!inbound->remote().sender.address.empty()) callers.hosts.push_back(inbound->remote().sender.address);
   }
   if (call_of_etcd_ && loop_.now() - call_of_etcd_->at < Duration::seconds(2)) callers.etcd = call_of_etcd_->from;
   return callers;
@@ -184,7 +183,7 @@ void Links::add_load(monitoring::Load& load) const {
   load.client_links = client_links_.size();
   load.host_links = host_links();
   for (const auto& [id, link] : inbound_) {
-    load.requests += link->requests();
+    load.requests += link->remote().load->requests;
     load.queued_bytes += link->queued_bytes();
   }
 }

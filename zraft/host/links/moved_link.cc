@@ -20,15 +20,11 @@ constexpr std::size_t posted_frame_bytes = 256;  // the overhead of a posted fra
 
 class MovedLink::StandIn final : public node::Link {
  public:
-  StandIn(Links& links, std::size_t shard, const Remote& remote, std::optional<node::Principal> principal)
-      : links_(links),
-        shard_(shard),
-        id_(remote.link),
-        load_(remote.load),
-        remote_(remote.address),
-        principal_(std::move(principal)) {}
+  StandIn(Links& links, std::size_t shard, Remote remote, std::optional<node::Principal> principal)
+      : links_(links), shard_(shard), remote_(std::move(remote)), principal_(std::move(principal)) {}
   ~StandIn() override {
-    links_.around().shards.at(shard_, [&moved = links_.moved_to(shard_), id = id_](Shard&) { moved.erase(id); });
+    links_.around().shards.at(shard_,
+                              [&moved = links_.moved_to(shard_), id = remote_.link](Shard&) { moved.erase(id); });
   }
   StandIn(const StandIn&) = delete;
   StandIn& operator=(const StandIn&) = delete;
@@ -36,25 +32,23 @@ class MovedLink::StandIn final : public node::Link {
   void set_handler(node::LinkHandler* /*handler*/) override {}  // the handler is always the Inbound with this id
   void send(node::FrameKind kind, Pieces body) override {
     const std::size_t size = size_of(body);
-    load_->bytes_to_shard += size;
-    at_shard(links_, shard_, id_, [kind, size, body = std::move(body)](MovedLink& link) mutable {
+    remote_.load->bytes_to_shard += size;
+    at_shard(links_, shard_, remote_.link, [kind, size, body = std::move(body)](MovedLink& link) mutable {
       link.remote_.load->bytes_to_shard -= size;
       link.send(kind, std::move(body));
     });
   }
   [[nodiscard]] std::size_t queued_bytes() const override {
-    load_->is_sending_awaited = true;
-    return load_->queued_bytes + load_->bytes_to_shard;
+    remote_.load->is_sending_awaited = true;
+    return remote_.load->queued_bytes + remote_.load->bytes_to_shard;
   }
-  [[nodiscard]] std::string remote() const override { return remote_; }
+  [[nodiscard]] std::string remote() const override { return remote_.address; }
   [[nodiscard]] const node::Principal* principal() const override { return principal_ ? &*principal_ : nullptr; }
 
  private:
   Links& links_;
   const std::size_t shard_;
-  const std::uint64_t id_;
-  const std::shared_ptr<LinkLoad> load_;
-  const std::string remote_;
+  const Remote remote_;
   const std::optional<node::Principal> principal_;
 };
 
@@ -88,7 +82,7 @@ MovedLink::MovedLink(Links& links, std::size_t shard, std::unique_ptr<node::Link
 MovedLink::~MovedLink() { watches_.end_all(); }
 
 void MovedLink::at_inbound(MoveOnlyFunction<void(Inbound&)> task) {
-  shards_.at_host(loop_number_, [&links = links_, id = remote_.link, task = std::move(task)]() mutable {
+  shards_.at_host(owning_shard_, [&links = links_, id = remote_.link, task = std::move(task)]() mutable {
     Inbound* const inbound = links.find(id);
     if (inbound != nullptr && inbound->is_open()) task(*inbound);
   });

@@ -11,7 +11,7 @@ namespace zraft::host {
 
 ServedLink::ServedLink(Links& links, std::size_t shard, std::unique_ptr<node::Link> link, Remote remote)
     : links_(links),
-      loop_number_(shard),
+      owning_shard_(shard),
       link_(std::move(link)),
       remote_(std::move(remote)),
       answers_(host_.seams[shard].loop, host_.options,
@@ -21,7 +21,7 @@ ServedLink::ServedLink(Links& links, std::size_t shard, std::unique_ptr<node::Li
 bool ServedLink::has_too_many_requests() const { return remote_.load->requests >= host_.options.requests_per_link_max; }
 
 bool ServedLink::is_audited(const net::RequestBody& request) const {
-  return !remote_.is_front_end && links_.access().audit().includes(link_->principal(), request);
+  return !remote_.is_front_end && links_.access().is_audited(link_->principal(), request);
 }
 
 // A query learns that its connection has closed.
@@ -76,7 +76,7 @@ void ServedLink::on_sent() {
 }
 
 void ServedLink::publish_queue() const {
-  if (loop_number_ != 0) remote_.load->queued_bytes = queued_bytes();
+  if (owning_shard_ != 0) remote_.load->queued_bytes = queued_bytes();
 }
 
 }  // namespace zraft::host

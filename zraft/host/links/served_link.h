@@ -32,6 +32,9 @@ class ServedLink : protected node::LinkHandler {
     std::shared_ptr<LinkLoad> load = std::make_shared<LinkLoad>();
   };
 
+  [[nodiscard]] const Remote& remote() const { return remote_; }
+  [[nodiscard]] std::size_t owning_shard() const { return owning_shard_; }
+
   // These four have no effect once the connection is closed.
   [[nodiscard]] std::size_t queued_bytes() const { return link_ == nullptr ? 0 : link_->queued_bytes(); }
   void send(node::FrameKind kind, Pieces body);
@@ -56,10 +59,10 @@ class ServedLink : protected node::LinkHandler {
   Links& links_;
   HostContext& host_ = links_.around().host;
   Shards& shards_ = links_.around().shards;
-  const std::size_t loop_number_;     // of the shard whose loop runs this object
+  const std::size_t owning_shard_;    // whose loop runs this object
   std::unique_ptr<node::Link> link_;  // null: closed
   Remote remote_;
-  LinkWatches watches_{links_, loop_number_, remote_.link, remote_.address, *this};
+  LinkWatches watches_{links_, *this};
   node::Lifetime lifetime_;
 
  private:

@@ -17,7 +17,6 @@
 #include <vector>
 
 #include "zraft/base/log_sink.h"
-#include "zraft/base/move_only_function.h"
 #include "zraft/base/random.h"
 #include "zraft/host/local/local_port.h"
 #include "zraft/host/local_member.h"

@@ -3,11 +3,6 @@
 // See catalogue_saver.h.
 #include "zraft/host/members/catalogue_saver.h"
 
-#include <memory>
-#include <utility>
-
-#include "zraft/host/host_context.h"
-
 namespace zraft::host {
 
 void CatalogueSaver::save(std::uint32_t file, Saved done) {

@@ -4,13 +4,9 @@
 #pragma once
 
 #include <algorithm>
-#include <cstdint>
-#include <vector>
 
-#include "zraft/base/move_only_function.h"
 #include "zraft/directories/catalogue.h"
-#include "zraft/node/worker.h"
-#include "zraft/storage/file.h"
+#include "zraft/host/host_context.h"
 
 namespace zraft::host {
 

@@ -4,7 +4,6 @@
 #include "zraft/host/members/creations.h"
 
 #include <algorithm>
-#include <string_view>
 #include <utility>
 
 #include "zraft/admin/copy_gate.h"

@@ -22,8 +22,7 @@ void fit_snapshots_to_log(node::Node::Options& options) {
   core.log_bytes_retained = std::min(core.log_bytes_retained, core.log_bytes_max / 8);
 }
 
-node::Node::Options node_options(const ShardContext& shard, const directories::CatalogueEntry& entry,
-                                 std::uint64_t members_ended) {
+node::Node::Options node_options(const ShardContext& shard, const directories::CatalogueEntry& entry) {
   const Options& settings = shard.options;
   node::Node::Options options;
   options.sync_mode = settings.sync_mode;
@@ -43,7 +42,7 @@ node::Node::Options node_options(const ShardContext& shard, const directories::C
   options.core.quiesce_after = std::max(settings.quiesce_after, Duration{});
   // Members of a group must draw different timeouts, even if their hosts have the same seed. And a member that starts
   // again must not repeat the numbers of its attempts, because their answers may still arrive (P37).
-  options.core.seed = settings.seed + members_ended;
+  options.core.seed = settings.seed + shard.members_ended;
   for (const std::uint64_t mixed_in : {entry.self.value, entry.group_id.value}) {
     options.core.seed = Random(Random(options.core.seed).next() + mixed_in).next();
   }
@@ -80,8 +79,7 @@ std::unique_ptr<snapshots::PeerSnapshots> snapshots_of(ShardContext& shard, cons
 }
 
 std::unique_ptr<Group> start_group(ShardContext& shard, const directories::CatalogueEntry& entry, PreparedPeer prepared,
-                                   std::uint64_t members_ended, Group::Callbacks callbacks,
-                                   std::function<Group*()> find) {
+                                   Group::Callbacks callbacks, std::function<Group*()> find) {
   for (const std::string& line : prepared.story) shard.say(LogLevel::warning, entry, ": " + line);
   const auto from_here = [&hello = shard.hello, find = std::move(find)](raft::Message message) {
     if (Group* const member = find()) deliver(*member, std::move(message), hello.address, hello.bulk_address);
@@ -98,7 +96,7 @@ std::unique_ptr<Group> start_group(ShardContext& shard, const directories::Catal
                      .transport = shard.mesh->transport_for(entry.group_id, entry.self, from_here),
                      .log = shard.wal->log_of(entry.log),
                      .keys = keys};
-  node::Node::Options options = node_options(shard, entry, members_ended);
+  node::Node::Options options = node_options(shard, entry);
   options.half_fetched = prepared.half_fetched;
   return std::make_unique<Group>(shard, entry, std::move(parts), options, std::move(prepared.recovered),
                                  std::move(callbacks));

@@ -8,10 +8,10 @@
 
 namespace zraft::host {
 
-// `members_ended`: how many have stopped on this shard. `find` returns the member, or null if it no longer runs.
+// `find` returns the member, or null if it no longer runs.
 [[nodiscard]] std::unique_ptr<Group> start_group(ShardContext& shard, const directories::CatalogueEntry& entry,
-                                                 PreparedPeer prepared, std::uint64_t members_ended,
-                                                 Group::Callbacks callbacks, std::function<Group*()> find);
+                                                 PreparedPeer prepared, Group::Callbacks callbacks,
+                                                 std::function<Group*()> find);
 [[nodiscard]] std::unique_ptr<snapshots::PeerSnapshots> snapshots_of(ShardContext& shard,
                                                                      const directories::CatalogueEntry& entry,
                                                                      snapshots::PeerSnapshots::Found found);

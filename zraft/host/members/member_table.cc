@@ -243,7 +243,7 @@ void MemberTable::run(MemberRow& member, PreparedPeer prepared) {
   Group::Callbacks callbacks{.removed = [this, &member] { post(member, members::Remove{}); },
                              .stopped = [this, &member](const Error& why) { post(member, members::Failed{why}); },
                              .view_may_differ = [this, &member] { tell_view(member); }};
-  member.group = start_group(shard_, entry, std::move(prepared), members_ended_, std::move(callbacks),
+  member.group = start_group(shard_, entry, std::move(prepared), std::move(callbacks),
                              [this, key = member.key()] { return running(key); });
   const auto place = std::ranges::lower_bound(by_key_, member.key(), {}, &Running::value_type::first);
   by_key_.emplace(place, member.key(), member.group.get());
@@ -312,7 +312,7 @@ void MemberTable::stop(MemberRow& member) {
   std::erase(by_name_.at(name), member.group.get());
   if (by_name_.at(name).empty()) by_name_.erase(name);
   member.group->end();
-  ++members_ended_;
+  ++shard_.members_ended;
   MachineLifecycle::Machine machine = member.group->shared_machine();
   member.group.reset();
   machines_.end(name, std::move(machine));

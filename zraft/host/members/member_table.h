@@ -120,7 +120,6 @@ class MemberTable {
   std::map<Id, MemberRow> rows_;
   Running by_key_;  // a vector, because with many groups each level of a tree would be a miss of the cache
   std::map<std::string, std::vector<Group*>> by_name_;  // no list is empty
-  std::uint64_t members_ended_ = 0;
   StatusChanges starts_{shard_.loop};
   const std::shared_ptr<std::atomic<bool>> is_closed_ = std::make_shared<std::atomic<bool>>(false);  // for the workers
 };

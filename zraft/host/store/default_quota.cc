@@ -4,7 +4,6 @@
 #include "zraft/host/store/default_quota.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "zraft/kv/store_settings.h"
 #include "zraft/raft/quorum.h"

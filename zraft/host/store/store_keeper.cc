@@ -114,7 +114,7 @@ std::optional<node::Room> StoreKeeper::room_of(raft::NodeId member) const {
   if (member == node_.core().config().self) {
     node::Room own = room_ == nullptr ? node::Room{} : room_->now();
     own.left -= recent - static_cast<std::int64_t>(bytes_);  // it is never out of date
-    own.age = member_.own_room.note(own.total, 0, loop_.now());
+    own.age = member_.shard.own_room.note(own.total, 0, loop_.now());
     return own;
   }
   std::optional<node::Room> there = member_.transport.room_of(member);
@@ -145,17 +145,16 @@ void StoreKeeper::warn(const kv::StoreUsage& usage) {
   const std::string used = "the store uses " +
                            std::to_string(usage.counted_bytes * 100 / std::max<std::uint64_t>(usage.quota_bytes, 1)) +
                            " % of its quota of " + std::to_string(usage.quota_bytes >> 20) + " MiB";
-  if (!is_nearly_full) return member_.say(LogLevel::info, "the store has room again");
-  member_.say(LogLevel::warning,
-              used +
-                  ". At 100 % it refuses writes that add data: delete keys and compact the history, or "
-                  "raise the quota, or give each node more memory if the quota is the default");
+  if (!is_nearly_full) return say(LogLevel::info, "the store has room again");
+  say(LogLevel::warning, used +
+                             ". At 100 % it refuses writes that add data: delete keys and compact the history, or "
+                             "raise the quota, or give each node more memory if the quota is the default");
 }
 
 void StoreKeeper::warn_of(std::vector<raft::NodeId> too_small) {
   for (const raft::NodeId id : too_small) {
     if (std::ranges::count(told_small_, id) != 0) continue;
-    member_.say(LogLevel::warning, client::problem_of_small(node_.core().membership().find(id)->peer, memory_needed()));
+    say(LogLevel::warning, client::problem_of_small(node_.core().membership().find(id)->peer, memory_needed()));
   }
   told_small_ = std::move(too_small);
 }
@@ -203,17 +202,16 @@ void StoreKeeper::tend() {
 // The proposal is posted, because this function may run inside a callback of the node.
 void StoreKeeper::propose(const kv::RevisionCommand& command) {
   is_proposing_ = true;
-  loop_.post([this, life = lifetime_.watch(), data = from_node(usage_, encode(command))]() mutable {
-    if (life.is_over()) return;
-    node_.propose(std::move(data), loop_.now() + proposal_timeout, [this, life](const node::Reply& reply) {
-      if (life.is_over()) return;
-      loop_.wake_at(loop_.now() + (reply.error.code == Code::ok ? Duration{} : pause_after_failure), [this, life] {
-        if (life.is_over()) return;
-        is_proposing_ = false;
-        tend();
-      });
-    });
+  const auto go_on = while_alive(lifetime_, [this] {
+    is_proposing_ = false;
+    tend();
   });
+  const auto done = while_alive(lifetime_, [this, go_on](const node::Reply& reply) {
+    loop_.wake_at(loop_.now() + (reply.error.code == Code::ok ? Duration{} : pause_after_failure), go_on);
+  });
+  loop_.post(while_alive(lifetime_, [this, done, data = from_node(usage_, encode(command))]() mutable {
+    node_.propose(std::move(data), loop_.now() + proposal_timeout, done);
+  }));
 }
 
 }  // namespace zraft::host

@@ -15,7 +15,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <string>
 #include <vector>
 
 #include "zraft/host/machine_rules.h"
@@ -70,14 +69,15 @@ class StoreKeeper {
   void count(std::uint64_t bytes, bool is_doubled);
   void warn(const kv::StoreUsage& usage);
   void warn_of(std::vector<raft::NodeId> too_small);
+  void say(LogLevel level, const std::string& text) const { member_.shard.say(level, member_.entry, ": " + text); }
   void tend();
   void propose(const kv::RevisionCommand& command);
 
   const MachineRules::Member& member_;
   const kv::StoreUsage& usage_;
-  node::Loop& loop_ = member_.loop;
+  node::Loop& loop_ = member_.shard.loop;
   node::Node& node_ = member_.node;
-  SharedRoom* const room_ = member_.room.get();
+  SharedRoom* const room_ = member_.shard.host.room.get();
   std::uint64_t bytes_ = 0;       // the bytes that this store has taken from `room_`
   std::uint64_t doubled_ = 0;     // the same, if it has a chosen quota
   std::uint64_t peak_bytes_ = 0;  // the size before the store shrank; counts until `peak_until_`

@@ -22,8 +22,8 @@ class StoreRules final : public MachineRules {
       : member_(std::move(member)),
         store_(store),
         keeper_(member_, usage_ = store.usage()),
-        leases_(member_.loop, member_.node, member_.writes, store, usage_),
-        users_(member_.node, usage_, member_.host_name) {
+        leases_(member_.shard.loop, member_.node, member_.writes, store, usage_),
+        users_(member_.node, usage_, member_.shard.options.name) {
     on_state_changed();
     tell_roots();
   }
@@ -85,7 +85,8 @@ class StoreRules final : public MachineRules {
  private:
   // After a restart, the store is at first older than what the host has noted.
   void tell_roots() {
-    if (untold_roots_ && users_.are_known()) member_.tell_admins(*std::exchange(untold_roots_, {}));
+    if (!untold_roots_ || !users_.are_known()) return;
+    member_.shard.events.roots_read(member_.entry.group_id, *std::exchange(untold_roots_, {}));
   }
 
   const Member member_;

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See handover.h.
-#include "zraft/host/handover.h"
-
+// Hands the leadership of all groups on this host to other members before the host stops (thesis 3.10). Clients then
+// need not wait for an election, and this host answers the requests that it has accepted. A group stays as it is if no
+// member can take over, or if the transfer does not finish in time.
 #include <algorithm>
 #include <optional>
 #include <utility>
+
+#include "zraft/host/shard.h"
 
 namespace zraft::host {
 namespace {
@@ -50,9 +52,9 @@ void check_after(Duration pause, const std::shared_ptr<Handover>& handover) {
 
 }  // namespace
 
-void hand_over_all(ShardContext& shard, MemberTable& members, Instant deadline, node::Task done) {
-  const auto handover = std::make_shared<Handover>(Handover{shard, members, deadline, std::move(done)});
-  for (const auto& [key, group] : members.running()) {
+void Shard::hand_over(Instant deadline, node::Task done) {
+  const auto handover = std::make_shared<Handover>(Handover{context_, members_, deadline, std::move(done)});
+  for (const auto& [key, group] : peers()) {
     if (!group->node().core().is_leader() || group->node().core().membership().voters.size() < 2) continue;
     handover->left.insert(key);
     group->node().transfer(successor_in(*group), deadline, [handover, key = key](const node::Reply& reply) {
