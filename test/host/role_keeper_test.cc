@@ -3,7 +3,7 @@
 // A node keeps a client without rights out while its member of the group `_roles` is lost, removed or destroyed.
 #include "test/host/caller.h"
 #include "test/host/five_hosts.h"
-#include "zraft/client/change_plan.h"
+#include "zraft/admin/change_plan.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/net/wire_bulk.h"
@@ -60,7 +60,7 @@ class GuardedHosts : public FiveHosts {
   static net::Query stale_get() { return {"kv", net::Consistency::stale, kv::encode(kv::Query(kv::Get{"x"}))}; }
   Code at_front_end(std::size_t n, const std::string& name) {
     net::RequestBody request = stale_get();
-    const auto may = hosts_[n].host().authorise({.names = {name}}, "test", request);
+    const auto may = hosts_[n].host().access().authorise({.names = {name}}, "test", request);
     return may ? Code::ok : may.error().code;
   }
   Code over_link(std::size_t n, const std::string& name, net::RequestBody request) {

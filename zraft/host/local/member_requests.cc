@@ -7,7 +7,7 @@
 #include <memory>
 #include <utility>
 
-#include "zraft/client/async_admin.h"
+#include "zraft/admin/async_admin.h"
 #include "zraft/host/host.h"
 #include "zraft/monitoring/host_metrics.h"
 
@@ -51,12 +51,6 @@ void tell_hosts(const GroupView& view, client::AsyncClient& client) {
   for (const GroupView::Member& member : view.members) {
     if (member.peer != view.self) learn_peer(member.peer, client);
   }
-}
-
-node::Task MemberRequests::OwnLoop::while_alive(node::Task task) const {
-  return [life = lifetime_.watch(), task = std::move(task)]() mutable {
-    if (!life.is_over()) task();
-  };
 }
 
 MemberRequests::MemberRequests(MemberHub& hub, const std::string& group)
@@ -158,7 +152,6 @@ void MemberRequests::upgrade(Instant deadline, Done<void> done) {
   });
   client_->repeat({.body = net::UpgradeGroup{client_->group()},
                    .deadline = deadline,
-                   .refresh = nullptr,
                    .done = [then = std::move(then)](client::Repeated ended) mutable {
                      then(without_body(std::move(ended.reply)));
                    }});

@@ -1,0 +1,499 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See members.h.
+#include "zraft/client/members.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "zraft/admin/async_admin.h"
+#include "zraft/admin/change_plan.h"
+#include "zraft/admin/copy_gate.h"
+#include "zraft/base/move_only_function.h"
+#include "zraft/net/peer_name.h"
+#include "zraft/raft/quorum.h"
+
+namespace zraft::client {
+namespace {
+
+constexpr Duration pause_between_looks = Duration::milliseconds(50);
+constexpr int refusals_max = 3;  // of a deletion, or of a start
+
+using Rows = std::vector<MemberStatus>;
+
+// Reads the status of the group and does the next step, until the operation is complete or its deadline has passed.
+class Looking : public std::enable_shared_from_this<Looking> {
+ public:
+  Looking(node::Loop& loop, AsyncClient& session, std::string group, Instant deadline)
+      : loop_(loop), session_(session), group_(std::move(group)), deadline_(deadline) {}
+  virtual ~Looking() = default;
+
+  void look() {
+    const Instant patience = std::min(deadline_, loop_.now() + Duration::seconds(1));
+    std::vector<std::string> hosts = session_.hosts();
+    hosts.insert(hosts.end(), more_hosts_.begin(), more_hosts_.end());
+    gather_status(
+        loop_, session_, std::move(hosts), group_, patience,
+        [self = shared_from_this()](const Rows& rows) { self->take(rows); }, Former::leads_on);
+  }
+
+ protected:
+  virtual void on_leader(const Rows& rows, const MemberStatus& leader) = 0;
+  virtual void end(Error why) = 0;
+
+  void look_again(const std::string& why, Duration pause = pause_between_looks) {
+    if (deadline_ <= loop_.now() + pause) {
+      return end({Code::timeout, "not complete in time: " + why + "; it may still complete"});
+    }
+    loop_.wake_at(loop_.now() + pause, [self = shared_from_this()] { self->look(); });
+  }
+
+  // This object lives until `then` was called.
+  void ask(const std::string& address, net::RequestBody body, std::function<void(const net::Reply&)> then) {
+    session_.ask(address, std::move(body), deadline_,
+                 [self = shared_from_this(), then = std::move(then)](const net::Reply& reply) { then(reply); });
+  }
+
+  node::Loop& loop_;
+  AsyncClient& session_;
+  const std::string group_;
+  const Instant deadline_;
+  std::vector<std::string> more_hosts_;  // addresses to ask in addition to those that the client knows
+
+ private:
+  // The only known node may be the one to be removed. It then no longer names the others.
+  void learn_members(const Rows& rows) {
+    for (const MemberStatus& row : rows) {
+      for (const raft::Member& member : row.status.membership.members) {
+        const auto peer = net::parse_peer(member.peer);
+        if (peer && !is_among(more_hosts_, peer->address)) more_hosts_.push_back(peer->address);
+      }
+    }
+  }
+
+  void take(const Rows& rows) {
+    if (const Result<> named = check_group_name(group_); !named) return end(named.error());
+    if (const Result<> one = check_one_group(rows); !one) return end(one.error());
+    learn_members(rows);
+    const bool is_anybody_there =
+        std::ranges::any_of(rows, [](const MemberStatus& row) { return row.error.code == Code::ok; });
+    if (const MemberStatus* leader = leader_of(rows)) return on_leader(rows, *leader);
+    const bool is_unknown = !rows.empty() && std::ranges::all_of(rows, [](const MemberStatus& row) {
+      return row.error.code == Code::not_found;
+    });
+    if (rows.empty() || is_unknown)
+      return end({Code::not_found, "none of the nodes has a member of the group " + group_});
+    look_again(is_anybody_there ? "no member leads" : "no node answers: " + rows.front().error.text);
+  }
+};
+
+// --- members ---
+
+class Changing final : public Looking {
+ public:
+  Changing(node::Loop& loop, AsyncClient& session, ChangePlan plan, Instant deadline, Random random, Progress progress,
+           MoveOnlyFunction<void(Result<>)> done)
+      : Looking(loop, session, plan.change.group, deadline),
+        plan_(std::move(plan)),
+        random_(random),
+        progress_(std::move(progress)),
+        done_(std::move(done)) {
+    for (const auto& [old, peer] : plan_.moves) more_hosts_.push_back(net::address_in(peer));
+    for (const std::string& peer : change_.gone) {
+      if (plan_.is_to_stay(peer)) more_hosts_.push_back(net::address_in(peer));
+    }
+  }
+
+ private:
+  void on_leader(const Rows& rows, const MemberStatus& leader) override {
+    const raft::Membership& now = leader.status.membership;
+    if (!std::exchange(is_begun_, true)) {
+      if (Result<> good = begin_plan(plan_, with_promised_votes(now, statuses_in(rows))); !good)
+        return end(good.error());
+    }
+    if (change_.is_dry_run) return finish(try_out(plan_, leader.status, rows));
+    if (now.is_joint()) return wait("the previous change is being completed");
+    if (const auto rival = has_removed_ ? std::nullopt : rival_of(plan_, now)) return give_way(rows, leader, *rival);
+    if (!plan_.renewed.empty()) {
+      const auto [peer, id] = *plan_.renewed.begin();
+      return renew(rows, leader, peer, id);
+    }
+    for (const auto& [old, peer] : plan_.moves) {
+      const raft::Member* member = member_at(now, old);
+      if (member != nullptr && move(rows, leader, *member, peer)) return;
+    }
+    for (const auto* peers : {&change_.voters, &change_.learners}) {
+      for (const std::string& peer : *peers) {
+        const raft::Member* member = member_at(now, peer);
+        if (member != nullptr && !is_among(taken_in_, peer)) taken_in_.push_back(peer);
+        if (member == nullptr && is_among(taken_in_, peer)) {
+          return end({Code::peers_changed, peer + " was removed by another change: check the members and try again"});
+        }
+        if (member == nullptr && !started_.contains(peer)) return check_and_start(leader, peer);
+      }
+    }
+    // A node that has moved without its data is never listed twice.
+    raft::Membership before = now;
+    for (const auto& [old, peer] : plan_.moves) {
+      const raft::Member* member = member_at(now, old);
+      const bool is_lost = member != nullptr && !is_running(statuses_in(rows), leader.status.group_id, member->id);
+      if (is_lost) erase_member(before, member->id);
+    }
+    const raft::Membership wanted = next_towards_goal(change_, before, started_);
+    if (wanted != now) return change_voters(rows, leader, wanted);
+    // A learner of another change may never catch up.
+    const auto catches_up = [&now](const std::string& peer) {
+      return is_among(now.promoting, member_at(now, peer)->id);
+    };
+    if (std::ranges::any_of(change_.voters, catches_up))
+      return wait("the new members catch up", fetching_of(rows, now));
+    if (!has_changed_) return check_members(rows, leader);
+    confirm(rows, leader);
+  }
+
+  // Both replacements together would add a voter.
+  void give_way(const Rows& rows, const MemberStatus& leader, const std::string& rival) {
+    raft::Membership wanted = without_new_voters(plan_, leader.status.membership);
+    if (wanted != leader.status.membership) return change_voters(rows, leader, std::move(wanted));
+    finish(fail(Code::peers_changed, "another change, or the leader with a spare, has replaced the member by " + rival +
+                                         " meanwhile. This change has added no voter: check the members"));
+  }
+
+  // The membership was as desired from the start. Reports an error if a desired member does not run.
+  void check_members(const Rows& rows, const MemberStatus& leader) {
+    for (const auto* peers : {&change_.voters, &change_.learners}) {
+      for (const std::string& peer : *peers) {
+        const auto row = std::ranges::find(rows, peer, &MemberStatus::peer);
+        if (row == rows.end() || row->error.code == Code::ok || change_.only_if) continue;
+        const std::string text = peer + " is already a member, but " + row->error.text;
+        if (row->error.code == Code::not_found) return end({Code::not_found, text});
+        return look_again(text + "; start its node, or see zraft health");
+      }
+    }
+    confirm(rows, leader);
+  }
+
+  // The status may be that of a deposed leader, or have a membership that is never committed. The answer to a change
+  // that changes nothing needs a quorum. A client without the right to send one goes by the terms of a quorum.
+  void confirm(const Rows& rows, const MemberStatus& leader) {
+    const net::PeerStatus& status = leader.status;
+    const bool is_committed = status.membership_index <= status.commit;
+    if (has_committed_ && is_committed) return finish({});
+    const auto has_its_term = [&](raft::NodeId id) {
+      return std::ranges::any_of(rows, [&](const MemberStatus& row) {
+        return row.error.code == Code::ok && row.status.self == id && row.status.term == status.term;
+      });
+    };
+    const bool is_shown = is_committed && status.membership.valid() && raft::is_quorum(status.membership, has_its_term);
+    ask(leader.address, net::ChangeMembers{group_, status.membership_index, status.membership},
+        [this, is_shown](const net::Reply& reply) {
+          const Code code = reply.error.code;
+          code == Code::ok || (code == Code::denied && is_shown) ? finish({}) : look_again(reply.error.text);
+        });
+  }
+
+  // If the node at the new address has the data of the member, only its address in the membership changes. If it has no
+  // data, this returns false, and it joins as a new member.
+  bool move(const Rows& rows, const MemberStatus& leader, const raft::Member& member, const std::string& peer) {
+    const std::string address = net::address_in(peer);
+    for (const MemberStatus& row : rows) {
+      if (row.address != address || row.error.code == Code::not_found) continue;
+      if (row.error.code != Code::ok) {
+        wait(peer + ": " + row.error.text);
+        return true;
+      }
+      if (row.status.self != member.id || row.status.group_id != leader.status.group_id) continue;
+      raft::Membership wanted = leader.status.membership;
+      std::ranges::find(wanted.members, member.id, &raft::Member::id)->peer = peer;
+      change_to(leader, std::move(wanted));
+      return true;
+    }
+    return false;
+  }
+
+  // The copies at the node of `peer` that stand in the way of a new member. An interrupted change may have started that
+  // member already.
+  [[nodiscard]] static std::vector<const MemberStatus*> old_copies(const Rows& rows, const MemberStatus& leader,
+                                                                   const std::string& peer, raft::NodeId id) {
+    const raft::Membership& now = leader.status.membership;
+    std::vector<const MemberStatus*> copies;
+    for (const MemberStatus& row : rows) {
+      const net::PeerStatus& there = row.status;
+      if (row.error.code != Code::ok || row.peer != peer || there.backend.empty()) continue;
+      const bool is_ours = there.group_id == leader.status.group_id && !there.is(net::MemberRole::removed);
+      if (!is_ours || there.self == id || is_among(now.removed, there.self)) copies.push_back(&row);
+    }
+    return copies;
+  }
+
+  // Makes a member anew: its data is deleted, its successor is started, it stops voting, and the successor takes its
+  // place. `id` 0: an earlier attempt has removed it.
+  void renew(const Rows& rows, const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
+    const raft::Membership& now = leader.status.membership;
+    const raft::Member* const listed = member_at(now, peer);
+    const bool works =
+        change_.is_only_if_needed && listed != nullptr && is_running(statuses_in(rows), leader.status.group_id, id);
+    if (works || (listed != nullptr && listed->id != id)) return end_renewal(peer);
+    for (const MemberStatus& row : rows) {
+      if (row.address != net::address_in(peer) || row.error.code == Code::not_found) continue;
+      if (row.error.code != Code::ok) return wait(peer + ": " + row.error.text);
+      if (row.status.is(net::MemberRole::loading)) return wait(peer + " is loading its data");
+    }
+    if (leader.status.self == id) return hand_over(leader);
+    if (const auto copies = old_copies(rows, leader, peer, id); !copies.empty()) {
+      return delete_copy(rows, leader, *copies.front());
+    }
+    if (listed == nullptr) return end_renewal(peer);
+    if (!is_among(emptied_, peer)) return keep_empty(leader, peer, id);
+    MemberStatus without = leader;
+    erase_member(without.status.membership, id);
+    if (!started_.contains(peer)) return check_and_start(without, peer);
+    raft::Membership demoted = now;
+    const bool votes = std::erase(demoted.voters, id) != 0;
+    change_voters(rows, leader, votes ? demoted : with_new_members(change_, without.status.membership, started_));
+  }
+
+  void end_renewal(const std::string& peer) {
+    plan_.renewed.erase(peer);
+    look();
+  }
+
+  void hand_over(const MemberStatus& leader) {
+    tell({"transferring the leadership", {}});
+    ask(leader.address, net::TransferLeadership{group_, {}}, [this](const net::Reply& reply) {
+      if (reply.error.code == Code::denied) return end(reply.error);
+      look_again(reply.error.code == Code::ok ? "the new leader is being elected" : reply.error.text);
+    });
+  }
+
+  // A refusal may pass, because an election or another deletion is just ending.
+  void delete_copy(const Rows& rows, const MemberStatus& leader, const MemberStatus& copy) {
+    const raft::Membership& now = leader.status.membership;
+    // Of two voters, the majority needs both.
+    if (copy.status.group_id == leader.status.group_id && now.is_voter(copy.status.self) && now.voters.size() == 2) {
+      raft::Membership without = now;
+      erase_member(without, copy.status.self);
+      return change_voters(rows, leader, std::move(without));
+    }
+    tell({"deleting the old data of " + copy.peer, {}});
+    destroy_copy(session_, rows, copy, {.is_checked = !change_.is_forced}, deadline_,
+                 [self = shared_from_this(), this, peer = copy.peer](const Result<>& gone) {
+                   has_taken_step_ = has_taken_step_ || gone.has_value();
+                   if (gone) return look();
+                   const Code code = gone.error().code;
+                   if (code == Code::conflict && ++refusals_ < refusals_max) {
+                     const Duration pause = Duration::nanoseconds(random_.between(0, pause_between_looks.ns * 4));
+                     if (loop_.now() + pause < deadline_) return look_again(gone.error().text, pause);
+                   }
+                   if (code == Code::conflict || code == Code::denied) return end(gone.error());
+                   look_again(peer + ": " + gone.error().text);
+                 });
+  }
+
+  // A node that forms the group by itself would start the old member again.
+  void keep_empty(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
+    const net::DestroyPeer body{.group = group_, .group_id = leader.status.group_id, .self = id, .is_checked = true};
+    ask(net::address_in(peer), body, [this, peer](const net::Reply& reply) {
+      if (reply.error.code == Code::denied) return end(reply.error);
+      if (reply.error.code != Code::ok) return look_again(peer + ": " + reply.error.text);
+      emptied_.push_back(peer);
+      look();
+    });
+  }
+
+  // The cluster of the node is known when it has answered a request.
+  void check_and_start(const MemberStatus& leader, const std::string& peer) {
+    tell({"starting " + peer, {}});
+    const std::string address = net::address_in(peer);
+    ask(address, net::GetStatus{group_}, [this, leader, peer, address](const net::Reply& reply) {
+      if (may_pass(reply.error)) return look_again(peer + ": " + reply.error.text);
+      const Result<> good = check_clusters(session_, {leader.address, address});
+      if (!good) return end(good.error());
+      const auto* status = std::get_if<net::Status>(&reply.body);
+      start_peer(leader, peer, id_for(status == nullptr ? net::Status() : *status, leader, peer));
+    });
+  }
+
+  // An interrupted change may have started this peer without adding it to the group. It keeps its id. Otherwise each
+  // attempt draws a new id, because an earlier attempt may have reached another directory of the node.
+  [[nodiscard]] raft::NodeId id_for(const net::Status& status, const MemberStatus& leader, const std::string& peer) {
+    const raft::NodeId old = plan_.renewed.contains(peer) ? plan_.renewed.at(peer) : raft::NodeId{};
+    for (const net::PeerStatus& there : status.peers) {
+      const bool is_one = there.peer == peer && there.group_id == leader.status.group_id && there.self != old;
+      if (is_one && !is_among(leader.status.membership.removed, there.self)) return there.self;
+    }
+    if (old == raft::NodeId{}) return {random_.next() | 1};
+    return successor_of(old, is_among(change_.voters, peer), random_.next());
+  }
+
+  // The node refuses a peer with another name than its own. Whether it has the peer already is left to StartPeer, which
+  // accepts the retry of a lost request.
+  void start_peer(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
+    ask(net::address_in(peer), net::CheckPeer{.group = group_, .peer = peer, .backend = leader.status.backend},
+        [this, leader, peer, id](const net::Reply& reply) {
+          if (reply.error.code == Code::bad_request) return end(reply.error);
+          if (may_pass(reply.error)) return look_again(peer + ": " + reply.error.text);
+          start_checked(leader, peer, id);
+        });
+  }
+
+  void start_checked(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
+    net::StartPeer body{.group = group_,
+                        .group_id = leader.status.group_id,
+                        .backend = leader.status.backend,
+                        .self = id,
+                        .peer = peer,
+                        .membership = leader.status.membership,
+                        .version = leader.status.version};
+    ask(net::address_in(peer), std::move(body), [this, peer, id](const net::Reply& reply) {
+      const Code code = reply.error.code;
+      if (code == Code::ok) {
+        started_[peer] = id;
+        return look();
+      }
+      // The node itself, or another attempt, may just have started a member that this change can use.
+      const bool may_be_usable = code == Code::already_present && ++refused_starts_ < refusals_max;
+      const std::string text = peer + ": " + reply.error.text;
+      if (may_pass(reply.error) || may_be_usable) return look_again(text);
+      end({code, text});
+    });
+  }
+
+  // The leader checks this too, but counts on a voter for an election timeout after its last answer.
+  void change_voters(const Rows& rows, const MemberStatus& leader, raft::Membership wanted) {
+    const bool is_safe = wanted.voters == leader.status.membership.voters || would_work(wanted, leader.status, rows);
+    is_safe ? change_to(leader, std::move(wanted)) : wait("too few of the remaining voters work; see zraft health");
+  }
+
+  void change_to(const MemberStatus& leader, raft::Membership wanted) {
+    tell({"changing the members", {}});
+    has_changed_ = true;
+    const bool removes = std::ranges::any_of(change_.gone, [&](const std::string& peer) {
+      return member_at(leader.status.membership, peer) != nullptr && member_at(wanted, peer) == nullptr;
+    });
+    ask(leader.address, net::ChangeMembers{group_, leader.status.membership_index, std::move(wanted)},
+        [this, removes](const net::Reply& reply) {
+          const Code code = reply.error.code;
+          const bool may_hold = code == Code::ok || code == Code::timeout_unknown_outcome;
+          has_taken_step_ = has_taken_step_ || may_hold;
+          has_removed_ = has_removed_ || (removes && (may_hold || code == Code::leader_changed));
+          has_committed_ = code == Code::ok;
+          if (code == Code::ok) return look();
+          const bool is_final =
+              code == Code::bad_request || code == Code::unsupported || code == Code::stopped || code == Code::denied;
+          if (is_final) return end(reply.error);
+          look_again(reply.error.text);
+        });
+  }
+
+  // Returns the snapshot transfers of the members that are to become voters.
+  static std::vector<Waiting::Fetching> fetching_of(const Rows& rows, const raft::Membership& now) {
+    std::vector<Waiting::Fetching> found;
+    for (const MemberStatus& row : rows) {
+      const bool is_fetching = row.error.code == Code::ok && row.status.fetching.bytes_total != 0;
+      if (is_fetching && is_among(now.promoting, row.status.self)) found.push_back({row.peer, row.status.fetching});
+    }
+    return found;
+  }
+
+  void wait(const std::string& what, std::vector<Waiting::Fetching> fetching = {}) {
+    tell({what, std::move(fetching)});
+    look_again(what);
+  }
+  void tell(const Waiting& waiting) {
+    if (waiting == told_) return;
+    told_ = waiting;
+    if (progress_) progress_(waiting);
+  }
+  void end(Error why) override {
+    if (has_taken_step_) why.text += "; earlier steps of this change have taken effect";
+    finish(std::unexpected(std::move(why)));
+  }
+  void finish(Result<> result) { std::exchange(done_, nullptr)(std::move(result)); }
+
+  ChangePlan plan_;
+  const MemberChange& change_ = plan_.change;
+  Random random_;
+  const Progress progress_;
+  MoveOnlyFunction<void(Result<>)> done_;
+  bool is_begun_ = false;
+  int refusals_ = 0;
+  int refused_starts_ = 0;
+  bool has_removed_ = false;          // this operation may have removed a peer of `gone`
+  bool has_changed_ = false;          // this operation has asked for a change of the membership
+  bool has_committed_ = false;        // the last one has succeeded
+  bool has_taken_step_ = false;       // one may have taken effect, or it has deleted data
+  std::vector<std::string> emptied_;  // peers whose nodes will not start the old member again
+  IdsOfPeers started_;
+  std::vector<std::string> taken_in_;  // peers that have become members
+  Waiting told_;
+};
+
+// --- the leader ---
+
+class Transferring final : public Looking {
+ public:
+  Transferring(node::Loop& loop, AsyncClient& session, std::string group, std::string peer, Instant deadline,
+               MoveOnlyFunction<void(Result<std::string>)> done)
+      : Looking(loop, session, std::move(group), deadline), peer_(std::move(peer)), done_(std::move(done)) {}
+
+ private:
+  void on_leader(const Rows&, const MemberStatus& leader) override {
+    const raft::Member* target = member_at(leader.status.membership, peer_);
+    if (!peer_.empty() && target == nullptr) return end({Code::bad_request, peer_ + " is not a member of " + group_});
+    const bool is_done = peer_.empty() ? is_asked_ && leader.peer != first_leader_ : leader.peer == peer_;
+    if (is_done) return std::exchange(done_, nullptr)(leader.peer);
+    const raft::Membership& members = leader.status.membership;
+    if (!is_asked_ && members.voters.size() == 1 && !members.is_joint()) {
+      return end({Code::bad_request, leader.peer + " is the only voter of " + group_ + ": no other member can lead"});
+    }
+    if (!is_asked_) first_leader_ = leader.peer;
+    is_asked_ = true;
+    ask(leader.address, net::TransferLeadership{group_, target == nullptr ? raft::NodeId{} : target->id},
+        [this, asked = loop_.now()](const net::Reply& reply) {
+          const Code code = reply.error.code;
+          if (code == Code::bad_request || code == Code::denied) return end(reply.error);
+          if (code == Code::ok) return look_again("the new leader is being elected");
+          // The leader takes no writes during an attempt, so it gets time for them before the next one.
+          const Duration pause = code == Code::timeout ? (loop_.now() - asked) * 3 : Duration{};
+          look_again(reply.error.text, std::max(pause, pause_between_looks));
+        });
+  }
+  void end(Error why) override { std::exchange(done_, nullptr)(std::unexpected(std::move(why))); }
+
+  const std::string peer_;
+  MoveOnlyFunction<void(Result<std::string>)> done_;
+  bool is_asked_ = false;
+  std::string first_leader_;
+};
+
+}  // namespace
+
+const MemberStatus* leader_of(const Rows& rows) {
+  const MemberStatus* found = nullptr;
+  for (const MemberStatus& row : rows) {
+    if (row.error.code != Code::ok || !row.status.is(net::MemberRole::leader)) continue;
+    if (found == nullptr || found->status.term < row.status.term) found = &row;
+  }
+  return found;
+}
+
+void change_members(node::Loop& loop, AsyncClient& session, MemberChange change, Instant deadline, Random random,
+                    Progress progress, MoveOnlyFunction<void(Result<>)> done) {
+  Result<ChangePlan> plan = plan_of(std::move(change));
+  if (!plan) return loop.post([why = plan.error(), done = std::move(done)]() mutable { done(std::unexpected(why)); });
+  auto changing = std::make_shared<Changing>(loop, session, std::move(*plan), deadline, random, std::move(progress),
+                                             std::move(done));
+  loop.post([changing] { changing->look(); });
+}
+
+void transfer_leadership(node::Loop& loop, AsyncClient& session, std::string group, std::string peer, Instant deadline,
+                         MoveOnlyFunction<void(Result<std::string>)> done) {
+  auto transferring =
+      std::make_shared<Transferring>(loop, session, std::move(group), std::move(peer), deadline, std::move(done));
+  loop.post([transferring] { transferring->look(); });
+}
+
+}  // namespace zraft::client

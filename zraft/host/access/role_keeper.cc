@@ -1,0 +1,449 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See role_keeper.h.
+#include "zraft/host/access/role_keeper.h"
+
+#include <algorithm>
+#include <iomanip>
+#include <ranges>
+#include <sstream>
+#include <utility>
+
+#include "zraft/admin/async_admin.h"
+#include "zraft/directories/member_files.h"
+#include "zraft/host/forming/formations.h"
+#include "zraft/kv/accounts.h"
+#include "zraft/net/address.h"
+#include "zraft/net/peer_name.h"
+#include "zraft/raft/lineage.h"
+#include "zraft/roles/access.h"
+#include "zraft/roles/role_reader.h"
+#include "zraft/storage/directory.h"
+
+namespace zraft::host {
+namespace {
+
+// Each line is one of: ADDRESS, `member`, `rival` ADDRESS, GROUP_ID "USER".
+constexpr const char* guarded_file = "zraft.guarded";
+constexpr const char* has_rival =
+    "has another group _roles than its cluster, and refuses clients; follow zraft health, with the certificate of a "
+    "node";
+constexpr std::size_t guarded_bytes_max = std::size_t{1} << 30;
+constexpr std::size_t roots_max = 100;  // of one group
+constexpr std::size_t met_max = 1'024;
+constexpr Duration roles_pause = Duration::milliseconds(250);  // between two looks
+constexpr Duration answers_last = Duration::seconds(2);        // so that many new groups share one look
+constexpr Duration save_pause = Duration::seconds(5);          // after a failure
+constexpr std::int64_t attempts_to_enrol = 10;
+
+}  // namespace
+
+RoleKeeper::RoleKeeper(const Surroundings& around, const Formations& formations, Changed changed)
+    : around_(around), formations_(formations), changed_(std::move(changed)), saves_(host_.seams.front().worker) {}
+
+Result<> RoleKeeper::open() {
+  if (around_.shards.has(roles::roles_group)) own_.state = State::unknown;
+  if (may_ask_) {
+    const Result<Bytes> saved = storage::read_file(host_.seams.front().files, guarded_file, guarded_bytes_max);
+    if (!saved && saved.error().code != Code::not_found) return fail(saved);
+    std::istringstream lines(saved.value_or(""));
+    for (std::string first, second; lines >> first;) {
+      if (const std::optional<raft::GroupId> group = directories::log_named(first)) {
+        if (lines >> std::quoted(second) && around_.shards.has(*group)) roots_[*group].insert(second);
+      } else if (first == "member") {
+        had_member_ = true;
+      } else if (first == "rival" && lines >> second) {
+        if (!rival_) rival_ = {.state = State::unknown};
+        rival_->addresses.insert(second);
+      } else {
+        keepers_.insert(first);
+      }
+    }
+    if (rival_ && own_.state == State::off) keepers_ = std::exchange(rival_, {})->addresses;
+    is_starting_ = !around_.shards.is_empty() || !keepers_.empty();
+  }
+  publish();
+  return {};
+}
+
+// Its disk may be a copy from the time before the roles.
+void RoleKeeper::on_loaded() {
+  if (!is_starting_) return;
+  is_looking_ = true;
+  around_.services.serve({.body = net::GetStatus{}}, [this, life = lifetime_.watch()](const net::Reply& reply) {
+    if (life.is_over()) return;
+    meet(net::address_in(reply.leader));
+    for (const net::PeerStatus& row : std::get<net::Status>(reply.body).peers) {
+      for (const raft::Member& member : row.membership.members) {
+        if (member.id != row.self) meet(net::address_in(member.peer));
+      }
+    }
+    is_looking_ = false;
+    look_soon({});
+  });
+}
+
+void RoleKeeper::on_report(roles::KnownRoles own) {
+  const bool has_started = own.state == State::unknown && !own.hosts.empty();
+  if (has_started && own_.state == State::known) return;  // a second member
+  if (own_.state == State::known) told_ = {.hosts = own_.hosts};
+  own_ = std::move(own);
+  for (const std::string& address : own_.addresses) meet(address);
+  if (may_ask_ && !own_.roles.empty()) set_guarded(own_.addresses);
+  const bool is_over = own_.state == State::off && is_destroyed(own_.group);
+  if (rival_ && own_.state == State::off) {
+    told_ = {};
+    set_guarded(rival_->addresses);
+    set_rival({});
+  } else if (is_over) {
+    set_open();
+    looked_at_ = loop_.now();  // the other members need a moment to follow
+  } else if (own_.state == State::off) {
+    set_guarded(keepers_);
+  }
+  publish();
+  if (own_.state != State::known) look_soon(is_over ? roles_pause : Duration{});
+}
+
+void RoleKeeper::on_stranger() {
+  if (timer_ == node::TimerId{}) look_soon(std::max(looked_at_ + roles_pause - loop_.now(), Duration{}));
+}
+
+void RoleKeeper::on_roots(raft::GroupId group, const std::vector<Bytes>& users) {
+  if (!may_ask_) return;
+  const auto some = users | std::views::take(roots_max);
+  const std::set<std::string> now(some.begin(), some.end());
+  const bool has_changed = std::exchange(roots_[group], now) != now;
+  if (now.empty()) roots_.erase(group);
+  if (has_changed) save();
+}
+
+bool RoleKeeper::was_root(raft::GroupId group, const node::Principal* client) const {
+  const auto roots = roots_.find(group);
+  if (roots == roots_.end()) return true;
+  if (client == nullptr) return false;
+  const bool is_own_node = client->may_be_host && client->has(host_.options.name);
+  return is_own_node || client->common_name == kv::root_name || roots->second.contains(client->common_name);
+}
+
+bool RoleKeeper::must_ask_before(const net::RequestBody& request) {
+  if (!can_look() || roles_.state != State::off) return false;
+  bool must_ask = false;
+  for (const raft::Member& member : roles::membership_in(request).members | std::views::take(met_max / 2)) {
+    const std::string address = net::address_in(member.peer);
+    if (net::name_in(member.peer) == host_.options.name || !net::parse_address(address)) continue;
+    meet(address);
+    must_ask = must_ask || !asked_.contains(address) || looked_at_ + answers_last < loop_.now();
+  }
+  return must_ask;
+}
+
+void RoleKeeper::after_look(node::Task task) {
+  (is_starting_ ? served_ : waiting_).push_back(std::move(task));
+  if (!is_starting_) look_soon({});
+}
+
+void RoleKeeper::meet(const std::string& address) {
+  if (met_.size() >= met_max) met_.clear();
+  if (net::parse_address(address)) met_.insert(address);
+}
+
+client::AsyncClient& RoleKeeper::client() {
+  if (client_ == nullptr) client_ = around_.services.new_client();
+  return *client_;
+}
+
+// --- a look at the other nodes ---
+
+void RoleKeeper::look_soon(Duration pause) {
+  if (!can_look()) return;
+  is_due_ = is_looking_;
+  if (is_looking_) return;
+  loop_.cancel(timer_);
+  timer_ = loop_.wake_at(loop_.now() + pause, [this] { look(); });
+}
+
+void RoleKeeper::look() {
+  timer_ = {};
+  is_looking_ = true;
+  std::ranges::move(std::exchange(waiting_, {}), std::back_inserter(served_));
+  std::set<std::string> addresses = met_;
+  if (rival_) addresses.insert(rival_->addresses.begin(), rival_->addresses.end());
+  addresses.insert(own_.addresses.begin(), own_.addresses.end());
+  addresses.insert(keepers_.begin(), keepers_.end());
+  for (std::string& caller : around_.services.callers().hosts) addresses.insert(std::move(caller));
+  if (addresses.empty()) return take({});
+  client::gather_status(
+      loop_, client(), {addresses.begin(), addresses.end()}, roles::roles_group,
+      loop_.now() + client().attempt_timeout(),
+      [this, addresses, before = own_.state](const Rows& rows) {
+        asked_ = addresses;
+        const bool is_outdated = own_.state == State::off && before != State::off && keepers_.empty();
+        is_outdated ? end_look() : take(rows);
+      },
+      client::Former::leads_on);
+}
+
+bool RoleKeeper::is_destroyed(raft::GroupId group) const {
+  return formations_.destroyed(roles::roles_group) == directories::PeerKey{group, {}};
+}
+
+// Somebody may have created a second group with this name on empty nodes.
+bool RoleKeeper::is_own_group(const net::PeerStatus& row) const {
+  return own_.roles.empty() || row.group_id == own_.group || raft::continues(row.membership, own_.group);
+}
+
+// For answers without a copy of the group. Nodes that have lost their disks have none either. A client before version
+// 13 destroys a group member by member, so each of them must remember that. A node before version 13 remembers
+// nothing, and leaves the file as it was before the downgrade.
+bool RoleKeeper::has_ended(const Rows& rows) const {
+  bool is_gone = false;
+  bool are_all_destroyed = true;
+  const bool was_downgraded = had_member_ && !formations_.destroyed(roles::roles_group);
+  for (const client::MemberStatus& row : rows) {
+    if (!keepers_.contains(row.address)) continue;
+    is_gone = is_gone || (row.is_group_gone && client_->node_at(row.address) != host_.options.name);
+    are_all_destroyed = are_all_destroyed && (was_downgraded ? row.error.code == Code::not_found : row.was_destroyed);
+  }
+  return is_gone || are_all_destroyed;
+}
+
+// Any group can list this node as a learner. That must not stop a node whose own group has others.
+void RoleKeeper::find_rival(const Rows& rows) {
+  std::map<raft::GroupId, std::set<std::string>> nodes{{own_.group, {host_.options.name}}};
+  const raft::Membership* own = nullptr;
+  bool may_be_hidden = false;
+  for (const client::MemberStatus& row : rows) {
+    const bool is_silent = row.error.code != Code::ok && row.error.code != Code::not_found;
+    may_be_hidden = may_be_hidden || (is_silent && rival_ && rival_->addresses.contains(row.address));
+    if (row.error.code != Code::ok || row.status.is(net::MemberRole::removed)) continue;
+    nodes[row.status.group_id].insert(row.host);
+    if (row.status.group_id == own_.group) own = &row.status.membership;
+  }
+  const std::size_t own_nodes = nodes[own_.group].size();
+  const auto is_rival = [&](const client::MemberStatus& row) {
+    const net::PeerStatus& copy = row.status;
+    if (row.error.code != Code::ok || nodes[copy.group_id].size() <= own_nodes) return false;
+    if (own != nullptr && raft::continues(*own, copy.group_id)) return false;
+    return std::ranges::any_of(copy.membership.members, [&](const raft::Member& member) {
+      return net::name_in(member.peer) == host_.options.name && (own_nodes == 1 || copy.membership.is_voter(member.id));
+    });
+  };
+  if (const auto found = std::ranges::find_if(rows, is_rival); found != rows.end()) {
+    set_rival(roles::unknown_roles_of(found->status.group_id, found->status.membership));
+  } else if (!may_be_hidden) {
+    set_rival({});
+  }
+}
+
+void RoleKeeper::take(const Rows& rows) {
+  if (!own_.hosts.empty()) find_rival(rows);
+  if (own_.state == State::known) return end_look();
+  std::vector<net::PeerStatus> copies;
+  const client::MemberStatus* best = nullptr;
+  const auto rank = [](const net::PeerStatus& row) { return std::tuple(row.is(net::MemberRole::leader), row.term); };
+  for (const client::MemberStatus& row : rows) {
+    const net::PeerStatus& copy = row.status;
+    if (row.error.code != Code::ok || is_candidate(copy) || copy.is(net::MemberRole::removed)) continue;
+    // A minority may have missed the destruction. If the group still has a leader, the destruction has failed.
+    const bool is_left_over = is_destroyed(copy.group_id) && keepers_.empty() && !copy.is(net::MemberRole::leader);
+    if (is_left_over || !is_own_group(copy)) continue;
+    copies.push_back(copy);
+    if (best == nullptr || rank(best->status) < rank(copy)) best = &row;
+  }
+  if (best == nullptr) {
+    is_replacing_ = false;
+    told_ = {.has_no_leader = true};
+    if (own_.state == State::off && has_ended(rows)) set_open();
+    return end_look();
+  }
+  const net::PeerStatus& group = best->status;
+  // Its creator has yet to start the other members, or undoes it.
+  const bool is_new = std::ranges::all_of(copies, [](const net::PeerStatus& copy) {
+    return !copy.membership.members.empty() && !copy.is(net::MemberRole::incomplete) && !has_seen_election({}, copy);
+  });
+  roles::KnownRoles found = roles::unknown_roles_of(group.group_id, group.membership);
+  if (found.addresses.empty()) found.addresses.insert(best->address);
+  if (!is_new) set_guarded(found.addresses);
+  // A member that is loading looks like an old one. If this node stayed closed after it has turned out to be new, it
+  // would refuse the creator, and the group would never have a leader.
+  const auto is_silent_keeper = [this](const client::MemberStatus& row) {
+    return keepers_.contains(row.address) && row.error.code != Code::ok && row.error.code != Code::not_found;
+  };
+  if (is_new && own_.state == State::off && !had_member_ && std::ranges::none_of(rows, is_silent_keeper)) {
+    set_guarded({});
+  }
+  if (own_.state == State::off && !is_new) join(copies);
+  if (group.is(net::MemberRole::leader)) return read_at(*best);
+  told_ = std::move(found);
+  told_.has_no_leader = true;
+  end_look();
+}
+
+void RoleKeeper::join(const std::vector<net::PeerStatus>& copies) {
+  const Wish wish{.group = roles::roles_group, .node = host_.options.name, .address = around_.services.address()};
+  if (own_id_ == raft::NodeId{}) own_id_ = draw_own_id(host_.random, wish.node, loop_.now());
+  const Step step = next_step(wish, {.others = copies,
+                                     .destroyed = formations_.destroyed(wish.group),
+                                     .own_id = own_id_,
+                                     .is_called = !around_.services.callers().hosts.empty()});
+  const bool is_listed = std::ranges::any_of(copies, [this](const auto& row) { return row.membership.find(own_id_); });
+  // The next look repeats a step that has failed.
+  const auto* const replacing = std::get_if<Replace>(&step);
+  is_replacing_ = replacing != nullptr || (is_replacing_ && std::holds_alternative<Wait>(step) && is_listed);
+  if (replacing != nullptr) {
+    own_id_ = replacing->id;
+    client().ask(net::address_in(replacing->through.peer), replacing->change, loop_.now() + client().attempt_timeout(),
+                 [this](const net::Reply& reply) {
+                   if (reply.error.code == Code::bad_request) own_id_ = {};
+                   is_replacing_ = is_replacing_ && reply.error.code == Code::ok;
+                 });
+  } else if (const auto* joining = std::get_if<Join>(&step)) {
+    publish();
+    own_id_ = {};
+    around_.services.serve({.body = joining->start}, [](const net::Reply& /*reply*/) {});
+  }
+}
+
+void RoleKeeper::read_at(const client::MemberStatus& leader) {
+  publish();
+  const auto then = [this, group = leader.status](const net::Reply& reply) {
+    if (is_destroyed(group.group_id) && keepers_.empty()) return end_look();
+    told_ = roles::unknown_roles_of(group.group_id, group.membership);
+    const auto* const answer = reply.error.code == Code::ok ? std::get_if<net::Data>(&reply.body) : nullptr;
+    if (auto read = roles::roles_in_answer(answer == nullptr ? BytesView() : answer->data)) {
+      told_.state = State::known;
+      told_.roles = std::move(*read);
+      told_.has_left = !told_.roles.empty() && std::ranges::count(told_.hosts, host_.options.name) == 0;
+    }
+    end_look();
+  };
+  client().ask(leader.address, net::Query{.group = roles::roles_group, .data = roles::query_of_roles()},
+               loop_.now() + client().attempt_timeout(), then);
+}
+
+void RoleKeeper::end_look() {
+  is_starting_ = is_looking_ = false;
+  looked_at_ = loop_.now();
+  publish();
+  const bool is_settled = (own_.state == State::known && !rival_) || roles_.state == State::off;
+  if (is_settled && waiting_.empty()) met_.clear();
+  if (!is_settled || is_due_) look_soon(waiting_.empty() ? roles_pause : Duration{});
+  // Posted, because the client is the caller. A node that has its answer keeps no connections for the question.
+  loop_.post([this, life = lifetime_.watch(), served = std::exchange(served_, {})]() mutable {
+    if (life.is_over()) return;
+    if (!is_looking_ && timer_ == node::TimerId{} && enrolling_.empty()) client_.reset();
+    for (node::Task& task : served) task();
+  });
+}
+
+// --- what follows from it ---
+
+void RoleKeeper::publish() {
+  roles::KnownRoles now = own_.state != State::known && told_.state == State::known ? told_ : own_;
+  if (now.state != State::known) {
+    if (is_starting_ || !keepers_.empty()) now.state = State::unknown;
+    if (!told_.hosts.empty()) now.hosts = told_.hosts;
+    now.has_no_leader = told_.has_no_leader;
+  }
+  if (now.state == State::off) now = {};
+  if (rival_) now = *rival_;
+  now.self = host_.options.name;
+  if (now != roles_) changed_(std::exchange(roles_, std::move(now)));
+}
+
+void RoleKeeper::set_guarded(std::set<std::string> keepers) {
+  const bool has_member = !keepers.empty() && own_.state != State::off;
+  if (keepers == keepers_ && has_member == had_member_) return;
+  keepers_ = std::move(keepers);
+  had_member_ = has_member;
+  save();
+}
+
+void RoleKeeper::set_rival(std::optional<roles::KnownRoles> rival) {
+  if (rival == rival_) return;
+  rival_ = std::move(rival);
+  save();
+}
+
+void RoleKeeper::save() {
+  std::ostringstream lines;
+  for (const std::string& address : keepers_) lines << address << '\n';
+  if (had_member_) lines << "member\n";
+  if (rival_) {
+    for (const std::string& address : rival_->addresses) lines << "rival " << address << '\n';
+  }
+  for (const auto& [group, users] : roots_) {
+    for (const std::string& user : users) lines << storage::hex(group.value) << ' ' << std::quoted(user) << '\n';
+  }
+  const std::string text = lines.str();
+  saves_.compute<Result<>>(
+      [&files = host_.seams.front().files, text] { return std::optional(replace_file(files, guarded_file, text)); },
+      lifetime_.watch(),
+      [this, number = ++saves_begun_](const Result<>& saved) {
+        if (saved) return;
+        host_.say(LogLevel::error, "cannot note whether this node has roles or users: " + saved.error().text);
+        loop_.wake_at(loop_.now() + save_pause, [this, number, life = lifetime_.watch()] {
+          if (!life.is_over() && number == saves_begun_) save();
+        });
+      });
+}
+
+void RoleKeeper::set_open() {
+  told_ = {};
+  if (!keepers_.empty()) host_.say(LogLevel::warning, "the roles were destroyed: every client may do everything");
+  set_guarded({});
+}
+
+Result<> RoleKeeper::check_start(const net::RequestBody& request) const {
+  const raft::Membership& members = roles::membership_in(request);
+  const auto* const start = std::get_if<net::StartPeer>(&request);
+  if (start != nullptr && start->group == roles::roles_group && is_replacing_) {
+    return fail(Code::loading, "the node " + host_.options.name + " is getting its member of _roles by itself");
+  }
+  if ((start == nullptr && members.members.empty()) || roles::group_of(request) == roles::roles_group) return {};
+  const std::string& self = host_.options.name;
+  if (rival_) return fail(Code::busy, "the node " + self + " " + has_rival);
+  if (start == nullptr || (members.find(start->self) != nullptr && !start->is_incomplete)) return {};
+  const auto is_elsewhere = [&self](const raft::Member& member) { return net::name_in(member.peer) != self; };
+  const auto strangers = std::ranges::count_if(roles::members_without_roles(roles_, members), is_elsewhere);
+  if (strangers == 0 || strangers < std::ranges::count_if(members.members, is_elsewhere)) return {};
+  return fail(Code::busy, "no node of " + start->group + " is in the group _roles of node " + self +
+                              ", so they may have other roles; see zraft health");
+}
+
+std::string RoleKeeper::problem(const std::string& group) const {
+  if (rival_) return std::string("its node ") + has_rival;
+  if (group == roles::roles_group) return {};
+  const bool refuses = roles_.state == State::unknown || roles_.has_left;
+  if (!refuses || is_starting_ || !own_.hosts.empty()) return {};
+  if (told_.has_no_leader && told_.hosts.empty()) {
+    return "its node finds no copy of the group _roles, and refuses clients. Start the nodes that have one. If all are "
+           "lost, restore it or run zraft role set, with the certificate of a node";
+  }
+  return "its node has no working member of the group _roles, and refuses clients; see zraft health";
+}
+
+// A learner cannot cost the group its majority. The node may still have a member that was removed.
+Error RoleKeeper::enrol(const raft::Member& member) {
+  if (!may_ask_) return roles::has_no_roles(member);
+  const std::string peer = member.peer;
+  if (enrolling_.size() < met_max && enrolling_.insert(peer).second) {
+    client::change_members(loop_, client(),
+                           {.group = roles::roles_group,
+                            .learners = {peer},
+                            .gone = {peer},
+                            .keeps_kinds = true,
+                            .is_only_if_needed = true},
+                           loop_.now() + (client().attempt_timeout() * attempts_to_enrol), host_.random.fork(), nullptr,
+                           [this, peer](const Result<>& added) {
+                             enrolling_.erase(peer);
+                             if (added) host_.say(LogLevel::info, peer + " has joined the group _roles, as a learner");
+                             refused_ = added ? decltype(refused_)() : std::pair(peer, added.error());
+                           });
+  }
+  return {Code::not_stable, peer + " first joins the group _roles, to learn what clients may do" +
+                                (refused_.first == peer ? "; the last attempt: " + refused_.second.text : "")};
+}
+
+}  // namespace zraft::host

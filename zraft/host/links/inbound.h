@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// An incoming connection. Both sides first send a hello. Then a client sends requests, and another host Raft
+// messages and the requests that it forwards. The connection is closed if the other side sends no hello in time, breaks
+// the format, or does not read its answers. A client with too many requests in progress gets the answer `busy`. Answers
+// for a closed connection are dropped. The first message or request for a member of another shard moves the connection
+// there (moved_link.h).
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "zraft/host/links/served_link.h"
+#include "zraft/snapshots/inbound_fetch.h"
+
+namespace zraft::host {
+
+class Inbound final : public ServedLink {
+ public:
+  Inbound(Links& links, std::uint64_t id, std::unique_ptr<node::Link> link);
+  ~Inbound() override { host_.loop().cancel(hello_timer_); }
+
+  void on_frame(node::FrameKind kind, const SharedBytes& body) override;
+  void on_closed(const Error& why) override;
+  [[nodiscard]] bool is_open() const { return link_ != nullptr; }
+  void refuse(const std::string& why) override;
+  void turn_away(const net::TurnedAway& told);
+  // Runs the task where the watches of this connection are.
+  void with_watches(LinkWatches::Task task);
+  // Null: the connection is closed, has moved, or is about to.
+  [[nodiscard]] LinkWatches* watches_here() { return is_open() && shard_ == 0 && !after_move_ ? &watches_ : nullptr; }
+  // The roles have changed. Closes the connection of a client that lost or gained rights if it has watches or is
+  // receiving a snapshot, because these were allowed by its previous roles. The client requests them again.
+  void update_rights();
+  // The progress of the snapshot that is being sent over this connection.
+  [[nodiscard]] std::optional<snapshots::SnapshotSender::Progress> sending() const;
+
+ private:
+  [[nodiscard]] Result<> take(node::FrameKind kind, const SharedBytes& body);
+  [[nodiscard]] Result<> route(Result<net::PeerFrame> frame);
+  [[nodiscard]] Result<> greet(const SharedBytes& body);
+  void serve(net::Request&& request, bool may_wait = true);
+  void serve_after_look(net::Request request);
+  [[nodiscard]] Result<> serve_bulk(const SharedBytes& body);
+  [[nodiscard]] std::shared_ptr<const node::Principal> caller_of(const net::Hello& theirs) const;
+  [[nodiscard]] roles::Rights present_rights() const;
+  void place(std::size_t shard);
+  void restore(const net::RestorePeer& body, Answer answer);
+  // Receives a snapshot over this connection, for a member that is being restored.
+  void fetch(snapshots::SnapshotFetcher::Wanted wanted, snapshots::SnapshotFetcher::Done done);
+  void watch(net::Request request, std::shared_ptr<const void> memory);
+  void cancel_watch(std::uint64_t watch, std::uint64_t request);
+  void close();
+
+  Access& access_ = links_.access();
+  HostServices& services_ = links_.around().services;
+  node::TimerId hello_timer_;  // running until the hello arrives
+  bool has_greeted_ = false;
+  std::unique_ptr<snapshots::SnapshotSender> snapshots_;  // null: no snapshot was requested
+  std::optional<net::UndoPeer> restoring_;  // how to undo the restore if the connection closes before the answer
+  std::unique_ptr<snapshots::InboundFetch> fetch_;  // null: not started
+  bool is_placed_ = false;  // the shard for this connection is chosen
+  std::size_t shard_ = 0;   // where its socket is
+  std::optional<std::vector<LinkWatches::Task>> after_move_;  // empty: no move is pending
+};
+
+}  // namespace zraft::host
