@@ -465,5 +465,17 @@ TEST(Snapshots, OneThatCoversAllEntriesAfterAGapTruncatesNothing) {
   EXPECT_FALSE(core.take_output().write.value().truncate_from);
 }
 
+TEST(Snapshots, AWriteHasNoEntriesThatItsBaseCovers) {
+  OneCore bench({.config = {.log_bytes_retained = 0}});
+  const Append append{at(1, 1), {}, {entry(2, 2), entry(2, 3), entry(2, 4)}};
+  const SnapshotMeta meta{.last = at(2, 3), .membership = voters_up_to(3), .membership_index = {1}, .time = {}};
+  bench.give_all({Receive{{{2}, {1}, {2}, append}}, SnapshotInstalled{meta}});
+  const Write& write = bench.writes().back();
+  EXPECT_EQ(write.base, meta);
+  ASSERT_EQ(write.entries.size(), 1U);
+  EXPECT_EQ(write.entries[0].position(), at(2, 4));
+  EXPECT_EQ(bench->durable(), Index{4});
+}
+
 }  // namespace
 }  // namespace zraft::raft

@@ -146,6 +146,8 @@ void Core::cut_log() {
   if (index <= log_.base().last.index) return;
   log_.drop_to(index);
   write().base = log_.base();
+  // An installed snapshot may cover entries that have arrived since the last output.
+  erase_entries_up_to(write().entries, index);
 }
 
 // --- offering snapshots ---
