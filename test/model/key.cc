@@ -207,10 +207,11 @@ class Key {
   void add(const Progress& progress) {
     const auto& [id, state, probe_is_out, match, next, fence, heard, answered, acknowledged, lease_from, lease_end,
                  repeated, pace, attempt, is_full, snapshot, catches_up, awaits_disk, term_max, old_previous, inflight,
-                 inflight_bytes] = progress;
+                 inflight_bytes, window] = progress;
     put(id, state, probe_is_out, match, next, fence, acknowledged, attempt, is_full, snapshot, catches_up);
     add_age(heard);
-    if (has_narrow_window_) add(inflight.empty() ? Index{} : inflight.front().last);  // no other one is ever full
+    // A wider window counts as never full. After a rejection it may be, which only delays entries.
+    if (has_narrow_window_) add(inflight.empty() ? Index{} : inflight.front().last);
     if (has_old_log_) put(awaits_disk, progress.bound(), progress.old_previous());
     if (has_pace_) add_age(answered.value_or(Instant{})), add(pace);
     if (has_leases_) put(lease_from.ns, lease_end.ns);

@@ -196,5 +196,27 @@ TEST(Progress, ProbesAgainAfterTheMatchWithAnEmptyWindow) {
   EXPECT_EQ(progress.inflight_messages() + progress.inflight_bytes(), 0U);
 }
 
+// One message of a full window is late, so the member rejects all later ones. Some of its answers are late too.
+TEST(Progress, LateAnswersToOneWindowSendAtMostAnotherOne) {
+  constexpr ReplicationLimits wide;
+  Progress progress = replicating(1);
+  const auto fill = [&] {
+    std::size_t count = 0;
+    for (; progress.can_send(wide); ++count) progress.on_sent(progress.next(), 10);
+    return count;
+  };
+  ASSERT_EQ(fill(), wide.inflight_messages_max);
+  std::size_t sent = 0;
+  for (std::uint64_t late = 2; late < 12; ++late) {
+    EXPECT_TRUE(progress.on_rejected({100 + late}, {late - 1}));
+    sent += fill();
+    progress.on_appended({late});
+    sent += fill();
+  }
+  EXPECT_LE(sent, wide.inflight_messages_max + 30);
+  for (int round = 0; round < 6; ++round) progress.on_appended(progress.next() - 1), sent = fill();
+  EXPECT_EQ(sent, wide.inflight_messages_max) << "the window opens again";
+}
+
 }  // namespace
 }  // namespace zraft::raft

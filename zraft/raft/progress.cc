@@ -10,10 +10,13 @@
 
 namespace zraft::raft {
 
+constexpr std::size_t window_min = 2;  // messages
+
 bool Progress::can_send(const ReplicationLimits& limits) const {
   if (state_ == State::snapshot) return false;
   if (state_ == State::probe) return !probe_is_out_;
-  return inflight_.size() < limits.inflight_messages_max && inflight_bytes_ < limits.inflight_bytes_max;
+  const std::size_t messages_max = std::min(window_, limits.inflight_messages_max);
+  return inflight_.size() < messages_max && inflight_bytes_ < limits.inflight_bytes_max;
 }
 
 void Progress::on_round(Round round, Instant sent, Duration lease) {
@@ -38,6 +41,7 @@ bool Progress::on_appended(Index match) {
   while (!inflight_.empty() && inflight_.front().last <= match) {
     inflight_bytes_ -= inflight_.front().bytes;
     inflight_.pop_front();
+    ++window_;
   }
   const bool rose = match_ < match;
   match_ = std::max(match_, match);
@@ -71,6 +75,7 @@ bool Progress::on_rejected(Index rejected, Index agreed) {
   if (state_ == State::probe && rejected != next_ - 1) return false;  // an answer to an earlier probe
   if (state_ == State::replicate) {
     state_ = State::probe;
+    window_ = std::max(inflight_.size() / 2, window_min);
     inflight_.clear();
     inflight_bytes_ = 0;
   }

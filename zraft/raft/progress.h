@@ -8,6 +8,10 @@
 // From the offer of a snapshot until the member is near the end of the log, the leader keeps the entries that the
 // member needs next (P64).
 //
+// Each rejection in `replicate` narrows the window to half of the messages in flight, and each acknowledged message
+// widens it by one. A transport that reorders brings many late rejections and acknowledgements for one window.
+// Otherwise each such pair would send another whole window.
+//
 // Laws: match < next. Match never falls, unless the member has lost entries. The window is bounded. In `probe`, at most
 // one message with entries is in flight.
 #pragma once
@@ -101,6 +105,8 @@ class Progress {
   void probe_again();
 
  private:
+  static constexpr std::size_t unlimited = SIZE_MAX / 2;
+
   struct Inflight {
     Index last;
     std::size_t bytes;
@@ -128,6 +134,7 @@ class Progress {
   std::optional<Position> old_previous_;
   Queue<Inflight> inflight_;
   std::size_t inflight_bytes_ = 0;
+  std::size_t window_ = unlimited;  // in messages; ReplicationLimits apply too
 };
 
 // Sorted by id.
