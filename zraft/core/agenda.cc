@@ -41,7 +41,6 @@ void Agenda::apply(std::vector<raft::Record> records) {
 }
 
 void Agenda::add_commands(const raft::Record& record) {
-  last_command_ = applied_;
   Task task{.index = record.index().value, .term = record.term().value, .data = record.payload()};
   if (record.count() == 1) {
     tasks_.push_back(task);

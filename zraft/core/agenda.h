@@ -19,7 +19,6 @@ namespace zraft::core {
 class Agenda {
  public:
   [[nodiscard]] raft::Index applied() const { return applied_; }
-  [[nodiscard]] raft::Index last_command() const { return last_command_; }
   [[nodiscard]] std::size_t reads() const { return reads_.size(); }
 
   // The requests from `first` on have these places in the log. Requires: they follow those of earlier calls.
@@ -55,7 +54,6 @@ class Agenda {
   std::deque<Proposals> proposals_;
   std::multimap<raft::Index, Request> reads_;
   raft::Index applied_;
-  raft::Index last_command_;
   std::vector<Task> tasks_;
   std::shared_ptr<Memory> memory_;
 };

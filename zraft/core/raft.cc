@@ -86,7 +86,7 @@ raft::Config config_of(const Options& options, const Stored& stored, std::uint64
           .election_timeout = options.election_timeout,
           .heartbeat_interval = options.heartbeat_interval,
           .command_bytes_max = options.command_bytes_max,
-          .uncommitted_bytes_max = SIZE_MAX / 4,  // the log has a limit; see receive() for followers
+          .uncommitted_bytes_max = std::min(options.log_bytes_max, SIZE_MAX / 4),
           .log_bytes_max = std::min(options.log_bytes_max, SIZE_MAX / 4),
           .log_bytes_retained = std::min(options.log_bytes_retained, options.log_bytes_max / 8),
           .replication = {.append_bytes_max = options.message_bytes},
@@ -232,12 +232,6 @@ Error CoreMember::receive(std::string_view bytes, Time now) {
   const raft::NodeId from = envelope->message.from;
   const bool is_offer = std::holds_alternative<raft::OfferSnapshot>(envelope->message.body);
   const bool is_of_leader = raft::is_of_leader(envelope->message);
-  // A full log takes no entries until the user saves a snapshot. If that would free nothing, it must go on: a new
-  // leader commits only when this member has all its entries. An answer would make the leader send them again at once.
-  const bool is_full = core_.log().bytes() / 2 > core_.config().log_bytes_max;
-  const auto* const append = std::get_if<raft::Append>(&envelope->message.body);
-  const bool has_entries = append != nullptr && !append->entries.empty();
-  if (has_entries && is_full && core_.snapshot().last.index < agenda_.last_command()) return {};
   step(raft::Receive{std::move(envelope->message)});
   if (senders_.size() >= senders_max) senders_.erase(senders_.begin());
   senders_[from] = {envelope->address, now_, envelope->newest_readable >= batch_format};

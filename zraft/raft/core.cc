@@ -153,22 +153,6 @@ void Core::on(const Receive& input) {
       message.body);
 }
 
-// `taken`: the size of the entries that are about to be appended before this one.
-Code Core::may_append(Leader& role, std::size_t payload_size, std::size_t taken) {
-  if (payload_size > config_.command_bytes_max) return Code::too_large;
-  const std::size_t size = taken + record_header_size + payload_size;
-  // During a handover the leader accepts no proposals, or the target would never have the whole log. P35: the
-  // uncommitted entries and the log in memory are limited.
-  if (role.handover) return Code::busy;
-  if (log_.bytes_after(commit_) + size > config_.uncommitted_bytes_max) return Code::busy;
-  if (log_.bytes() + size > config_.log_bytes_max) {
-    if (!role.full_since) role.full_since = now_;
-    return Code::busy;
-  }
-  role.full_since.reset();
-  return Code::ok;
-}
-
 // Each entry counts as if it had a record of its own. Requires: the first one is acceptable.
 std::size_t Core::count_acceptable(Leader& role, const Batch& batch) {
   const std::size_t all = batch.bytes() + batch.size() * record_header_size;

@@ -19,6 +19,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <variant>
 #include <vector>
@@ -194,6 +195,9 @@ class Core {
   [[nodiscard]] bool reads_old_log() const { return reads_old_log_; }  // see OldLog
   // This member was removed from its group, or is an old copy of a member (replacement.cc). It can be stopped.
   [[nodiscard]] bool is_removed() const { return is_removed_; }
+  // How many of the first records in an Append of this term a member must take although its memory or its disk is full:
+  // those without a command, which are small, and those without which its leader cannot commit (log_limits.cc).
+  [[nodiscard]] std::size_t count_exempt(Term term, const Append& append) const;
 
  private:
   // A change of role that a handler requests. settle() performs it after dispatch, because assigning a variant inside
@@ -213,7 +217,6 @@ class Core {
   void on(const Tick&);
   void on(const Receive&);
   void on(const Propose&);
-  [[nodiscard]] Code may_append(Leader& role, std::size_t payload_size, std::size_t taken);
   [[nodiscard]] std::size_t count_acceptable(Leader& role, const Batch& batch);
   void on(const ReadBarrier&);
   void on(const Reconfigure&);
@@ -302,8 +305,14 @@ class Core {
   [[nodiscard]] bool has_quorum_contact(const Leader& role) const;
   [[nodiscard]] bool is_well_formed(const Message& message, const Append& body) const;
   [[nodiscard]] ClusterTime cluster_time(const Leader& role, Instant now) const;
-  void take_entries(const Append& body);
+  void take_entries(std::span<const Record> entries);
   void learn_commit(Index index);
+
+  // log_limits.cc
+  [[nodiscard]] bool shrink_log_to(std::size_t bytes_max);
+  [[nodiscard]] bool has_room() const;
+  [[nodiscard]] Code may_append(Leader& role, std::size_t payload_size, std::size_t taken);
+  [[nodiscard]] std::span<const Record> acceptable_entries(const Append& append);
 
   // snapshots.cc: thesis 5
   void resume(std::vector<Record> later);
@@ -363,7 +372,6 @@ class Core {
   void give_way(Leader& role, const Tick& tick);
   void leave_stalled_disk(Leader& role);
   void leave_office(Leader& role);
-  [[nodiscard]] bool has_room() const;
 
   // quiesce.cc
   [[nodiscard]] bool disturbs(const Input& input) const;

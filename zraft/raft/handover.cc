@@ -120,8 +120,6 @@ void Core::leave_stalled_disk(Leader& role) {
   if (best && can_serve(*role.progresses.find(*best))) hand_over(role, {.target = *best});
 }
 
-bool Core::has_room() const { return log_.bytes() <= config_.log_bytes_max - config_.log_bytes_max / 16; }
-
 // Answers the requests that are waiting when the leader steps down.
 void Core::leave_office(Leader& role) {
   if (role.change) out_.answers.emplace_back(Refused{*role.change, Code::leader_changed, std::nullopt});

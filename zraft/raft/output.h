@@ -111,10 +111,11 @@ struct Output {
   std::optional<Fetch> fetch;       // answered by SnapshotInstalled, or never
   bool membership_changed = false;  // Core::reachable() may have changed: update the transport
   std::vector<ReadOldLog> old_reads = {};
+  bool needs_snapshot = false;  // the log is full, and a snapshot of the applied entries would make room
 
   [[nodiscard]] bool is_empty() const {
     return send.empty() && !write && apply.empty() && answers.empty() && events.empty() && !fetch &&
-           !membership_changed && old_reads.empty();
+           !membership_changed && old_reads.empty() && !needs_snapshot;
   }
 };
 

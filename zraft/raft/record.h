@@ -86,6 +86,7 @@ class Record {
   [[nodiscard]] std::size_t count() const { return count_; }  // of its entries
   [[nodiscard]] Position last() const { return {term(), index() + (count() - 1)}; }
   [[nodiscard]] EntryType type() const { return type_; }
+  [[nodiscard]] bool has_command() const { return type_ == EntryType::command || type_ == EntryType::session; }
   [[nodiscard]] ClusterTime time() const { return time_; }
   [[nodiscard]] std::uint32_t payload_checksum() const { return payload_checksum_; }
   [[nodiscard]] BytesView payload() const { return bytes_.substr(record_header_size); }

@@ -336,8 +336,8 @@ bool Core::is_well_formed(const Message& message, const Append& body) const {
 
 // Thesis 3.5: keep the entries that match, truncate only from the first conflicting one on (P25), and append the new
 // ones.
-void Core::take_entries(const Append& body) {
-  for (const Record& sent : body.entries) {
+void Core::take_entries(std::span<const Record> entries) {
+  for (const Record& sent : entries) {
     const Index last = sent.last().index;
     const bool begins_alike = log_.term_at(sent.index()) == sent.term();
     const Index first_new = begins_alike ? next(log_.last_with_term_at_most(sent.term(), last).index) : sent.index();
@@ -364,7 +364,7 @@ void Core::take_entries(const Append& body) {
       out_.membership_changed = true;
       tell(Event::Kind::adopts_membership, {}, record.position());
     }
-    if (write().entries.empty()) write().entries.reserve(body.entries.size());
+    if (write().entries.empty()) write().entries.reserve(entries.size());
     write().entries.push_back(std::move(record));
     promises_.wrote_to(last);
   }
@@ -384,12 +384,12 @@ void Core::on(Follower& role, const Message& message, const Append& body) {
     send(message.from, AppendRejected{.rejected = body.previous.index, .hint = hint});
     return;
   }
-  // P35: the log is in memory, and only snapshots make room in it. A member with a full log accepts no entries, and the
-  // leader sends them again later.
-  if (!body.entries.empty() && log_.bytes() > config_.log_bytes_max + config_.uncommitted_bytes_max) return;
-  take_entries(body);
+  // P35: the leader sends refused entries again later. An answer would make it do that at once.
+  const std::span<const Record> entries = acceptable_entries(body);
+  if (entries.empty() && !body.entries.empty()) return;
+  take_entries(entries);
   // The message has verified only the entries up to here. Later ones may differ from the leader's (P26, P27).
-  const Index match = body.previous.index + count_entries(body.entries);
+  const Index match = entries.empty() ? body.previous.index : entries.back().last().index;
   commit_to(std::min(body.commit, match));
   acknowledge(role, match);
 }
