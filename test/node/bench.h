@@ -48,6 +48,7 @@ class FakeLog final : public GroupLog {
     if (is_prompt) complete();
   }
   [[nodiscard]] bool has_room(std::size_t bytes) const override { return bytes <= room; }
+  [[nodiscard]] bool has_room_in_reserve(std::size_t bytes) const override { return bytes <= room + reserve; }
   // Completes the oldest held write, or makes it fail.
   void complete(Result<> result = {}) {
     ASSERT_FALSE(held.empty());
@@ -59,6 +60,7 @@ class FakeLog final : public GroupLog {
   std::deque<Begun> held;
   bool is_prompt = true;
   std::size_t room = ~std::size_t{0};  // free log space for commands
+  std::size_t reserve = 0;
 
  private:
   Loop& loop_;

@@ -317,6 +317,19 @@ TEST(Wal, W56_AFullDiskHasSpaceForVotesAndMarksWhichFreeMore) {
   EXPECT_EQ(life.failed, 0U) << life.error.text;
 }
 
+TEST(Wal, GivesHalfOfItsReserveToCommandsThatMustBeWritten) {
+  MemoryDisk disk;
+  LogLife life(disk, small_log());
+  life.start(group_a);
+  life.run();
+  disk.bytes_max = 0;
+  const node::GroupLog& log = *life.logs.at(group_a);
+  for (int count = 0; count < 1'000 && log.has_room(100); ++count) life.append(group_a, 1, 1, 100), life.run();
+  EXPECT_FALSE(log.has_room(100));
+  EXPECT_TRUE(log.has_room_in_reserve(100));
+  EXPECT_FALSE(log.has_room_in_reserve(small_log().max_segment_size / 8 + 100));
+}
+
 // An old deadlock: a batch larger than the rest of the segment was refused until the next segment existed, but that
 // segment was created only after a batch had been accepted.
 TEST(Wal, W56_DetectsFreedSpaceBeforeItNeedsAnotherSegment) {

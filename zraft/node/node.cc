@@ -264,30 +264,42 @@ void Node::give(Instant now, raft::Input&& input) {
   core_.step(now, std::move(input));
 }
 
-// True if the log has no room for the entries in `input`. A client's command is refused. The entries of a leader are
-// dropped, as if the network had lost them. Votes, heartbeats, reads and snapshots continue. For a new leader, this
-// needs its first entry. So entries without a command, which are small, use the space that the log reserves.
-bool Node::finds_no_room(const raft::Input& input, std::size_t& taken) {
-  const auto* propose = std::get_if<raft::Propose>(&input);
-  const auto* receive = std::get_if<raft::Receive>(&input);
-  const auto* append = receive == nullptr ? nullptr : std::get_if<raft::Append>(&receive->message.body);
-  std::size_t size = propose == nullptr ? 0 : propose->size() + propose->count() * raft::record_header_size;
-  if (append != nullptr) {
-    const auto has_command = [](const raft::Record& record) {
-      return record.type() == raft::EntryType::command || record.type() == raft::EntryType::session;
-    };
-    if (std::ranges::none_of(append->entries, has_command)) return false;
-    if (!core_.is_leader() && seams_.observer.is_short_of_memory()) return true;
-    for (const raft::Record& record : append->entries) size += record.size();
+// True if the log has no room for the entries in `input`. Votes, heartbeats, reads and snapshots continue. `taken`: the
+// size of the entries that this turn has admitted.
+bool Node::finds_no_room(raft::Input& input, std::size_t& taken) {
+  if (const auto* propose = std::get_if<raft::Propose>(&input)) return refuses_proposal(*propose, taken);
+  auto* const receive = std::get_if<raft::Receive>(&input);
+  auto* const append = receive == nullptr ? nullptr : std::get_if<raft::Append>(&receive->message.body);
+  return append != nullptr && !append->entries.empty() && drops_entries(receive->message.term, *append, taken);
+}
+
+// Drops the entries that find no room, as if the network had lost them. Returns true if none is left. Those that the
+// core exempts use the space that the log reserves, but commands must leave enough of it for terms and votes.
+bool Node::drops_entries(raft::Term term, raft::Append& append, std::size_t& taken) {
+  std::size_t size = 0;
+  for (const raft::Record& record : append.entries) size += record.size();
+  const bool has_memory = core_.is_leader() || !seams_.observer.is_short_of_memory();
+  if (has_memory && seams_.log.has_room(taken + size)) {
+    taken += size;
+    return false;
   }
-  if (size == 0) return false;
+  const auto exempt = append.entries.begin() + static_cast<std::ptrdiff_t>(core_.count_exempt(term, append));
+  auto kept = append.entries.begin();
+  for (; kept != exempt && (!kept->has_command() || seams_.log.has_room_in_reserve(taken + kept->size())); ++kept) {
+    taken += kept->size();
+  }
+  append.entries.erase(kept, append.entries.end());
+  return append.entries.empty();
+}
+
+bool Node::refuses_proposal(const raft::Propose& propose, std::size_t& taken) {
+  const std::size_t size = propose.size() + propose.count() * raft::record_header_size;
   if (seams_.log.has_room(taken + size)) {
     taken += size;
     return false;
   }
-  if (propose == nullptr) return true;
   if (!core_.is_leader()) return false;  // the core refuses it and names the leader
-  if (auto request = requests_.extract({Stage::core, {}, propose->id})) {
+  if (auto request = requests_.extract({Stage::core, {}, propose.id})) {
     request.mapped().done(refusal(Code::busy,
                                   "the disk of the leader's log is full: free space there, or try again "
                                   "when another member leads. Nothing was written"));
@@ -366,6 +378,7 @@ void Node::perform(raft::Output output) {
     seams_.snapshots.drop_fetch();
   }
   for (const raft::ReadOldLog& wanted : output.old_reads) read_old_log(wanted);
+  if (output.needs_snapshot) runner_.saver().on_log_full();
   is_performing_ = true;
   applies_later_ = may_apply_later();
   runner_.feed(std::move(output.apply), applies_later_);

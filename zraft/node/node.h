@@ -250,7 +250,9 @@ class Node final : private MachineRunner::Owner {
 
   [[nodiscard]] const Seen* seen_within(Duration staleness_max, Instant now) const;
   void give(Instant now, raft::Input&& input);
-  [[nodiscard]] bool finds_no_room(const raft::Input& input, std::size_t& taken);
+  [[nodiscard]] bool finds_no_room(raft::Input& input, std::size_t& taken);
+  [[nodiscard]] bool drops_entries(raft::Term term, raft::Append& append, std::size_t& taken);
+  [[nodiscard]] bool refuses_proposal(const raft::Propose& propose, std::size_t& taken);
   [[nodiscard]] Instant next_look_at_call() const;
   void look_at_call();
   [[nodiscard]] bool is_in_excused_call() const;

@@ -143,6 +143,12 @@ void SnapshotSaver::on_idle() {
   machine_.pump();
 }
 
+void SnapshotSaver::on_log_full() {
+  if (!has_rules() || no_snapshots_ || !may_take()) return;
+  is_wanted_ = true;
+  machine_.pump_later();
+}
+
 // The room for unsaved values opens evenly, so that it lasts for a snapshot that takes nearly twice as long as the
 // last.
 bool SnapshotSaver::is_ahead_of_snapshot() const {

@@ -50,6 +50,8 @@ class SnapshotSaver {
   void shorten_log();
   // The group is idle. Writes a snapshot if the log is long, because this releases memory and shortens the next start.
   void on_idle();
+  // The log is full, so no further entry can make a snapshot due. Writes one, unless the rules ask for none at all.
+  void on_log_full();
   // Writes a new snapshot because the newest one was lost, even if nothing was applied since. Retries until it
   // succeeds.
   void replace();

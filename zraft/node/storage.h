@@ -50,6 +50,8 @@ class GroupLog {
   // True if commands of this size may be written. On a nearly full disk, the remaining space is reserved for terms,
   // votes and the marks that free the log. A write that finds no space waits for it.
   [[nodiscard]] virtual bool has_room(std::size_t bytes) const = 0;
+  // The same for commands that may use half of that reserve (raft::Core::count_exempt).
+  [[nodiscard]] virtual bool has_room_in_reserve(std::size_t bytes) const { return has_room(bytes); }
   // True if after so many bytes, there is still room for the commands that free the disk.
   [[nodiscard]] virtual bool has_room_to_grow(std::size_t bytes) const { return has_room(bytes); }
 

@@ -87,10 +87,16 @@ bool LogWriter::has(raft::GroupId group) const {
   return queued == queue_.rend() ? log_index_.has(group) : queued->kind == Kind::start;
 }
 
-bool LogWriter::has_room(std::size_t bytes) const {
+bool LogWriter::has_room(std::size_t bytes) const { return has_free(bytes + current_.size / reserved_part); }
+
+bool LogWriter::has_room_in_reserve(std::size_t bytes) const {
+  return has_free(bytes + current_.size / reserved_part / 2);
+}
+
+bool LogWriter::has_free(std::uint64_t bytes) const {
   const std::uint64_t ahead = pool_->room();
   if (ahead == SegmentPool::unlimited) return true;
-  const bool fits = queued_bytes_ + bytes + current_.size / reserved_part <= room() + ahead;
+  const bool fits = queued_bytes_ + bytes <= room() + ahead;
   if (!fits) pool_->measure();
   return fits;
 }

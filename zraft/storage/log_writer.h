@@ -75,6 +75,7 @@ class LogWriter {
   // Whether there is space for commands of this size. Keeps a part of the last segment free for terms, votes and
   // snapshot marks.
   [[nodiscard]] bool has_room(std::size_t bytes) const;
+  [[nodiscard]] bool has_room_in_reserve(std::size_t bytes) const;
   [[nodiscard]] bool has_room_to_grow(std::size_t bytes) const;
   [[nodiscard]] bool is_worth_rewriting(raft::GroupId group, std::size_t bytes) const;  // see Wal
 
@@ -114,6 +115,7 @@ class LogWriter {
   void fail_all();
   void mark_when_idle();
   [[nodiscard]] std::uint64_t room() const;  // free bytes in the current segment
+  [[nodiscard]] bool has_free(std::uint64_t bytes) const;
 
   node::Loop& loop_;
   const Options options_;

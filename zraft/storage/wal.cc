@@ -28,6 +28,9 @@ class LogOfGroup final : public node::GroupLog {
                     .done = std::move(done)});
   }
   [[nodiscard]] bool has_room(std::size_t bytes) const override { return writer_.has_room(bytes); }
+  [[nodiscard]] bool has_room_in_reserve(std::size_t bytes) const override {
+    return writer_.has_room_in_reserve(bytes);
+  }
   [[nodiscard]] bool has_room_to_grow(std::size_t bytes) const override { return writer_.has_room_to_grow(bytes); }
   // A reader passes whole segments.
   [[nodiscard]] bool is_cheaper_than(std::uint64_t state_bytes) const override {

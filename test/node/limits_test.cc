@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// No limit of a node blocks what frees it, and nothing is retried for nobody.
+#include <gtest/gtest.h>
+
+#include "test/node/bench.h"
+
+namespace zraft::node::test {
+namespace {
+
+class NodeLimits : public NodeBench {
+ protected:
+  // The log has ten entries, and a limit of about three. No snapshot is due.
+  void restart_with_full_log() {
+    options.core.uncommitted_bytes_max = 50;
+    options.core.log_bytes_max = 100;
+    make({.log = std::vector<std::uint64_t>(10, 1), .hard_state = {.term = {1}}});
+  }
+  static raft::Record noop(std::uint64_t term, std::uint64_t index) {
+    return raft::Record::make(raft::bench_group, at(term, index), raft::EntryType::noop, {}, "");
+  }
+  [[nodiscard]] std::uint64_t last() const { return node->core().log().last().index.value; }
+};
+
+TEST_F(NodeLimits, AFullLeaderWritesASnapshotAlthoughNoneIsDue) {
+  restart_with_full_log();
+  lead();
+  propose("a");
+  loop.run();
+  EXPECT_EQ(answer_to("a").error.code, Code::busy);
+  propose("b");
+  loop.run();
+  acknowledge(2);
+  EXPECT_EQ(answer_to("b").error.code, Code::ok);
+}
+
+TEST_F(NodeLimits, AFullFollowerWritesASnapshotAlthoughNoneIsDue) {
+  restart_with_full_log();
+  bring(2, 2, raft::Append{at(1, 10), {11}, {noop(2, 11)}});
+  for (int attempt = 0; attempt < 2; ++attempt) bring(2, 2, raft::Append{at(2, 11), {11}, {entry(2, 12)}});
+  EXPECT_EQ(last(), 12U);
+}
+
+TEST_F(NodeLimits, AFullLogCausesNoSnapshotIfTheRulesAskForNone) {
+  options.snapshots.entries = options.snapshots.bytes = 0;
+  restart_with_full_log();
+  lead();
+  propose("a");
+  loop.run();
+  EXPECT_EQ(machine.snapshots_asked, 0);
+}
+
+TEST_F(NodeLimits, AFullDiskGivesItsReserveToTheEntriesThatANewLeaderMustCommit) {
+  make({.hard_state = {.term = {1}}});
+  log.room = 0;
+  const raft::Append append{at(1, 1), {}, {entry(1, 2), noop(2, 3), entry(2, 4)}};
+  bring(2, 2, append);
+  EXPECT_EQ(last(), 1U) << "the rest of the reserve is for votes";
+  log.reserve = 1'000;
+  bring(2, 2, append);
+  EXPECT_EQ(last(), 3U);
+}
+
+TEST_F(NodeLimits, AFullDiskTakesALeadersFirstEntryFromAMessageWithCommands) {
+  make({.hard_state = {.term = {1}}});
+  log.room = 0;
+  bring(2, 2, raft::Append{at(1, 1), {}, {noop(2, 2), entry(2, 3)}});
+  EXPECT_EQ(last(), 2U);
+}
+
+}  // namespace
+}  // namespace zraft::node::test
