@@ -68,5 +68,20 @@ TEST_F(NodeLimits, AFullDiskTakesALeadersFirstEntryFromAMessageWithCommands) {
   EXPECT_EQ(last(), 2U);
 }
 
+TEST_F(NodeLimits, WaitingRequestsKeepOutNoChangeOfMembersAndNoTransfer) {
+  options.requests_max = 1;
+  make();
+  lead();
+  query("a");
+  const Instant deadline = loop.now() + Duration::seconds(1);
+  node->reconfigure({1}, raft::with_learner(false), deadline, [](const Reply&) {});
+  loop.run();
+  EXPECT_EQ(node->core().membership().members.size(), 4U);
+  acknowledge(2);
+  node->transfer(raft::NodeId{2}, deadline, [](const Reply&) {});
+  loop.run();
+  EXPECT_FALSE(sent<raft::TimeoutNow>().empty());
+}
+
 }  // namespace
 }  // namespace zraft::node::test

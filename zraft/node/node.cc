@@ -201,12 +201,12 @@ const Node::Seen* Node::seen_within(Duration staleness_max, Instant now) const {
 }
 
 void Node::reconfigure(raft::Reconfigure change, Instant deadline, Done done) {
-  change.id = ask({.done = std::move(done), .deadline = deadline, .query = {}, .term = {}});
+  change.id = ask({.done = std::move(done), .deadline = deadline, .bypasses_requests_max = true});
   if (change.id.value != 0) inputs_.emplace_back(std::move(change));
 }
 
 void Node::transfer(std::optional<raft::NodeId> target, Instant deadline, Done done) {
-  const raft::RequestId id = ask({.done = std::move(done), .deadline = deadline, .query = {}, .term = {}});
+  const raft::RequestId id = ask({.done = std::move(done), .deadline = deadline, .bypasses_requests_max = true});
   if (id.value != 0) inputs_.emplace_back(raft::Transfer{id, target});
 }
 
@@ -215,7 +215,7 @@ bool Node::admits(Request& request) {
   std::optional<Reply> refused;
   if (stopped_) {
     refused = refusal(Code::stopped, stopped_->text);
-  } else if (std::max(requests_.size(), runner_.queries().size()) >= requests_max_) {
+  } else if (std::max(requests_.size(), runner_.queries().size()) >= requests_max_ && !request.bypasses_requests_max) {
     refused = refusal(Code::busy, "too many requests are in progress (requests_max): try again later");
   }
   if (!refused) return true;

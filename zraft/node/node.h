@@ -240,6 +240,8 @@ class Node final : private MachineRunner::Owner {
     std::vector<Settled> settled = {};  // those that were applied so far
     std::size_t told = 0;               // in early replies
     std::shared_ptr<void> context = nullptr;
+    // A transfer or a change of members may be what ends the other requests. The core limits how many of them wait.
+    bool bypasses_requests_max = false;
   };
   using Requests = std::map<Place, Request>;
   // The last read that other members have confirmed: `index` covers everything that was committed at `since`.
