@@ -360,9 +360,10 @@ void PeerSnapshots::on_damaged(raft::Position position, const Error& why) {
   if (is_newest || has_parts) want_one();  // later snapshots may share the damaged file
 }
 
-// Requests a new snapshot. Once is enough, because failed attempts are repeated.
+// Requests a new snapshot. Once is enough, because failed attempts are repeated. For a machine that can sync, they are
+// repeated only while somebody asks.
 void PeerSnapshots::want_one() {
-  if (lost_ && !std::exchange(is_wanted_, true)) lost_();
+  if (lost_ && (!std::exchange(is_wanted_, true) || can_sync_)) lost_();
 }
 
 void PeerSnapshots::remove(raft::Position position) {
