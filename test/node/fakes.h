@@ -131,6 +131,7 @@ class FakeMachine final : public Machine {
     return {};
   }
   [[nodiscard]] bool may_block() const override { return blocks; }
+  [[nodiscard]] bool can_sync() const override { return syncs; }
   [[nodiscard]] Sessions sessions(ClusterTime now) const override {
     look_where();
     return {.overdue = {{{count + 1u}, now}}, .next = {}, .open = 1};
@@ -142,6 +143,7 @@ class FakeMachine final : public Machine {
   std::vector<ClusterTime> times;
   unsigned count = 0;
   bool blocks = false;
+  bool syncs = false;
   bool has_snapshots = true;
   bool throws_in_snapshot = false;
   bool throws_in_task = false;

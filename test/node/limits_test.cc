@@ -83,5 +83,23 @@ TEST_F(NodeLimits, WaitingRequestsKeepOutNoChangeOfMembersAndNoTransfer) {
   EXPECT_FALSE(sent<raft::TimeoutNow>().empty());
 }
 
+TEST_F(NodeLimits, ASnapshotForAnotherMemberIsRetriedOnlyWhileThatOneAsks) {
+  machine.syncs = true;
+  machine.refuses_in_task = Error{Code::no_space, "the disk is full"};
+  make({.voters = 1});
+  for (int second = 0; second < 20; ++second) {
+    node->replace_snapshot();
+    loop.advance(Duration::seconds(1));
+  }
+  EXPECT_EQ(machine.snapshots_asked, 5) << "the pauses grow";
+  EXPECT_TRUE(node->saver().unreplaced());
+  loop.advance(Duration::seconds(300));
+  EXPECT_EQ(machine.snapshots_asked, 5);
+  EXPECT_FALSE(node->saver().unreplaced());
+  node->replace_snapshot();
+  loop.run();
+  EXPECT_EQ(machine.snapshots_asked, 6);
+}
+
 }  // namespace
 }  // namespace zraft::node::test

@@ -14,6 +14,7 @@ constexpr std::uint64_t long_log = small_snapshot;
 constexpr std::uint64_t small_waste = std::uint64_t{4} << 20;  // on the disk
 constexpr std::uint64_t unpaced_percent = 15;
 constexpr Duration paced_time_max = Duration::seconds(4);
+constexpr Duration asker_gone_after = Duration::seconds(10);  // a member that needs a snapshot asks more often
 constexpr Duration pause_for_snapshot_max = Duration::milliseconds(250);
 
 }  // namespace
@@ -48,8 +49,8 @@ void SnapshotSaver::shorten_log() {
 }
 
 void SnapshotSaver::replace() {
-  is_lost_ = true;
-  want_one();
+  replace_asked_ = machine_.loop().now();
+  if (!std::exchange(is_lost_, true) || !can_sync_) want_one();
 }
 
 void SnapshotSaver::want_one() {
@@ -253,6 +254,10 @@ void SnapshotSaver::retry(const Error& why) {
   if (is_lost_) unreplaced_ = why;
   retry_timer_ = machine_.loop().wake_at(machine_.loop().now() + again, [this] {
     retry_timer_ = {};
+    if (can_sync_ && replace_asked_ + asker_gone_after <= machine_.loop().now()) {
+      is_lost_ = false;
+      unreplaced_.reset();
+    }
     machine_.pump();
   });
   owner_.on_snapshot_failed(why, again);

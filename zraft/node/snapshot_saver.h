@@ -53,7 +53,7 @@ class SnapshotSaver {
   // The log is full, so no further entry can make a snapshot due. Writes one, unless the rules ask for none at all.
   void on_log_full();
   // Writes a new snapshot because the newest one was lost, even if nothing was applied since. Retries until it
-  // succeeds.
+  // succeeds. A machine that can sync needs it only for others, so there the retries end when the calls end.
   void replace();
 
   // After the last batch of entries. Zeros, unless the machine has a LargeState.
@@ -126,6 +126,7 @@ class SnapshotSaver {
   bool tidies_ = false;          // see save_now()
   bool is_sync_wanted_ = false;  // sync as soon as possible, although a failed snapshot waits for its retry
   bool is_lost_ = false;         // the newest snapshot is lost: write another one, even at the same index
+  Instant replace_asked_;        // the last call of replace()
   std::optional<Error> unreplaced_;
   std::optional<Error> no_snapshots_;  // set if the machine has no snapshots: its error
   std::vector<Saved> waiting_;         // for the next snapshot
