@@ -359,6 +359,7 @@ class Core {
 
   // replacement.cc
   [[nodiscard]] bool drops_only_lost(const Reconfigure& input) const;
+  [[nodiscard]] bool may_have_third_voter() const;
   [[nodiscard]] bool is_survivor_of(NodeId lost) const;
   void replace_without_leader(const Reconfigure& input);
   void append_as_founder(const Membership& wanted);
@@ -413,7 +414,8 @@ Value Core::quorum_of(const Leader& role, Value own, ValueOf value_of) const {
   const auto value = [&](NodeId id) {
     if (id == config_.self) return own;
     const Progress* progress = role.progresses.find(id);
-    return progress == nullptr ? Value{} : std::invoke(value_of, *progress);
+    const bool counts = progress != nullptr && !(is_fenced(*progress) && may_have_third_voter());
+    return counts ? std::invoke(value_of, *progress) : Value{};
   };
   const auto is_incomplete = [&](NodeId id) {
     const Progress* progress = role.progresses.find(id);

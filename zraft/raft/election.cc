@@ -246,6 +246,7 @@ void Core::count_vote(Candidate& role, NodeId voter, Vote vote) {
     return [&ids](NodeId id) { return std::ranges::find(ids, id) != ids.end(); };
   };
   if (in(role.granted)(voter) || in(role.refused)(voter) || in(role.incomplete)(voter)) return;
+  if (may_have_third_voter()) vote.is_incomplete = false;
   (vote.granted ? role.granted : vote.is_incomplete ? role.incomplete : role.refused).push_back(voter);
   const auto does_not_object = [&](NodeId id) { return in(role.granted)(id) || in(role.incomplete)(id); };
   if (is_quorum(membership(), does_not_object, in(role.incomplete))) {

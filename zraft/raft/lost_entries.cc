@@ -18,7 +18,8 @@
 // No step depends on a clock, or on the order of messages.
 //
 // With two voters there is no quorum of the others, and none is needed: the other voter is in every majority, so it has
-// every committed entry and knows every elected leader. There, the member counts as usual (quorum.h).
+// every committed entry and knows every elected leader. There, the member counts as usual (quorum.h), unless a
+// third voter has only just been removed (Core::may_have_third_voter).
 #include <algorithm>
 
 #include "zraft/raft/core.h"

@@ -10,9 +10,13 @@
 //    it. It leads the next term without an election, and then does the same.
 // 3. The founder of a group, before the first election. Nobody else has a log yet.
 //
+// Two limits remain, because a member cannot tell a lost disk from one that it does not hear:
+// - Two voters split if each is told that the other is lost, and the second one has heard a leader since its start.
+// - The first membership of a founder stays in its log. A member that gets the log only up to there may be elected
+//   under it, with the vote of a replaced member whose disk has returned.
+//
 // This file also recognises the opposite case: an old copy of a member that was the only voter.
 #include "zraft/raft/core.h"
-#include "zraft/raft/quorum.h"
 
 namespace zraft::raft {
 
@@ -24,22 +28,26 @@ bool Core::drops_only_lost(const Reconfigure& input) const {
          input.wanted.find(input.lost) == nullptr && input.wanted.voters == others;
 }
 
+// True while a single step from three voters to two may be uncommitted. The other two may then go on under the
+// membership before it. So this member is not in every majority, as the rules for two voters require.
+bool Core::may_have_third_voter() const {
+  if (log_.membership_index() <= commit_ || membership().is_joint() || membership().voters.size() != 2) return false;
+  return log_.membership_at(log_.membership_index() - 1).membership.voters.size() > 2;
+}
+
 // A member that has restarted may be the one whose disk was missing. The other voter may then have gone on alone, so
 // only a member that has had a leader since its start can be sure that it is the survivor.
 bool Core::is_survivor_of(NodeId lost) const {
-  const auto is_other = [this](NodeId id) { return id != config_.self; };
   const Membership& now = membership();
   if (now.voters.size() != 2 || !now.is_voter(config_.self) || !now.is_voter(lost)) return false;
-  if (!has_had_leader_ || is_removed_ || hard_.is_incomplete || is_protecting_leader()) return false;
-  // Until the newest membership is committed, other members may still use the one before it.
-  return log_.membership_index() <= commit_ ||
-         !is_quorum(log_.membership_at(log_.membership_index() - 1).membership, is_other);
+  return has_had_leader_ && !told_removed_by_ && !is_protecting_leader() && !may_have_third_voter();
 }
 
 void Core::replace_without_leader(const Reconfigure& input) {
   const auto refuse = [&](Code code) { out_.answers.emplace_back(Refused{input.id, code, leader()}); };
   const bool is_founder = input.founded_in == hard_.term && input.founded_in != Term{} && !hard_.vote && !leader();
-  if (membership().is_joint() || (!is_founder && !is_survivor_of(input.lost))) return refuse(Code::not_leader);
+  const bool may_decide = !is_removed_ && !hard_.is_incomplete && !membership().is_joint();
+  if (!may_decide || (!is_founder && !is_survivor_of(input.lost))) return refuse(Code::not_leader);
   if (input.expected != log_.membership_index()) return refuse(Code::peers_changed);
   Membership wanted = input.wanted;
   wanted.removed = membership().removed;
@@ -78,9 +86,10 @@ bool Core::is_old_copy(const Message& message) const {
   if (is_of_leader(message)) {
     return hard_.term < message.term || (hard_.term == message.term && (is_leader() || is_removed_));
   }
-  // An unknown voter was added and promoted after this log. The first of these changes must have been committed.
+  // An unknown voter was added and promoted after this log. The first of these changes must have been committed. But
+  // beside a learner, one change can add a voter, and this member may have sent it and crashed before its own write.
   const auto* const request = std::get_if<RequestPreVote>(&message.body);
-  if (request == nullptr || request->proposed == Term{} || membership().find(message.from) != nullptr) return false;
+  if (request == nullptr || request->proposed == Term{} || membership().members.size() > 1) return false;
   const Index newest = std::max(log_.membership_index(), log_.base().last.index);
   return log_.membership_index() < request->membership && *log_.term_at(newest) <= request->last.term;
 }

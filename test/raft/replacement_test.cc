@@ -1,0 +1,266 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A new member takes the place of one whose disk is lost (zraft/raft/replacement.cc).
+#include <gtest/gtest.h>
+
+#include "test/raft/one_core.h"
+
+namespace zraft::raft {
+namespace {
+
+// The learner 9 gets the address of the lost member.
+Membership replacing(Membership membership, std::uint64_t lost) {
+  membership.members.push_back({{9}, membership.find({lost})->peer});
+  std::erase_if(membership.members, [lost](const Member& member) { return member.id.value == lost; });
+  std::erase(membership.voters, NodeId{lost});
+  membership.promoting = {{9}};
+  return membership;
+}
+
+Reconfigure replacement(const OneCore& bench, std::uint64_t lost) {
+  return {{1}, bench->log().membership_index(), replacing(bench->membership(), lost), {lost}};
+}
+
+// ok: the change is not refused.
+Code try_change(OneCore& bench, const Reconfigure& change) {
+  bench.give(change);
+  const std::vector<Refused> refused = bench.answered<Refused>();
+  return refused.empty() ? Code::ok : refused.front().code;
+}
+
+Code replace(OneCore& bench, std::uint64_t lost) { return try_change(bench, replacement(bench, lost)); }
+
+// --- the leader ---
+
+// It leads three voters, and has not heard member 3 for an election timeout.
+OneCore leader_without_3() {
+  OneCore bench = leading();
+  bench.pass(ms(300));
+  bench.receive(2, 2, HeartbeatReply{});
+  return bench;
+}
+
+TEST(ReplacingLeader, RemovesTheLostVoterInOneStep) {
+  OneCore bench = leader_without_3();
+  ASSERT_EQ(replace(bench, 3), Code::ok);
+  EXPECT_EQ(bench->membership(), with_removed(replacing(voters_up_to(3), 3), {{3}}));
+  bench.receive(3, 2, Appended{last(bench)});
+  EXPECT_TRUE(bench.answered<Completed>().empty()) << "the old disk counts no more";
+  bench.receive(2, 2, Appended{last(bench)});
+  EXPECT_EQ(bench.answered<Completed>().size(), 1U);
+}
+
+TEST(ReplacingLeader, RefusesWhileTheLostMemberAnswersOrTheOthersDoNot) {
+  OneCore bench = leading();
+  EXPECT_EQ(replace(bench, 3), Code::not_stable);
+  bench.pass(ms(300));
+  EXPECT_EQ(replace(bench, 3), Code::not_stable);
+}
+
+TEST(ReplacingLeader, RefusesAnyOtherChangeOfTheVoters) {
+  OneCore bench = leader_without_3();
+  const Reconfigure good = replacement(bench, 3);
+  std::vector<Reconfigure> bad(4, good);
+  bad[0].wanted.voters = {{1}};
+  bad[1].wanted.voters.push_back({9});
+  bad[1].wanted.promoting.clear();
+  bad[2].wanted = voters_up_to(3);
+  bad[3].lost = {7};
+  bad.push_back(replacement(bench, 1));
+  for (const Reconfigure& change : bad) EXPECT_EQ(try_change(bench, change), Code::bad_request);
+}
+
+TEST(ReplacingLeader, ReplacesOneMemberAtATime) {
+  OneCore bench = leader_without_3();
+  ASSERT_EQ(replace(bench, 3), Code::ok);
+  EXPECT_EQ(try_change(bench, {{2}, last(bench), voters_up_to(1), {2}}), Code::process_prev_change);
+}
+
+// Members 2 and 3 may have gone on under the old membership, and 2 may have lost what they have committed.
+TEST(ReplacingLeader, CountsNoIncompleteVoterUntilTheRemovalIsCommitted) {
+  OneCore bench = leader_without_3();
+  ASSERT_EQ(replace(bench, 3), Code::ok);
+  bench.receive(2, 2, LostEntries{.attempt = 7, .last = at(2, 2)});
+  bench.receive(2, 2, Appended{last(bench)});
+  EXPECT_EQ(bench->commit(), Index{2});
+}
+
+TEST(ReplacingLeader, IsNotElectedByAnIncompleteVoterUntilTheRemovalIsCommitted) {
+  OneCore bench = leader_without_3();
+  ASSERT_EQ(replace(bench, 3), Code::ok);
+  bench.receive(2, 3, StaleTerm{});
+  bench.stand();
+  bench.receive(2, 3, PreVote{.proposed = {4}, .granted = false, .is_incomplete = true});
+  EXPECT_TRUE(bench.is_follower());
+}
+
+// --- the survivor ---
+
+// It has followed member 2, which has been silent for an election timeout.
+OneCore survivor(OneCore::Setup setup = {.membership = voters_up_to(2)}) {
+  OneCore bench(std::move(setup));
+  bench.append(2, 2, at(1, 1), {entry(2, 2)}, 2);
+  bench.pass(ms(300));
+  return bench;
+}
+
+TEST(Survivor, LeadsTheNextTermAndCommitsAloneWhenItsWriteIsDurable) {
+  OneCore bench = survivor();
+  bench.auto_write(false);
+  bench.forget();
+  ASSERT_EQ(replace(bench, 2), Code::ok);
+  EXPECT_TRUE(bench.everything_sent().empty());
+  EXPECT_EQ(bench->commit(), Index{2});
+  bench.auto_write(true);
+  EXPECT_EQ(bench->hard_state(), (HardState{.term = {3}, .vote = NodeId{1}}));
+  EXPECT_EQ(bench->commit(), Index{4});
+  EXPECT_EQ(bench.answered<Completed>().size(), 1U);
+}
+
+TEST(Survivor, MayNotKnowOfAnyCommit) {
+  OneCore bench({.membership = voters_up_to(2)});
+  bench.receive(2, 2, Heartbeat{});
+  bench.pass(ms(300));
+  EXPECT_EQ(replace(bench, 2), Code::ok);
+}
+
+TEST(Survivor, RefusesWhileItHearsTheLeader) {
+  OneCore bench = survivor();
+  bench.receive(2, 2, Heartbeat{});
+  EXPECT_EQ(replace(bench, 2), Code::not_leader);
+}
+
+TEST(Survivor, RefusesIfItHasHadNoLeaderSinceItsStart) {
+  OneCore bench({.membership = voters_up_to(2), .is_restarted = true});
+  bench.pass(ms(3'000));
+  EXPECT_EQ(replace(bench, 2), Code::not_leader);
+}
+
+TEST(Survivor, RefusesIfItWasToldOfItsOwnRemoval) {
+  OneCore bench = survivor();
+  bench.receive(2, 3, Removed{{4}});
+  EXPECT_EQ(replace(bench, 2), Code::not_leader);
+}
+
+TEST(Survivor, RefusesIfItHasLostEntries) {
+  OneCore bench = survivor({.membership = voters_up_to(2), .hard_state = {.term = {1}, .is_incomplete = true}});
+  EXPECT_EQ(replace(bench, 2), Code::not_leader);
+}
+
+TEST(Survivor, IsOneOfExactlyTwoVoters) {
+  Membership joint = voters_up_to(3);
+  joint.outgoing = std::exchange(joint.voters, {{1}, {2}});
+  Membership as_learner = voters_up_to(3);
+  as_learner.voters = {{2}, {3}};
+  for (const Membership& membership : {voters_up_to(3), joint, as_learner}) {
+    OneCore bench = survivor({.membership = membership});
+    EXPECT_EQ(replace(bench, 2), Code::not_leader);
+  }
+}
+
+TEST(Survivor, RefusesUntilTheRemovalOfAThirdVoterIsCommitted) {
+  for (const std::uint64_t commit : {1, 2}) {
+    OneCore bench;
+    bench.append(2, 2, at(1, 1), {membership_entry(2, 2, voters_up_to(2))}, commit);
+    bench.pass(ms(300));
+    EXPECT_EQ(replace(bench, 2), commit == 2 ? Code::ok : Code::not_leader);
+  }
+}
+
+TEST(Survivor, RefusesAnOutdatedOrAnotherChange) {
+  OneCore bench = survivor();
+  Reconfigure change = replacement(bench, 2);
+  change.expected = {};
+  EXPECT_EQ(try_change(bench, change), Code::peers_changed);
+  change = replacement(bench, 2);
+  change.wanted.voters.push_back({9});
+  change.wanted.promoting.clear();
+  EXPECT_EQ(try_change(bench, change), Code::bad_request);
+  EXPECT_EQ(replace(bench, 1), Code::bad_request);
+  EXPECT_EQ(bench->term(), Term{2});
+}
+
+// --- the founder ---
+
+Reconfigure founders_change(const OneCore& bench) {
+  Reconfigure change = replacement(bench, 3);
+  change.wanted.voters.push_back({9});
+  change.wanted.promoting.clear();
+  change.founded_in = {1};
+  return change;
+}
+
+TEST(Founder, ChangesItsVotersBeforeTheFirstElection) {
+  OneCore bench({.hard_state = {.term = {1}}});
+  bench.stand();
+  ASSERT_EQ(try_change(bench, founders_change(bench)), Code::ok);
+  EXPECT_EQ(bench.answered<Completed>().size(), 1U);
+  EXPECT_EQ(bench->log().last(), at(1, 2));
+  bench.receive(3, 1, PreVote{{2}, true});
+  EXPECT_TRUE(bench.is_pre_candidate()) << "the old disk counts no more";
+  bench.receive(9, 1, PreVote{{2}, true});
+  bench.receive(9, 2, Vote{true});
+  EXPECT_TRUE(bench->is_leader());
+}
+
+TEST(Founder, RefusesIfThereMayHaveBeenAnElection) {
+  for (const HardState& state : {HardState{.term = {2}}, HardState{.term = {1}, .vote = NodeId{1}},
+                                 HardState{.term = {1}, .is_incomplete = true}}) {
+    OneCore bench({.hard_state = state});
+    EXPECT_EQ(try_change(bench, founders_change(bench)), Code::not_leader);
+  }
+}
+
+TEST(Founder, StaysAVoter) {
+  OneCore bench({.hard_state = {.term = {1}}});
+  Reconfigure change = founders_change(bench);
+  std::erase(change.wanted.voters, NodeId{1});
+  EXPECT_EQ(try_change(bench, change), Code::bad_request);
+}
+
+// --- an old copy of the only voter ---
+
+TEST(OldCopy, StopsWhenItHearsAnotherLeaderOfItsTermOrALaterOne) {
+  for (const std::uint64_t term : {1, 2, 3}) {
+    OneCore bench = leading({.membership = voters_up_to(1)});
+    bench.receive(2, term, Heartbeat{});
+    EXPECT_EQ(bench->is_removed(), term >= 2);
+    EXPECT_EQ(bench->is_leader(), term < 2);
+    EXPECT_EQ(bench->term(), Term{2});
+  }
+}
+
+TEST(OldCopy, StopsWhenAVoterOfALaterMembershipCampaigns) {
+  OneCore bench = leading({.membership = voters_up_to(1)});
+  bench.receive(2, 2, RequestPreVote{.proposed = {}, .last = at(2, 7), .membership = {7}});
+  EXPECT_FALSE(bench->is_removed()) << "a learner may have an entry that its leader has not written";
+  bench.receive(2, 2, RequestPreVote{.proposed = {3}, .last = at(2, 7), .membership = {7}});
+  EXPECT_TRUE(bench->is_removed());
+}
+
+TEST(OldCopy, IsNotTheSurvivorThatMeetsTheLostDisk) {
+  OneCore bench = survivor();
+  ASSERT_EQ(try_change(bench, {{1}, {1}, voters_up_to(1), {2}}), Code::ok);
+  bench.receive(2, 2, Heartbeat{});
+  bench.receive(2, 2, RequestPreVote{.proposed = {3}, .last = at(2, 9), .membership = {9}});
+  EXPECT_TRUE(bench->is_leader());
+}
+
+// It has sent a joint membership with the voters 1 to 3, and has crashed before its own write.
+TEST(OldCopy, IsNotALeaderThatHasLostAnUncommittedChange) {
+  Membership membership = voters_up_to(2);
+  membership.voters = {{1}};
+  OneCore bench({.membership = membership, .log = {1, 2}, .hard_state = {.term = {2}}, .is_restarted = true});
+  bench.receive(3, 2, RequestPreVote{.proposed = {3}, .last = at(2, 3), .membership = {3}});
+  EXPECT_FALSE(bench->is_removed());
+}
+
+TEST(OldCopy, IsNotAFollowerWhoseLeaderRemovesItself) {
+  OneCore bench({.membership = voters_up_to(2)});
+  bench.append(2, 2, at(1, 1), {membership_entry(2, 2, voters_up_to(1))});
+  bench.receive(2, 2, Heartbeat{});
+  EXPECT_FALSE(bench->is_removed());
+}
+
+}  // namespace
+}  // namespace zraft::raft
