@@ -41,6 +41,13 @@ TEST_F(NodeLimits, AFullFollowerWritesASnapshotAlthoughNoneIsDue) {
   EXPECT_EQ(last(), 12U);
 }
 
+TEST_F(NodeLimits, AFullFollowerMakesRoomSoThatItCanTakeOver) {
+  restart_with_full_log();
+  bring(2, 2, raft::Append{at(1, 10), {11}, {noop(2, 11)}});
+  for (int count = 0; count < 2; ++count) bring(2, 2, raft::Heartbeat{});
+  EXPECT_FALSE(sent<raft::HeartbeatReply>().back().is_full);
+}
+
 TEST_F(NodeLimits, AFullLogCausesNoSnapshotIfTheRulesAskForNone) {
   options.snapshots.entries = options.snapshots.bytes = 0;
   restart_with_full_log();

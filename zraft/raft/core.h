@@ -311,6 +311,7 @@ class Core {
   // log_limits.cc
   [[nodiscard]] bool shrink_log_to(std::size_t bytes_max);
   [[nodiscard]] bool has_room() const;
+  void make_room_to_lead();
   [[nodiscard]] Code may_append(Leader& role, std::size_t payload_size, std::size_t taken);
   [[nodiscard]] std::span<const Record> acceptable_entries(const Append& append);
 

@@ -25,7 +25,12 @@ bool Core::shrink_log_to(std::size_t bytes_max) {
   return false;
 }
 
-bool Core::has_room() const { return log_.bytes() <= config_.log_bytes_max - (config_.log_bytes_max / 16); }
+static std::size_t nearly_full(const Config& config) { return config.log_bytes_max - (config.log_bytes_max / 16); }
+
+bool Core::has_room() const { return log_.bytes() <= nearly_full(config_); }
+
+// No leader hands over to a member without room. A leader that is stuck sends no entries that would make it ask.
+void Core::make_room_to_lead() { static_cast<void>(shrink_log_to(nearly_full(config_))); }
 
 // `taken`: the size of the entries that are about to be appended before this one.
 Code Core::may_append(Leader& role, std::size_t payload_size, std::size_t taken) {

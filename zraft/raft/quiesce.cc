@@ -119,6 +119,7 @@ void Core::take_agreement(Leader& role, NodeId member, Instant sent) {
 // --- the follower ---
 
 bool Core::agrees_to_quiesce(const Follower& role, const Heartbeat& body) const {
+  if (out_.needs_snapshot) return false;  // the leader must still learn that this member has room again
   const Index last = log_.last().index;
   return body.may_quiesce && !is_removed_ && !hard_.is_incomplete && body.commit == last && commit_ == last &&
          applied_ == last && promises_.durable() == last && role.reads.empty() && role.asked.empty();

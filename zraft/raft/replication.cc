@@ -411,6 +411,7 @@ void Core::on(Follower& role, const Message& message, const Heartbeat& body) {
   } else {
     notice_loss(role, body);
   }
+  make_room_to_lead();
   if (!may_confirm(role)) return;
   HeartbeatReply reply = reply_to(body);
   reply.quiesces = agrees_to_quiesce(role, body);
