@@ -74,8 +74,8 @@ TEST(FullLeader, TakesACommandAboveItsLimitsWhenItsLogIsEmpty) {
   OneCore bench = leading({.config = {.command_bytes_max = 500, .uncommitted_bytes_max = 500, .log_bytes_max = 500}});
   save_snapshot(bench);
   bench.give(Propose{{1}, Bytes(500, 'x')});
-  bench.give(Propose{{2}, "x"});
   EXPECT_EQ(bench.answered<Accepted>().size(), 1U);
+  bench.give(Propose{{2}, "x"});
   EXPECT_EQ(bench.answered<Refused>().size(), 1U);
 }
 
