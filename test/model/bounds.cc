@@ -31,10 +31,14 @@ raft::Membership membership_from(std::string_view text, const Bounds& bounds) {
 bool set(Bounds& bounds, const std::string& name, const std::string& value) {
   const std::map<std::string_view, std::uint64_t*> numbers = {
       {"terms", &bounds.terms}, {"length", &bounds.length}, {"attempts", &bounds.attempts},
-      {"depth", &bounds.depth}, {"states", &bounds.states}, {"heals_every", &bounds.heals_every}};
+      {"depth", &bounds.depth}, {"states", &bounds.states}, {"heals_every", &bounds.heals_every},
+      {"walks", &bounds.walks}};
   const std::map<std::string_view, std::array<std::int64_t, members_max>*> lists = {
-      {"timeouts", &bounds.timeouts}, {"speeds", &bounds.speeds}, {"priorities", &bounds.priorities}};
-  std::map<std::string_view, bool*> flags = {{"leaps", &bounds.leaps}};
+      {"timeouts", &bounds.timeouts},
+      {"speeds", &bounds.speeds},
+      {"priorities", &bounds.priorities},
+      {"message_bytes", &bounds.message_bytes}};
+  std::map<std::string_view, bool*> flags = {{"leaps", &bounds.leaps}, {"founder", &bounds.has_founder}};
   for (const auto& [word, field] : switches) flags.emplace(word, &(bounds.*field));
   const std::map<std::string_view, Clocks> clocks = {
       {"lapsed", Clocks::lapsed}, {"own", Clocks::own}, {"common", Clocks::common}};
@@ -60,7 +64,8 @@ bool set(Bounds& bounds, const std::string& name, const std::string& value) {
 }  // namespace
 
 bool Bounds::needs_pace() const {
-  return allows(Kind::change) || allows(Kind::transfer) || !first.promoting.empty() || needs_long_times();
+  return allows(Kind::change) || allows(Kind::transfer) || allows(Kind::replace) || !first.promoting.empty() ||
+         needs_long_times();
 }
 
 bool Bounds::needs_long_times() const {
@@ -71,6 +76,8 @@ std::size_t Bounds::forms_of(Kind kind) const {
   if (kind == Kind::propose_in_term) return 3;
   if (kind == Kind::change) return changes.size();
   if (kind == Kind::transfer) return members + 1U;
+  if (kind == Kind::replace) return members;
+  if (kind == Kind::snapshot && has_early_snapshots) return length;
   return kind == Kind::wipe || kind == Kind::read_old ? 2 : 1;
 }
 
@@ -78,6 +85,7 @@ std::vector<std::string> split(std::string_view text, char at) {
   std::vector<std::string> parts;
   for (std::size_t begin = 0, end = 0; begin < text.size(); begin = end + 1) {
     end = std::min(text.find(at, begin), text.size());
+    while (text.substr(end).starts_with(", ")) end = std::min(text.find(at, end + 1), text.size());
     if (end > begin) parts.emplace_back(text.substr(begin, end - begin));
   }
   return parts;
@@ -106,6 +114,9 @@ Result<Bounds> parse_bounds(std::string_view text) {
     bounds.members = std::max(bounds.members, static_cast<std::uint8_t>(membership.members.back().id.value));
     bounds.changes.push_back(std::move(membership));
   }
+  bounds.members += bounds.budget[static_cast<std::size_t>(Kind::replace)];
+  if (bounds.members > members_max) return fail(Code::bad_request, "too many members: each `replace` needs a new one");
+  if (bounds.walks > 0 && bounds.depth == UINT64_MAX) return fail(Code::bad_request, "walks need a depth");
   bounds.first = bounds.changes.front();
   bounds.changes.erase(bounds.changes.begin());
   bounds.heals_every = std::max<std::uint64_t>(bounds.heals_every, 1);

@@ -19,10 +19,11 @@ using Names = std::set<std::string, std::less<>>;
 
 constexpr auto kinds_of_member = std::to_array<std::string_view>({
     "one_voter", "two_voters", "five_voters", "learner", "future_voter",
-    "preferred",   // member 2 has a higher priority
-    "reluctant",   // the last voter has the priority 0
-    "hasty",       // member 2 has a quarter of the others' election timeout
-    "fast_clock",  // member 2's
+    "preferred",       // member 2 has a higher priority
+    "reluctant",       // the last voter has the priority 0
+    "hasty",           // member 2 has a quarter of the others' election timeout
+    "fast_clock",      // member 2's
+    "small_messages",  // member 2 sends each entry alone
     "own_clocks",
     "dead",     // the last voter
     "lagging",  // member 2 lacks an entry
@@ -31,12 +32,28 @@ constexpr auto kinds_of_member = std::to_array<std::string_view>({
 
 // Adds what each feature needs to have any effect.
 Names with_needs(const std::vector<std::string>& wanted) {
-  static const std::multimap<std::string_view, std::string_view> needs = {
-      {"free_log", "retained"},    {"retained", "snapshot"}, {"drop_old", "old_log"}, {"old_log", "snapshot"},
-      {"old_log", "lagging"},      {"unnoticed", "restore"}, {"wake", "quiescence"},  {"leases", "pass"},
-      {"quiescence", "pass"},      {"heartbeats", "pass"},   {"fast_clock", "pass"},  {"singly", "propose_two"},
-      {"narrow", "singly"},        {"hang", "propose"},      {"long_query", "hang"},  {"machines_on_disk", "crash"},
-      {"announcements", "propose"}};
+  static const std::multimap<std::string_view, std::string_view> needs = {{"free_log", "retained"},
+                                                                          {"retained", "snapshot"},
+                                                                          {"drop_old", "old_log"},
+                                                                          {"old_log", "snapshot"},
+                                                                          {"old_log", "lagging"},
+                                                                          {"unnoticed", "restore"},
+                                                                          {"wake", "quiescence"},
+                                                                          {"leases", "pass"},
+                                                                          {"quiescence", "pass"},
+                                                                          {"heartbeats", "pass"},
+                                                                          {"fast_clock", "pass"},
+                                                                          {"singly", "propose_two"},
+                                                                          {"narrow", "singly"},
+                                                                          {"hang", "propose"},
+                                                                          {"long_query", "hang"},
+                                                                          {"machines_on_disk", "crash"},
+                                                                          {"announcements", "propose"},
+                                                                          {"early_snapshots", "snapshot"},
+                                                                          {"early_snapshots", "propose_two"},
+                                                                          {"small_messages", "propose_two"},
+                                                                          {"replace", "wait"},
+                                                                          {"shrink", "propose"}};
   Names all;
   for (std::vector<std::string> due = wanted; !due.empty();) {
     const std::string name = std::move(due.back());
@@ -61,8 +78,8 @@ class Plan {
   [[nodiscard]] bool is_possible() const {
     const std::size_t sizes = count("one_voter") + count("two_voters") + count("five_voters");
     const bool needs_follower = has("lagging") || has("restore") || has("wipe") || has("lose") || has("preferred");
-    return sizes <= 1 && away_ * 2 < voters_ && members_ <= members_max && !(has("own_clocks") && has("pass")) &&
-           (members_ > 1 || !needs_follower);
+    return sizes <= 1 && away_ * 2 < voters_ && members_ + count("replace") <= members_max &&
+           !(has("own_clocks") && has("pass")) && (members_ > 1 || !needs_follower);
   }
 
   [[nodiscard]] std::string bounds(std::size_t elections) const {
@@ -75,6 +92,7 @@ class Plan {
     for (const auto& [name, field] : switches) text += has(name) ? " " + std::string(name) : "";
     if (has("pass") || has("own_clocks")) text += has("pass") ? " clocks=common" : " clocks=own";
     if (has("change")) text += changes();
+    if (has("small_messages")) text += " message_bytes=4096,1";
     if (has("fast_clock")) text += " speeds=1,2";
     if (has("hasty") || has("shorten")) text += has("hasty") ? " timeouts=4,1,4,4,4" : " timeouts=2,2,2,2,2";
     if (!has("preferred") && !has("reluctant")) return text;
@@ -103,7 +121,7 @@ class Plan {
 
   [[nodiscard]] static std::string budget_of(Kind kind) {
     if (kind == Kind::pass) return "=3";
-    return kind == Kind::change ? "=2" : "=1";
+    return kind == Kind::change || kind == Kind::shrink ? "=2" : "=1";
   }
 
   [[nodiscard]] std::string others() const {
@@ -115,7 +133,8 @@ class Plan {
   [[nodiscard]] std::string changes() const {
     std::string text = " to=" + digits(1, voters_) + others();
     if (members_ > (voters_ > 1 ? 1 + count("reluctant") : 1)) text += " to=" + digits(2, members_);
-    if (members_ < members_max) text += " to=" + digits(1, voters_) + ">" + std::to_string(members_ + 1);
+    if (members_ + count("replace") < members_max)
+      text += " to=" + digits(1, voters_) + ">" + std::to_string(members_ + 1);
     if (voters_ > 1)
       text += " to=" + digits(1, voters_ - 1) + " to=" + digits(1, voters_ - 1) + "+" + digits(voters_, members_);
     return text;

@@ -5,6 +5,8 @@
 
 #include <bit>
 
+#include "test/model/key.h"
+
 namespace zraft::model {
 namespace {
 
@@ -27,7 +29,9 @@ std::string_view note_commit(const Steps& steps, Group& group, Id member) {
   group.commit_term = facts.term;
   const raft::LogWindow::Placed& placed = steps.member(member).core->log().membership_at({commit});
   group.membership = static_cast<std::uint8_t>(placed.index.value);
-  group.voters = set_of(placed.membership.voters);
+  // A single step removes a voter before it is committed.
+  const raft::Membership& in_force = steps.member(member).core->membership();
+  group.voters = set_of(in_force.is_joint() ? placed.membership.voters : in_force.voters);
   return {};
 }
 
@@ -46,15 +50,17 @@ void note_change(const Steps& steps, Group& group, Action action) {
   const Bounds& bounds = steps.bounds();
   const bool may_forget =
       bounds.has_slow_disks || bounds.allows(Kind::lose) || bounds.allows(Kind::restore) || bounds.allows(Kind::wipe);
-  if (action.kind != Kind::change || !may_forget || bounds.leaps) return;
+  if (!changes_members(action.kind) || !may_forget || bounds.leaps) return;
+  const Id form = action.kind == Kind::change ? action.argument + 1 : 8 + lost_in(action.argument);
   const std::uint64_t place = steps.member(group.members[action.member]).core->log().membership_index().value;
-  group.chosen = static_cast<std::uint16_t>(group.chosen << 8U | (action.argument + 1) << 4U | place);
+  group.chosen = static_cast<std::uint16_t>(group.chosen << 8U | form << 4U | place);
 }
 
 std::string_view check_leaders(const Steps& steps, Group& group) {
   for (std::size_t member = 0; member < steps.bounds().members; ++member) {
     const Facts& facts = steps.facts(group.members[member]);
-    if (!facts.is_leader || facts.term > terms_max) continue;
+    // The survivor of two voters leads before its term is durable, but nobody learns of that.
+    if (!facts.is_leader || facts.term > terms_max || facts.stored_term < facts.term) continue;
     std::uint8_t& leader = group.leaders[facts.term];
     if (leader != 0 && leader != member + 1) return "a term has two leaders";
     leader = static_cast<std::uint8_t>(member + 1);
@@ -107,19 +113,50 @@ Group first_group(Steps& steps) {
   return group;
 }
 
+// The known limit of two voters (raft/replacement.cc): one that was replaced and has had a leader since its start is
+// not told that the other one is lost.
+static void add_replacements(const Steps& steps, const Group& group, std::uint8_t member,
+                             std::vector<Action>& actions) {
+  const raft::Core& core = *steps.member(group.members[member]).core;
+  if (has(group.replaced, member) && core.membership().voters.size() == 2 && has_had_leader(core)) return;
+  const Id successor = steps.bounds().members + 1U - group.left[static_cast<std::size_t>(Kind::replace)];
+  for (const raft::Member& lost : core.membership().members) {
+    if (lost.id == core.config().self) continue;
+    actions.push_back({Kind::replace, member, (static_cast<Id>(lost.id.value) * 10) + successor});
+  }
+}
+
+// True if this member and the old directory of a replaced one were the two voters. If it lost data, the two would be a
+// majority of outdated disks, which no Raft survives.
+static bool has_replaced_partner(const Steps& steps, const Group& group, std::size_t member) {
+  for (std::size_t other = 0; other < steps.bounds().members; ++other) {
+    if (other == member || !has(group.replaced, other)) continue;
+    const raft::Membership& its = steps.member(group.members[other]).core->membership();
+    if (its.voters.size() == 2 && its.is_voter({member + 1})) return true;
+  }
+  return false;
+}
+
 static void add_actions(const Steps& steps, const Group& group, std::uint8_t member, std::vector<Action>& actions) {
   const Bounds& bounds = steps.bounds();
   const Facts& facts = steps.facts(group.members[member]);
   const auto add = [&](Kind kind, std::size_t first = 0) {
-    for (std::size_t form = 0; form < bounds.forms_of(kind); ++form) {
+    const std::size_t forms =
+        std::min<std::size_t>(bounds.forms_of(kind), kind == Kind::snapshot ? facts.commit : SIZE_MAX);
+    for (std::size_t form = 0; form < forms; ++form) {
       actions.push_back({kind, member, static_cast<Id>(first + form)});
     }
   };
   for (std::size_t number = 0; number < budgets; ++number) {
     const auto kind = static_cast<Kind>(number);
     if (group.left[number] == 0 || kind == Kind::pass) continue;
+    if (loses_data(kind) && has_replaced_partner(steps, group, member)) continue;
     const bool is_for_leader = needs_leader(kind) || kind == Kind::wait;
-    if (facts.is_leader || !is_for_leader) add(kind, kind == Kind::read ? group.left[number] - 1U : 0);
+    if (kind == Kind::replace) {
+      add_replacements(steps, group, member, actions);
+    } else if (facts.is_leader || !is_for_leader) {
+      add(kind, kind == Kind::read ? group.left[number] - 1U : 0);
+    }
   }
   if (bounds.has_slow_disks) add(Kind::written);
   if (bounds.clocks != Clocks::common) add(Kind::timeout);
@@ -161,6 +198,7 @@ Outcome take(Steps& steps, Group& group, Action action) {
   note_change(steps, group, action);
   if (action.kind == Kind::read) group.reads[action.argument] = group.commit;
   if (action.kind == Kind::restore && bounds.is_loss_unnoticed) group.outdated |= only(action.member);
+  if (action.kind == Kind::replace) group.replaced |= only(lost_in(action.argument) - 1);
   std::uint8_t& began = group.changes[action.member];
   if (action.kind == Kind::change && !was_changing) began = group.membership;
   const bool is_stale = step->changed_to && step->changed_to->value < began;

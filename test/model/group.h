@@ -37,7 +37,8 @@ struct Group {
   std::uint8_t commit = 0;
   std::uint8_t commit_term = 0;                       // of the member that was the first to commit the last entry
   std::uint8_t membership = 0;                        // the index of the last committed one
-  Set voters = 0;                                     // of that membership, without the outgoing ones
+  Set voters = 0;                                     // that had to commit that entry, without the outgoing ones
+  Set replaced = 0;                                   // some member has taken their disks for lost
   Set outdated = 0;                                   // run on an older copy of their disk, and may not know it
   std::array<std::uint8_t, terms_max + 1> leaders{};  // by term, their ids
   std::array<std::uint8_t, reads_max> reads{};        // by number, what was committed when it began

@@ -39,7 +39,8 @@ class Key {
         has_leases_(bounds.has_leases),
         has_quiescence_(bounds.has_quiescence),
         has_old_log_(bounds.has_old_log),
-        has_narrow_window_(bounds.has_narrow_window) {}
+        has_narrow_window_(bounds.has_narrow_window),
+        has_replacements_(bounds.allows(Kind::replace)) {}
 
   void put(const auto&... values) { (add(values), ...); }
   std::string text;
@@ -250,6 +251,8 @@ class Key {
                  is_quiesced, reads_old_log, next_ignored] = core;
     put(config.self, config.election_timeout, hard, log, snapshot, commit, free_to, handed, applied, role, promises,
         told_removed_by, is_removed, is_quiesced, reads_old_log);
+    add(config.log_bytes_max == small_log_bytes);
+    if (has_replacements_) add(has_had_leader);
     add_due(config.promised_until);
     if (!core.is_leader()) add_due(election_due);
     if (applied < handed) add_age(applying_since, 2);
@@ -272,6 +275,7 @@ class Key {
   const bool has_quiescence_;
   const bool has_old_log_;
   const bool has_narrow_window_;
+  const bool has_replacements_;
   Instant now_;
   Duration timeout_;
   Duration heartbeat_interval_;
@@ -290,6 +294,8 @@ std::string key_of(const raft::Message& message, const Bounds& bounds) { return 
 std::string key_of(const raft::SnapshotMeta& snapshot, const Bounds& bounds) { return text_of(snapshot, bounds); }
 
 std::size_t held_promises(const raft::Core& core) { return core.promises_.kept_.size(); }
+
+bool has_had_leader(const raft::Core& core) { return core.has_had_leader_; }
 
 void make_timeouts_shortest(raft::Core& core) {
   std::ranges::fill(core.random_.state_, 0);  // draws only zeros

@@ -27,6 +27,7 @@ struct Member;
 
 // The number of messages that wait for the disk.
 [[nodiscard]] std::size_t held_promises(const raft::Core& core);
+[[nodiscard]] bool has_had_leader(const raft::Core& core);  // since its start
 // The search chooses when a timer expires, so each election timeout is the shortest. Call this before each step().
 void make_timeouts_shortest(raft::Core& core);
 // Core::take_output(). The number of an attempt is random, and would tell equal states apart. Here it depends only on

@@ -12,6 +12,18 @@ namespace {
 constexpr int timeouts_max = 40;  // the longest wait of the core is ten
 constexpr std::size_t messages_max = 2'000;
 
+// The membership itself, and each one in which some of its learners were promoted.
+std::vector<raft::Membership> with_promotions(const raft::Membership& membership) {
+  std::vector<raft::Membership> all = {membership};
+  for (const raft::NodeId learner : membership.promoting) {
+    for (std::size_t at = 0, count = all.size(); at < count; ++at) {
+      all.push_back(all[at]);
+      all.back().voters.push_back(learner);
+    }
+  }
+  return all;
+}
+
 }  // namespace
 
 // The last committed membership must have one, and each later one that a member may act on. A leader may promote a
@@ -20,23 +32,32 @@ bool Liveness::has_majority(const Group& group, Set failed, bool counts_damage) 
   const auto facts = [&](raft::NodeId id) { return steps_.facts(group.members[id.value - 1]); };
   const auto hangs = [&](raft::NodeId id) { return counts_damage && steps_.member(group.members[id.value - 1]).hangs; };
   const auto lives = [&](raft::NodeId id) {
-    return !has(failed, id.value - 1) && !facts(id).is_removed &&
-           !(hangs(id) && steps_.bounds().allows(Kind::snapshot));
+    return !has(failed, id.value - 1) && !facts(id).is_removed && !(hangs(id) && steps_.bounds().has_snapshots());
   };
   const auto is_incomplete = [&](raft::NodeId id) {
     return counts_damage && (facts(id).is_incomplete || has(group.outdated, id.value - 1));
   };
+  const auto can_lead = [&](raft::NodeId id) {
+    return lives(id) && !hangs(id) && !is_incomplete(id) && (facts(id).log[1] != 0 || !steps_.bounds().has_founder);
+  };
+  bool is_known = false;  // to any member
   for (std::size_t member = 0; member < steps_.bounds().members; ++member) {
-    for (const auto& [index, membership] : steps_.member(group.members[member]).core->log().memberships()) {
+    const raft::Core& core = *steps_.member(group.members[member]).core;
+    std::size_t voters_before = 0;
+    for (const auto& [index, membership] : core.log().memberships()) {
+      // See Core::may_have_third_voter().
+      const bool is_single_step = std::exchange(voters_before, membership.voters.size()) == 3 &&
+                                  membership.voters.size() == 2 && !membership.is_joint();
       if (index.value < group.membership || membership.voters.empty()) continue;
-      const auto can_lead = [&](raft::NodeId id) { return lives(id) && !hangs(id) && !is_incomplete(id); };
-      raft::Membership promoted = membership;
-      promoted.voters.insert(promoted.voters.end(), membership.promoting.begin(), membership.promoting.end());
-      if (!is_quorum(membership, lives, is_incomplete) || !is_quorum(promoted, lives, is_incomplete)) return false;
+      if (is_single_step && core.commit() < index && std::ranges::any_of(membership.voters, is_incomplete))
+        return false;
+      const auto works = [&](const raft::Membership& one) { return is_quorum(one, lives, is_incomplete); };
+      if (!std::ranges::all_of(with_promotions(membership), works)) return false;
       if (std::ranges::none_of(membership.voters, can_lead)) return false;
+      is_known = true;
     }
   }
-  return true;
+  return is_known || !counts_damage;
 }
 
 std::vector<Failure> Liveness::failures(const Group& group) {

@@ -21,6 +21,7 @@
 
 #include "test/model/features.h"
 #include "test/model/leaps.h"
+#include "test/model/walks.h"
 
 namespace zraft::model {
 namespace {
@@ -93,6 +94,10 @@ int run(const Profile& profile, double seconds_max, double gigabytes_max) {
     return run_and_report(search, name, has_transcript, seconds_max, gigabytes_max);
   };
   if (gigabytes() > gigabytes_max / 8) malloc_trim(0);  // so that an earlier search does not count for the limit
+  if (bounds->walks > 0) {
+    const End end = run_as(Walks(*bounds, start), profile.name, true);
+    return end == End::stopped ? 3 : end == End::failed ? 1 : 0;
+  }
   End end = bounds->leaps ? run_as(Leaps(*bounds, start), profile.name, true)
                           : run_as(Search(*bounds, start, Search::Networks::joined), profile.name, false);
   if (end == End::stopped) return 3;

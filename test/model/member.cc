@@ -44,7 +44,8 @@ class Turn {
 
   bool take(Kind kind, const Details& details) {
     if (needs_leader(kind) && !core().is_leader()) return false;
-    const raft::RequestId id{static_cast<std::uint64_t>(kind) * numbers_of_kind + details.number + 1};
+    const std::uint32_t number = kind == Kind::replace ? lost_in(details.number) : details.number;
+    const raft::RequestId id{static_cast<std::uint64_t>(kind) * numbers_of_kind + number + 1};
     switch (kind) {
       case Kind::propose: return request({id}, raft::Propose{id, "x"});
       case Kind::propose_in_term:
@@ -61,10 +62,12 @@ class Turn {
       case Kind::free_log: return give(raft::FreeLog{core().applied()});
       case Kind::drop_old: return core().reads_old_log() && give(raft::OldLog{false});
       case Kind::hear: return give(all_heard());
-      case Kind::snapshot: return save(core().log().meta_at(core().applied()));
+      case Kind::snapshot: return save_own(details.number);
+      case Kind::replace: return replace(id, {lost_in(details.number)}, {successor_in(details.number)});
       case Kind::install: return install(*details.snapshot);
       case Kind::crash:
       case Kind::shorten:
+      case Kind::shrink:
       case Kind::lose:
       case Kind::restore:
       case Kind::wipe: return restart(kind, details.number != 0);
@@ -139,7 +142,9 @@ class Turn {
       const bool is_refused = term == core().term() && core().hard_state().vote != message.from;
       expect(!is_refused || was_quiesced || core().deadline() <= due, "a refused candidate delays an election");
     }
-    if (grants<raft::Vote>() || (bounds_.has_slow_disks && std::holds_alternative<raft::Append>(message.body))) {
+    // With a full log, each repetition may cause a write that makes room.
+    const bool may_wait = bounds_.has_slow_disks && !has_small_log(core());
+    if (grants<raft::Vote>() || (may_wait && std::holds_alternative<raft::Append>(message.body))) {
       try_repetition(message);
     }
     return true;
@@ -165,13 +170,13 @@ class Turn {
     expect(held_promises(*copy.core) <= held, "a repeated message takes memory");
   }
 
-  // A refused request counts as possible only if it has woken the member.
+  // A refused request counts as possible only if it has woken the member, or may have found its log full.
   bool request(Request open, raft::Input input) {
     const bool was_quiesced = core().is_quiesced();
     if (std::ranges::count(member_.open, open.id, &Request::id) != 0) return false;
     member_.open.push_back(open);
     give(std::move(input));
-    return was_quiesced || !is_refused_ || !effects.broken.empty();
+    return was_quiesced || !is_refused_ || has_small_log(core()) || !effects.broken.empty();
   }
 
   bool read(raft::RequestId id) {
@@ -194,6 +199,20 @@ class Turn {
     return is_possible;
   }
 
+  // The successor joins as a learner, or as a voter if the founder has had no election.
+  bool replace(raft::RequestId id, raft::NodeId lost, raft::NodeId successor) {
+    const raft::Member* const old = core().membership().find(lost);
+    if (old == nullptr || core().membership().find(successor) != nullptr) return false;
+    const bool founds = bounds_.has_founder && core().config().self.value == 1 && core().term().value == 1;
+    raft::Membership wanted = without(core().membership(), lost);
+    wanted.members.push_back({successor, old->peer, old->priority});
+    std::ranges::sort(wanted.members, {}, &raft::Member::id);
+    std::vector<raft::NodeId>& list = founds ? wanted.voters : wanted.promoting;
+    list.insert(std::ranges::lower_bound(list, successor), successor);
+    const raft::Term founded_in{founds ? 1U : 0U};
+    return request({id, founds}, raft::Reconfigure{id, core().log().membership_index(), wanted, lost, founded_in});
+  }
+
   void take_answer(const raft::Answer& answer) {
     const raft::RequestId id = std::visit([](const auto& any) { return any.id; }, answer);
     const auto open = std::ranges::find(member_.open, id, &Request::id);
@@ -208,6 +227,7 @@ class Turn {
   }
 
   void drain() {
+    bool needs_snapshot = false;
     for (raft::Output output; !(output = take_output(core(), member_.attempts)).is_empty();) {
       if (on_output_) on_output_(core().config().self, output);
       for (raft::Message& message : output.send) {
@@ -217,12 +237,15 @@ class Turn {
       for (const raft::Answer& answer : output.answers) take_answer(answer);
       for (const raft::Record& record : output.apply) {
         expect(is_durable(member_, record.last()), "an entry is applied before it is durable here");
+        expect(record.last().index <= core().commit(), "an entry is applied before it is committed");
         expect(member_.disk.applied < record.index(), "an entry is applied twice");
         if (bounds_.has_machines_on_disk && !member_.hangs) member_.disk.applied = record.last().index;
       }
       if (output.fetch) member_.fetch = output.fetch;
+      needs_snapshot = needs_snapshot || output.needs_snapshot;
       is_membership_told_ = is_membership_told_ || output.membership_changed;
       member_.old_reads.insert(member_.old_reads.end(), output.old_reads.begin(), output.old_reads.end());
+      if (!effects.broken.empty()) return;
       if (!output.apply.empty() && !member_.hangs) step(raft::Applied{output.apply.back().last().index});
       if (output.write) member_.writes.push_back(std::move(*output.write));
       if (output.write && !bounds_.has_slow_disks) write_oldest();
@@ -230,6 +253,7 @@ class Turn {
     expect(is_membership_told_ || core().log().membership_index() == membership_, "a new membership is not reported");
     obey(check_state(member_));
     if (has_saved_) obey(check_kept_entries(member_));
+    if (needs_snapshot && !member_.hangs) save_own(0);
   }
 
   void write_oldest() {
@@ -305,6 +329,11 @@ class Turn {
     return true;
   }
 
+  bool save_own(std::uint64_t entries_before) {
+    const bool is_new = member_.disk.snapshot.last.index + entries_before < core().applied();
+    return is_new && save(core().log().meta_at(core().applied() - entries_before));
+  }
+
   bool save(const raft::SnapshotMeta& meta) {
     if (meta.last.index <= member_.disk.snapshot.last.index) return false;
     expect(meta.membership_index <= meta.last.index, "a snapshot has a membership that it does not cover");
@@ -329,6 +358,9 @@ class Turn {
       if (config.election_timeout <= base_timeout) return false;
       config.promised_until = member_.now + config.election_timeout;
       config.election_timeout = config.election_timeout / 2;
+    } else if (kind == Kind::shrink) {
+      if (has_small_log(core())) return false;
+      config.log_bytes_max = config.uncommitted_bytes_max = small_log_bytes;
     } else if (kind == Kind::lose) {
       const raft::Index kept = std::max({disk.snapshot.last.index, disk.applied, raft::Index{1}});
       if (disk.entries.empty() || disk.entries.back().last().index <= kept) return false;
@@ -368,21 +400,22 @@ class Turn {
 }  // namespace
 
 Member::Member(raft::NodeId id, const Bounds& bounds) : now(Instant{} + Duration::seconds(100)) {
-  if (bounds.first.find(id) == nullptr) {
-    disk.base.membership = bounds.first;
+  if (bounds.first.find(id) == nullptr || (bounds.has_founder && id.value != 1)) {
+    disk.base.membership = without(bounds.first, id);
   } else {
     Bytes payload;
     encode(bounds.first, payload);
     disk.hard_state.term = {1};
     disk.entries = {raft::Record::make(group, {{1}, {1}}, raft::EntryType::membership, {}, payload)};
   }
+  const auto message_bytes = static_cast<std::size_t>(bounds.message_bytes[id.value - 1]);
   start(*this,
         {.group = group,
          .self = id,
          .election_timeout = base_timeout * bounds.timeouts[id.value - 1],
          .heartbeat_interval = bounds.has_heartbeat_interval ? moment * bounds.timeouts[id.value - 1] : Duration{},
          .log_bytes_retained = bounds.retains_log ? 4096U : 0U,
-         .replication = {.append_bytes_max = bounds.sends_entries_singly ? 1U : 4096U,
+         .replication = {.append_bytes_max = bounds.sends_entries_singly ? 1U : message_bytes,
                          .inflight_messages_max = bounds.has_narrow_window ? 1U : 128U},
          .lease_reads = bounds.has_leases,
          .lease_margin_percent = lease_margin_percent,

@@ -19,7 +19,7 @@ using Inputs = std::bitset<std::variant_size_v<raft::Input>>;  // by their place
 // A request that has no answer yet. Its id tells the action, and Details::number.
 struct Request {
   raft::RequestId id;
-  bool was_met = false;  // a change to the membership that was in force
+  bool was_met = false;  // a change to the membership that was in force, or that of a founder
 };
 constexpr std::uint64_t numbers_of_kind = 10;
 [[nodiscard]] constexpr Kind kind_of(raft::RequestId id) { return static_cast<Kind>((id.value - 1) / numbers_of_kind); }
@@ -64,6 +64,10 @@ struct Member {
   std::vector<raft::Record> old;
   std::vector<raft::ReadOldLog> old_reads;  // in progress
 };
+
+[[nodiscard]] inline bool has_small_log(const raft::Core& core) {
+  return core.config().log_bytes_max == small_log_bytes;
+}
 
 // The term of an entry on the disk. Empty: it is not there, or a snapshot covers it.
 [[nodiscard]] std::optional<raft::Term> term_on(const raft::Recovered& disk, raft::Index index);

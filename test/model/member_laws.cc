@@ -12,11 +12,11 @@ std::string_view check_proposal(const raft::Core& core, Request request, const r
   const bool is_for_another_term = kind_of(request.id) == Kind::propose_in_term && number_of(request.id) != 1;
   const auto* const accepted = std::get_if<raft::Accepted>(&answer);
   if (accepted == nullptr) {
-    const bool has_reason = is_for_another_term || std::get<raft::Leader>(core.role()).handover;
+    const bool has_reason = is_for_another_term || has_small_log(core) || std::get<raft::Leader>(core.role()).handover;
     return has_reason ? "" : "a proposal is refused without a reason";
   }
   if (is_for_another_term) return "a proposal for another term is accepted";
-  const std::size_t count = kind_of(request.id) == Kind::propose_two ? 2 : 1;
+  const std::size_t count = kind_of(request.id) == Kind::propose_two && !has_small_log(core) ? 2 : 1;
   const raft::Position last{accepted->position.term, accepted->position.index + (count - 1)};
   return accepted->count == count && last == core.log().last() ? "" : "a proposal is not where its answer says";
 }
@@ -70,7 +70,9 @@ std::string_view check_answer(const Member& member, const Bounds& bounds, Reques
   if (!std::holds_alternative<raft::Completed>(answer)) return "a change or a transfer gets another answer";
   if (kind == Kind::transfer) return core.is_leader() ? "a transfer is complete, and the leader goes on" : "";
   const raft::Membership& committed = core.log().membership_at(core.commit()).membership;
-  const bool is_met = request.was_met || meets(committed, bounds.changes[number_of(request.id)]);
+  const bool is_met =
+      request.was_met || (kind == Kind::replace ? committed.find({number_of(request.id)}) == nullptr
+                                                : meets(committed, bounds.changes[number_of(request.id)]));
   return is_met ? "" : "a change is complete, and another membership is committed";
 }
 
@@ -97,7 +99,8 @@ std::string_view check_kept_entries(const Member& member) {
     return one.state() == raft::Progress::State::snapshot && member.now - one.heard() < base_timeout &&
            one.snapshot().index < member.core->log().base().last.index;
   };
-  const bool is_broken = leader != nullptr && std::ranges::any_of(leader->progresses, lacks_entries);
+  const bool is_broken =
+      leader != nullptr && !has_small_log(*member.core) && std::ranges::any_of(leader->progresses, lacks_entries);
   return is_broken ? "the entries after a snapshot are dropped while it travels" : "";
 }
 

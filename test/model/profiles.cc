@@ -43,6 +43,19 @@ constexpr const char* half_elected_and_wiped =
     "deliver 5->4 at term 3: grants its vote,wipe 5";
 // The group has quiesced while member 3 was away.
 constexpr const char* idle = "timeout 1,settle,pass,settle 1 2,pass,settle 1 2";
+// Members 1 and 2 have a record of two entries. Member 3 has got only the first one from 2, and leads term 4.
+constexpr const char* split_record =
+    "timeout 1,settle,propose_two 1,settle 1 2,timeout 2,"
+    "deliver 2->3 at term 3: asks for a vote with 2^4,deliver 3->2 at term 3: grants its vote,"
+    "deliver 2->4 at term 3: asks for a vote with 2^4,deliver 4->2 at term 3: grants its vote,"
+    "deliver 2->3 at term 3: append 3^5 after 2^4, commit 2,deliver 3->2 at term 3: rejects 4, try 2^2,"
+    "deliver 2->3 at term 3: append 2^3 after 2^2, commit 2,timeout 3,settle 3 4 5";
+// Half of the time for a handover to member 2 has passed, and the request to campaign was lost.
+constexpr const char* handing_over = "timeout 1,settle,transfer 1 2,pass,settle 1 3";
+// Member 1 has removed the lost voter 3 in its own log. Members 2 and 3 have committed an entry of term 3 since.
+constexpr const char* outvoted = "timeout 1,settle 1 2,copy 2,replace 1 34,timeout 2,settle 2 3";
+// All members have restarted with a log that is too long, and only member 1 has its last entry.
+constexpr const char* shrunk = "timeout 1,settle,propose 1,settle,propose 1,shrink 1,shrink 2,shrink 3";
 
 struct Row {
   const char* name;
@@ -100,6 +113,32 @@ constexpr auto quick_profiles = std::to_array<Row>({
     {"lease_and_wipe", "terms=3 clocks=common leases timeouts=4,1,4 pass=2 wipe=1 propose=1 leaps", led},
     {"hasty_join", "terms=2 clocks=common heartbeats timeouts=4,1,4 wipe=1 leaps", led},
     {"lease_and_handover", "terms=3 clocks=common leases transfer=1 depth=8", led},
+    {"lease_after_handover", "terms=3 clocks=common leases pass=1 depth=10", handing_over},
+    {"split_record", "members=12345 terms=4 message_bytes=4096,1 depth=5", split_record},
+    {"early_snapshots", "terms=2 propose_two=1 snapshot=2 early_snapshots crash=1 message_bytes=1 depth=8", led},
+    {"full_logs", "terms=3 shrink=1 propose=1 depth=8", shrunk},
+    {"replacement", "terms=3 replace=1 wait=1 depth=9", led},
+    {"replacement_and_loss", "terms=4 replace=1 restore=1 attempts=1 depth=9", outvoted},
+    {"survivor", "members=12 terms=4 replace=2 crash=1 wait=1 depth=8", led},
+    {"founder", "founder terms=3 replace=1 crash=1 depth=8", ""},
+});
+
+// Each has bounds that no complete search could afford. See walks.h.
+constexpr const char* deep = "terms=7 attempts=6 walks=200 depth=60 heals_every=50 ";
+constexpr auto deep_profiles = std::to_array<Row>({
+    {"deep_log",
+     "propose=3 propose_two=2 read=2 transfer=2 crash=3 slow_disks snapshot=3 early_snapshots message_bytes=4096,1",
+     ""},
+    {"deep_five_voters", "members=12345 propose_two=3 crash=2 snapshot=2 early_snapshots message_bytes=4096,1,4096,1",
+     ""},
+    {"deep_full_logs", "shrink=3 propose=4 propose_two=2 crash=2 slow_disks retained old_log message_bytes=4096,1", ""},
+    {"deep_leases", "clocks=common leases speeds=1,2,1 pass=20 transfer=3 read=3 propose=2 crash=1", ""},
+    {"deep_changes", "change=4 to=123 to=12 to=23 to=123>4 to=1+2 to=234 replace=1 wait=2 propose=2 crash=2 slow_disks",
+     ""},
+    {"deep_losses", "wipe=2 lose=2 propose=3 snapshot=1", ""},
+    {"deep_replacements", "replace=2 wait=3 propose=3 crash=3 lose=1 slow_disks snapshot=1", ""},
+    {"deep_survivors", "members=12 replace=3 wait=3 propose=3 crash=3 lose=1 slow_disks snapshot=1", ""},
+    {"deep_founder", "founder replace=2 wait=2 propose=2 crash=2 slow_disks", ""},
 });
 
 constexpr auto large_profiles = std::to_array<Row>({
@@ -133,6 +172,7 @@ constexpr auto large_profiles = std::to_array<Row>({
 std::vector<Profile> profiles() {
   std::vector<Profile> all;
   for (const Row& row : quick_profiles) all.push_back({row.name, row.bounds, row.start});
+  for (const Row& row : deep_profiles) all.push_back({row.name, std::string(deep) + row.bounds, row.start});
   for (const Row& row : large_profiles) all.push_back({row.name, row.bounds, row.start});
   return all;
 }

@@ -36,7 +36,7 @@ std::string Script::command_for(Action action) const {
     const auto place = std::ranges::find(alike, action.argument) - alike.begin();
     return verb + (place == 0 ? "" : "#" + std::to_string(place + 1)) + " " + text;
   }
-  const bool has_number = action.kind == Kind::change || steps_.bounds().forms_of(action.kind) > 1;
+  const bool has_number = changes_members(action.kind) || steps_.bounds().forms_of(action.kind) > 1;
   return verb + " " + std::to_string(action.member + 1) + (has_number ? " " + std::to_string(action.argument) : "");
 }
 
@@ -74,6 +74,10 @@ std::string Script::play(const std::string& command) {
   if (action.kind == Kind::read)
     action.argument = std::max<Id>(group_.left[static_cast<std::size_t>(Kind::read)], 1) - 1;
   if (action.kind == Kind::change && action.argument >= steps_.bounds().changes.size()) return "no such membership";
+  const auto is_id = [this](Id id) { return id - 1 < steps_.bounds().members; };
+  if (action.kind == Kind::replace && !(is_id(lost_in(action.argument)) && is_id(successor_in(action.argument)))) {
+    return "no such member";
+  }
   if (action.kind == Kind::install) {
     const std::uint8_t from = steps_.facts(group_.members[action.member]).fetches_from;
     action.argument = from == 0 ? none : steps_.facts(group_.members[from - 1U]).snapshot;

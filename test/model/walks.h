@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A deep search. The others visit the nearest states first, and so end after a dozen steps or a few leaps. A walk takes
+// Bounds::depth random leaps (leaps.h) in a row, so it reaches many terms and faults, but proves nothing about the
+// states that it passes by. A leap may also begin with a late message, end early, or have any members cut off.
+//
+// The random numbers are always the same, so a failure can be repeated. Its transcript is not the shortest one.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "test/model/search.h"
+#include "zraft/base/random.h"
+
+namespace zraft::model {
+
+// The functions are those of Search.
+class Walks {
+ public:
+  Walks(Bounds bounds, std::vector<std::string> start);
+
+  End run(const std::function<bool()>& must_stop);
+  [[nodiscard]] std::string transcript();
+
+  [[nodiscard]] std::string broken() const { return broken_.empty() ? "the core crashes" : broken_; }
+  [[nodiscard]] std::size_t states() const { return states_; }
+  [[nodiscard]] std::size_t depth() const { return depth_; }  // the steps of the longest walk
+  [[nodiscard]] const Steps& steps() const { return steps_; }
+
+ private:
+  void walk(Group group);
+  [[nodiscard]] std::optional<Action> choose_action(const Group& group);
+  // False: the action is not possible, leaves the bounds, or has broken a law.
+  bool leap(Group& group, Action action);
+
+  Steps steps_;
+  Liveness liveness_;
+  const std::vector<std::string> start_;
+  Random random_{1};
+  std::size_t states_ = 0;
+  std::size_t depth_ = 0;
+  std::string broken_;
+  // The walk in progress, and perhaps the check of liveness after it.
+  std::vector<Action> taken_;
+  std::vector<Id> sent_;
+  std::optional<Failure> failure_;
+};
+
+}  // namespace zraft::model
