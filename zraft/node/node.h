@@ -240,6 +240,8 @@ class Node final : private MachineRunner::Owner {
     std::vector<Settled> settled = {};  // those that were applied so far
     std::size_t told = 0;               // in early replies
     std::shared_ptr<void> context = nullptr;
+    // A transfer or a change of members may be what ends the other requests. The core limits how many of them wait.
+    bool bypasses_requests_max = false;
   };
   using Requests = std::map<Place, Request>;
   // The last read that other members have confirmed: `index` covers everything that was committed at `since`.
@@ -250,7 +252,9 @@ class Node final : private MachineRunner::Owner {
 
   [[nodiscard]] const Seen* seen_within(Duration staleness_max, Instant now) const;
   void give(Instant now, raft::Input&& input);
-  [[nodiscard]] bool finds_no_room(const raft::Input& input, std::size_t& taken);
+  [[nodiscard]] bool finds_no_room(raft::Input& input, std::size_t& taken);
+  [[nodiscard]] bool drops_entries(raft::Term term, raft::Append& append, std::size_t& taken);
+  [[nodiscard]] bool refuses_proposal(const raft::Propose& propose, std::size_t& taken);
   [[nodiscard]] Instant next_look_at_call() const;
   void look_at_call();
   [[nodiscard]] bool is_in_excused_call() const;

@@ -19,6 +19,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <variant>
 #include <vector>
@@ -195,6 +196,9 @@ class Core {
   [[nodiscard]] bool reads_old_log() const { return reads_old_log_; }  // see OldLog
   // This member was removed from its group, or is an old copy of a member (replacement.cc). It can be stopped.
   [[nodiscard]] bool is_removed() const { return is_removed_; }
+  // How many of the first records in an Append of this term a member must take although its memory or its disk is full:
+  // those without a command, which are small, and those without which its leader cannot commit (log_limits.cc).
+  [[nodiscard]] std::size_t count_exempt(Term term, const Append& append) const;
 
  private:
   // A change of role that a handler requests. settle() performs it after dispatch, because assigning a variant inside
@@ -214,7 +218,6 @@ class Core {
   void on(const Tick&);
   void on(const Receive&);
   void on(const Propose&);
-  [[nodiscard]] Code may_append(Leader& role, std::size_t payload_size, std::size_t taken);
   [[nodiscard]] std::size_t count_acceptable(Leader& role, const Batch& batch);
   void on(const ReadBarrier&);
   void on(const Reconfigure&);
@@ -303,8 +306,15 @@ class Core {
   [[nodiscard]] bool has_quorum_contact(const Leader& role) const;
   [[nodiscard]] bool is_well_formed(const Message& message, const Append& body) const;
   [[nodiscard]] ClusterTime cluster_time(const Leader& role, Instant now) const;
-  void take_entries(const Append& body);
+  void take_entries(std::span<const Record> entries);
   void learn_commit(Index index);
+
+  // log_limits.cc
+  [[nodiscard]] bool shrink_log_to(std::size_t bytes_max);
+  [[nodiscard]] bool has_room() const;
+  void make_room_to_lead();
+  [[nodiscard]] Code may_append(Leader& role, std::size_t payload_size, std::size_t taken);
+  [[nodiscard]] std::span<const Record> acceptable_entries(const Append& append);
 
   // snapshots.cc: thesis 5
   void resume(std::vector<Record> later);
@@ -351,6 +361,7 @@ class Core {
 
   // replacement.cc
   [[nodiscard]] bool drops_only_lost(const Reconfigure& input) const;
+  [[nodiscard]] bool may_have_third_voter() const;
   [[nodiscard]] bool is_survivor_of(NodeId lost) const;
   void replace_without_leader(const Reconfigure& input);
   void append_as_founder(const Membership& wanted);
@@ -364,7 +375,6 @@ class Core {
   void give_way(Leader& role, const Tick& tick);
   void leave_stalled_disk(Leader& role);
   void leave_office(Leader& role);
-  [[nodiscard]] bool has_room() const;
 
   // quiesce.cc
   [[nodiscard]] bool disturbs(const Input& input) const;
@@ -406,7 +416,8 @@ Value Core::quorum_of(const Leader& role, Value own, ValueOf value_of) const {
   const auto value = [&](NodeId id) {
     if (id == config_.self) return own;
     const Progress* progress = role.progresses.find(id);
-    return progress == nullptr ? Value{} : std::invoke(value_of, *progress);
+    const bool counts = progress != nullptr && !(is_fenced(*progress) && may_have_third_voter());
+    return counts ? std::invoke(value_of, *progress) : Value{};
   };
   const auto is_incomplete = [&](NodeId id) {
     const Progress* progress = role.progresses.find(id);
