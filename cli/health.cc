@@ -7,7 +7,6 @@
 #include <array>
 #include <map>
 #include <set>
-#include <sstream>
 #include <tuple>
 #include <utility>
 
@@ -313,7 +312,7 @@ class GroupHealth {
   void check_forming(const MemberStatus& row) {
     const std::string& problem = row.status.problem;
     Advice advice{Remedy::wait, row.peer};
-    const std::size_t of_etcd = problem.find("etcdctl member add ");
+    const Line& addition = row.status.addition;
     const raft::Member* const lost = member_for(row);
     const net::PeerStatus* const best = client::best_informed(reports_, id_);
     const bool has_old_leader = best != nullptr && best->is(MemberRole::leader) &&
@@ -321,14 +320,11 @@ class GroupHealth {
     if (lost != nullptr && has_old_leader) {
       advice = has_etcd_flags_ ? Advice{Remedy::decide, row.peer}
                                : Advice{Remedy::run, row.peer, client::renewal_of(led_->address, name_, lost->peer)};
-    } else if (led_ != nullptr && !has_etcd_flags_ &&
-               (problem.contains("To add one") || of_etcd != std::string::npos)) {
+    } else if (led_ != nullptr && !has_etcd_flags_ && !addition.empty()) {
       advice = {Remedy::run, row.peer, client::command_of(led_->address, "add", {name_, row.peer})};
-    } else if (led_ != nullptr && of_etcd != std::string::npos) {
+    } else if (led_ != nullptr && !addition.empty() && addition.front() == "etcdctl") {
       advice = {Remedy::run, row.peer, {"etcdctl", "--endpoints", led_->status.etcd_address}};
-      std::istringstream words(problem.substr(of_etcd, problem.find(", ", of_etcd) - of_etcd));
-      std::string word;
-      for (words >> word; words >> word;) advice.command.push_back(word);
+      advice.command.insert(advice.command.end(), addition.begin() + 1, addition.end());
     }
     tell(row.peer + ": " + (problem.empty() ? "it is about to form or join the group" : problem), std::move(advice));
   }

@@ -82,6 +82,14 @@ void Disk::exchange(Volume& other) {
   locks_.clear();
 }
 
+Disk::Volume Disk::image() const {
+  Volume copy;
+  for (const auto& [path, inode] : names_) copy.names[path] = std::make_shared<Inode>(*inode);
+  copy.durable_names = copy.names;
+  for (const auto& [path, inode] : foreign_) copy.foreign[path] = copy.names.at(path);
+  return copy;
+}
+
 void Disk::set_fuse(std::uint64_t calls, Task burn) {
   fuse_ = calls;
   burn_ = std::move(burn);

@@ -105,6 +105,8 @@ class Disk {
   class Volume;
   // Mounts `other` in the place of the present files, which it then holds. Requires: no process uses the disk.
   void exchange(Volume& other);
+  // A copy of the durable files. Requires: the power has failed since the last write.
+  [[nodiscard]] Volume image() const;
   // Runs `burn` instead of the `calls`-th call from now. `burn` should kill the process, which simulates a crash
   // between two calls.
   void set_fuse(std::uint64_t calls, Task burn);

@@ -73,6 +73,7 @@ class FormingRun {
       const HostId id = world_.add_host("n" + std::to_string(n + 1));
       hosts_.push_back(std::make_unique<SimHost>(world_, fabric_, checkers_, machines_, id, options));
     }
+    if (plan.has_image) wanted_.peers.resize(1);
     if (plan.has_twin) {
       options.host.name = hosts_[draw_index(random_, plan.members)]->name();
       hosts_.push_back(
@@ -145,7 +146,7 @@ class FormingRun {
     }
     expect(used_.size() <= 1, "I85: a second group has committed a command");
     std::unique_ptr<ClientProcess>& program = programs_[id.value - 1];
-    const bool may_run = have_programs_ && (&host != twin_ || !used_.empty());
+    const bool may_run = have_programs_ && (&host != twin_ || !used_.empty()) && (!plan_.has_image || id.value == 1);
     if (!may_run || !host.is_loaded() || host.has_died() || (program && program->process == host.process())) return;
     program =
         std::make_unique<ClientProcess>(world_, fabric_, host.process(), std::vector{host.address()}, host.host());
@@ -186,8 +187,12 @@ class FormingRun {
     const std::string key = std::to_string(++last_key_);
     Bytes command = encode(kv::Command(kv::Put{key, key}));
     const Instant deadline = writer_->loop.now() + Duration::milliseconds(400);
-    const auto then = [this, key](const client::Outcome& outcome) {
-      if (outcome.error.code == Code::ok) acknowledged_.push_back(key);
+    if (image_runs_ && plan_.idle_every > Duration{}) {
+      writer_->loop.wake_at(deadline, [this] { write(); });
+      return;
+    }
+    const auto then = [this, key, is_excused = image_runs_](const client::Outcome& outcome) {
+      if (outcome.error.code == Code::ok && !is_excused && !image_runs_) acknowledged_.push_back(key);
       const bool rests =
           plan_.idle_every > Duration{} && !is_healed_ && draw_between(random_, {}, plan_.idle_every) < write_pause;
       writer_->loop.wake_at(writer_->loop.now() + (rests ? idle_time : write_pause), [this] { write(); });
@@ -234,12 +239,13 @@ class FormingRun {
       after(plan_.hang_at, [this] { world_.pause(hosts_[plan_.members - 1]->id(), plan_.rival_patience * 2); });
     }
     after(plan_.rival_life, [this] {
-      operator_.reset();
+      if (!plan_.has_image) operator_.reset();
       restorer_.reset();
       have_programs_ = true;
     });
     if (plan_.wipe_every > Duration{}) wipe_later();
     if (plan_.unmount_every > Duration{}) unmount_later();
+    if (plan_.has_image) take_image();
     if (plan_.move_at > Duration{}) after(plan_.rival_life + plan_.move_at, [this] { move(); });
     if (plan_.death_at > Duration{}) after(plan_.death_at, [this] { let_one_die(); });
   }
@@ -306,6 +312,36 @@ class FormingRun {
     ++result_.counts["volumes exchanged"];
     held_.erase(unmounted_->id().value);
     nemesis_->exchange_volume_of(*unmounted_, other_volume_);
+  }
+
+  void take_image() {
+    if (used_.empty() || !hosts_[0]->is_loaded() || hosts_[0]->has_died())
+      return after(forming_timeout, [this] { take_image(); });
+    hosts_[0]->end(Ending::power_lost);
+    other_volume_ = hosts_[0]->disk().image();
+    static_cast<void>(hosts_[0]->start());
+    operator_.emplace(world_, fabric_, world_.add_host("grower"), addresses_);
+    grow();
+  }
+
+  void grow() {
+    client::MemberChange change{.group = formed_group};
+    for (const std::string& address : addresses_) change.voters.push_back(peer_at(address));
+    operator_->change(change, Duration::seconds(2), [this](const Result<>& grown) {
+      after(draw_exponential(random_, idle_time / 2), [this, grown] { grown ? go_back_to_image() : grow(); });
+    });
+  }
+
+  void go_back_to_image() {
+    if (is_healed_) return;
+    if (!can_lose_one() || members_at(*hosts_[0]).empty())
+      return after(forming_timeout, [this] { go_back_to_image(); });
+    const directories::CatalogueEntry member = members_at(*hosts_[0]).front()->entry();
+    unmounted_ = hosts_[0].get();
+    image_runs_ = true;
+    ++result_.counts["old images"];
+    unmounted_->exempt({member.group_id, member.self});
+    exchange_volume();
   }
 
   // The programs go on naming the former address.
@@ -404,10 +440,15 @@ class FormingRun {
     for (const auto& program : programs_) {
       if (program && world_.is_alive(program->process) && unsure_.contains(program->process)) ensure(*program);
     }
+    if (image_runs_) {
+      const auto has_stopped = [this] { return unmounted_->is_loaded() && members_at(*unmounted_).empty(); };
+      expect(run_until(operator_patience, has_stopped), "I91: an old image goes on running");
+      image_runs_ = false;
+    }
     const auto is_over = [this] { return is_whole(); };
     for (int attempt = 0; unmounted_ != nullptr && attempt < 3 && !run_until(operator_patience, is_over); ++attempt) {
       if (leader() == nullptr) {
-        exchange_volume();
+        if (!plan_.has_image) exchange_volume();
       } else if (is_removed(*unmounted_)) {
         wipe(*unmounted_);
       }
@@ -489,6 +530,7 @@ class FormingRun {
   SimHost* unmounted_ = nullptr;  // the host that has `other_volume_`
   Disk::Volume other_volume_;
   bool have_programs_ = false;
+  bool image_runs_ = false;
   bool is_moving_ = false;
   bool may_need_operator_ = false;
   bool is_healed_ = false;
@@ -540,6 +582,12 @@ FormingPlan draw_forming_plan(std::uint64_t seed) {
   plan.has_twin =
       plan.members >= 2 && !plan.founds_with_majority && plan.faults.swap_every == Duration{} && random.below(4) == 0;
   plan.edits_settings = random.below(3) == 0;
+  plan.has_image =
+      plan.members >= 3 && plan.rival == FormingPlan::Rival::none && plan.spares == 0 && random.below(3) == 0;
+  if (plan.has_image) {
+    plan.has_twin = plan.edits_settings = false;
+    plan.wipe_every = plan.unmount_every = plan.move_at = plan.faults.swap_every = {};
+  }
   return plan;
 }
 
@@ -547,7 +595,7 @@ std::string describe(const FormingPlan& plan) {
   constexpr std::array rivals{"", ", a creation", ", an import"};
   return "forming, " + std::to_string(plan.members) + " members, " + std::to_string(plan.spares) + " spares" +
          (plan.founds_with_majority ? ", founded by a majority" : "") + (plan.has_twin ? ", a twin" : "") +
-         rivals.at(static_cast<std::size_t>(plan.rival));
+         (plan.has_image ? ", an old image" : "") + rivals.at(static_cast<std::size_t>(plan.rival));
 }
 
 RunResult run_forming(const FormingPlan& plan, World::Narrator narrator) {

@@ -4,7 +4,8 @@
 // program that calls ensure_group() at every start. Hosts start late, crash and lose their disks. An operator may
 // create or import the group at the same time and die half way, or move a member. A voter may die for good, beside
 // spares. A volume may miss some starts and return, a second machine may run with the settings of a node, the
-// settings may spell the addresses differently at each start, and the group may be idle for long.
+// settings may spell the addresses differently at each start, and the group may be idle for long. Or the group grows
+// from one member, whose node then goes back to an image of that time.
 //
 //   I85  No acknowledged write is missing at the end, and only one group ever commits a command.
 //   I86  Without faults and without an operator, the group gets a leader and all its members. A spare has replaced a
@@ -13,6 +14,8 @@
 //        or moves away the data of a removed member. A group of two may wait if its other voter has restarted.
 //   I87  Then no host has a member of another group, or still forms one. No node is listed twice, and no twin has a
 //        member.
+//   I91  An old image of the only voter stops without faults, also if the group is idle. Only the writes while it runs
+//        may be lost.
 #pragma once
 
 #include <cstdint>
@@ -32,6 +35,7 @@ struct FormingPlan {
   std::size_t shards = 1;
   bool founds_with_majority = false;
   bool has_twin = false;
+  bool has_image = false;
   bool edits_settings = false;
   Rival rival = Rival::none;  // what the operator does at the beginning
   Duration rival_patience;

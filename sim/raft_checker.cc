@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "zraft/raft/describe.h"
+#include "zraft/raft/lineage.h"
 #include "zraft/raft/quorum.h"
 
 namespace zraft::sim {
@@ -25,6 +26,12 @@ bool may_follow(const raft::Membership& before, const raft::Membership& next) {
   if (before.is_joint()) return next == raft::last_step(before);
   if (next.is_joint()) return next.outgoing == before.voters;
   return std::ranges::includes(before.voters, next.voters) && before.voters.size() <= next.voters.size() + 1;
+}
+
+// True if a founder has written this entry before the first election (raft/replacement.cc).
+bool is_founders_entry(const raft::Core& core, Index index) {
+  const raft::Membership& there = core.log().membership_at(index).membership;
+  return raft::founder_in(there, core.log().term_at(index).value_or(Term{})) != NodeId{};
 }
 
 // True if the newest membership leaves this member alone, after it was one of two voters (raft/replacement.cc).
@@ -98,12 +105,10 @@ void RaftChecker::on_gap(NodeId id) {
   if (const auto found = members_.find(id); found != members_.end()) found->second.has_gap = true;
 }
 
-void RaftChecker::on_lost_disk(NodeId id) {
-  members_.at(id).is_wiped = true;
-}
+void RaftChecker::on_lost_disk(NodeId id) { members_.at(id).is_wiped = true; }
 
 void RaftChecker::check_recovery(NodeId id, const Member& before, const raft::Core& core) {
-  if (before.is_wiped) return broken("I88: " + text(id) + " starts again after it has lost its disk");
+  if (before.is_wiped) return broken("I90: " + text(id) + " starts again after it has lost its disk");
   if (core.term() < before.said) {
     broken("I4: " + text(id) + " starts in term " + text(core.term()) + " after it sent messages in term " +
            text(before.said));
@@ -212,12 +217,8 @@ bool RaftChecker::follow_log(NodeId id, Member& member, const raft::Core& core) 
   if (member.base < log.base().last.index) follow_base(id, member, core);
   const Index last = log.last().index;
   bool is_cut = member.log.last() < before;
-  // Before the first election, a founder overwrites its newest membership within one term.
-  const auto differs = [&](const raft::Record& record, const Entry& entry) {
-    return record.term() != entry.term || (leaders_.empty() && record.payload_checksum() != entry.checksum);
-  };
   while (log.base().last.index < member.log.last() &&
-         (last < member.log.last() || differs(log.at(member.log.last()), member.log.back()))) {
+         (last < member.log.last() || log.at(member.log.last()).term() != member.log.back().term)) {
     cut_one(id, member);
     is_cut = true;
   }
@@ -244,7 +245,7 @@ void RaftChecker::check_new_membership(NodeId id, const Member& member, const ra
   }
   // The first membership of a group has no predecessor. A joining member also knows a membership that is not in its
   // log.
-  const bool is_first = is_first_term(core.log().at(index).term()) || placed == all.begin();
+  const bool is_first = index.value <= 1 || placed == all.begin() || is_founders_entry(core, index);
   if (!is_first && !may_follow(std::prev(placed)->membership, placed->membership)) {
     broken("I16: in the log of " + text(id) + " the membership at " + text(index) +
            " is no valid successor of the previous one");
@@ -263,10 +264,10 @@ void RaftChecker::check_memberships(NodeId id, const Member& member, const raft:
   }
   if (!core.is_leader()) return;
   const auto open = std::ranges::count_if(core.log().memberships(), [&](const auto& placed) {
-    return std::max(core.commit().value, commit()) < placed.index.value &&
-           !is_first_term(core.log().term_at(placed.index).value_or(Term{}));
+    return std::max(core.commit().value, commit()) < placed.index.value && !is_founders_entry(core, placed.index);
   });
-  if (open > 1 && !has_gone_on_alone(id, core)) broken("I15: leader " + text(id) + " has two membership changes in progress");
+  if (open <= 1 || has_gone_on_alone(id, core)) return;
+  broken("I15: leader " + text(id) + " has two membership changes in progress");
 }
 
 // One of two voters needs no vote of the other, if that one has said in this term that it has lost entries.
@@ -312,8 +313,8 @@ void RaftChecker::follow_members(Index index, const raft::Core& core) {
 void RaftChecker::check_matching(NodeId id, const Member& member, Index index) {
   const Entry& entry = member.log[index];
   const Term before = member.log[index - 1].term;
-  const bool is_founders_change = leaders_.empty() && Index{2} < index;
-  if (is_founders_change) entries_.erase({index, entry.term});  // no other member has it yet
+  // A founder may lose a change in a crash, and then make another. No other member has had it.
+  if (leaders_.empty() && Index{2} < index) entries_.erase({index, entry.term});
   const auto [known, is_new] = entries_.try_emplace({index, entry.term}, entry.checksum, before);
   if (!is_new && known->second != std::pair(entry.checksum, before)) {
     broken("I5: " + text(id) + " has a different entry " + raft::describe(Position{entry.term, index}) +

@@ -22,7 +22,7 @@
 //   I41 no corrupt entry is applied           I42 recovery finds everything that was durable
 //   I43 a member that lost entries neither votes nor leads
 //   I46 entries leave the log only when a snapshot covers them
-//   I88 no empty disk gets the id of an earlier member
+//   I90 no empty disk gets the id of an earlier member
 // I21 (a joint membership does not last) is checked for the whole cluster at the end.
 #pragma once
 
@@ -123,8 +123,6 @@ class RaftChecker {
   };
 
   void begin(const raft::SnapshotMeta& base);
-  // True if no member has led this term, so that its entries are the first ones of the group.
-  [[nodiscard]] bool is_first_term(raft::Term term) const { return leaders_.empty() || term < leaders_.begin()->first; }
   void check_new_membership(raft::NodeId id, const Member& member, const raft::Core& core, raft::Index index);
   void check_memberships(raft::NodeId id, const Member& member, const raft::Core& core);
   void check_election(raft::NodeId id, const raft::Core& core);

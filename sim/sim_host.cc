@@ -214,6 +214,7 @@ void SimHost::look() {
       if (const auto found = checkers_.find(group); found != checkers_.end()) found->second.on_gap(member);
     }
     for (const auto& [key, group] : shard->peers()) {
+      if (key == exempt_) continue;
       const auto [found, is_new] = checkers_.try_emplace(key.first, true);
       if (is_new) machines_.on_group(key.first, group->node().core().log().base().last.index);
       const bool is_first = std::find(seen_.begin(), seen_.end(), key) == seen_.end();
@@ -286,7 +287,7 @@ void SimHost::on_event(const directories::CatalogueEntry& peer, const raft::Even
   world_.trace(event.position.index.value);
   if (event.kind == raft::Event::Kind::quiesces) ++quiesced_;
   const auto found = checkers_.find(peer.group_id);
-  if (found == checkers_.end()) return;
+  if (found == checkers_.end() || exempt_ == directories::PeerKey{peer.group_id, peer.self}) return;
   if (event.kind == raft::Event::Kind::grants_vote) found->second.on_vote(peer.self, event.term, event.peer);
   if (event.kind == raft::Event::Kind::asks_for_votes) found->second.on_vote(peer.self, event.term, peer.self);
 }
@@ -294,6 +295,7 @@ void SimHost::on_event(const directories::CatalogueEntry& peer, const raft::Even
 void SimHost::on_applied(const directories::CatalogueEntry& entry, const raft::Record& record,
                          const node::Outcome& outcome) {
   world_.trace((record.index().value << 32) | record.payload_checksum());
+  if (exempt_ == directories::PeerKey{entry.group_id, entry.self}) return;
   const auto found = checkers_.find(entry.group_id);
   if (found != checkers_.end()) found->second.on_applied(entry.self, record);
   machines_.on_applied(*this, entry, record, outcome);

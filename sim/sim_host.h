@@ -91,6 +91,8 @@ class SimHost : private host::Watcher {
   void end(Ending ending);
   // Reports all changes to the checkers.
   void look();
+  // The checkers see nothing more of this member, because it runs on an old image of its disk.
+  void exempt(directories::PeerKey member) { exempt_ = member; }
 
   [[nodiscard]] HostId id() const { return id_; }
   [[nodiscard]] Process process() const { return process_; }
@@ -154,6 +156,7 @@ class SimHost : private host::Watcher {
   World& world_;
   Fabric& fabric_;
   RaftCheckers& checkers_;
+  std::optional<directories::PeerKey> exempt_;
   Machines& machines_;
   const HostId id_;
   Options options_;

@@ -29,7 +29,7 @@ CONDITIONS = {
     r"std::identity\(\)|is_incomplete": "if true",
     r"\w+\.has_value\(\)": "if it has a value",
     r"!\w+\.empty\(\)": "unless empty",
-    r"[\w.]+ != (?:0|\w+\{\})": "unless 0",
+    r"[\w.]+ != (?:0|[\w:]+\{\})": "unless 0",
     r"version >= versions::v(\d+)": r"if at least \1",
 }
 
@@ -145,9 +145,9 @@ class Wire:
             head, (inside, end) = statement[:start].strip().split("::")[-1], enclosed(statement, start)
             arguments, rest = split(inside, ","), statement[end:].strip()
             if head.startswith("if") and rest == "continue":
-                conditions += ("since version " + inside.removeprefix("version < versions::v"),)
+                conditions = ("since version " + inside.removeprefix("version < versions::v"),)
             elif head == "if constexpr":
-                if re.findall(r"self\.(\w+)", inside)[0] in self.members_of(struct):
+                if re.findall(r"(?:self|peer)\.(\w+)", inside)[0] in self.members_of(struct):
                     yield from self.rows_of(struct, rest.strip("{} "), conditions)
             elif head == "if":
                 test = inside.replace("self.", "")
@@ -169,7 +169,7 @@ class Wire:
                 yield from IRREGULAR[head][1]
             elif head in self.bodies:
                 yield from self.rows_of(struct, self.bodies[head], conditions)
-            elif head != "fields.check":
+            elif head != "fields.check" and not head.startswith("translate_"):
                 raise ValueError(f"{struct}: cannot describe {statement}")
 
     def table(self, struct: str, rows: list[Row]) -> str:

@@ -151,6 +151,8 @@ TEST_F(AdminTest, OfTwoConcurrentCreationsTheOneThatReachesTheFirstHostLaterStar
   for (const char* host : {"a:1", "b:1", "c:1"}) answer(host, {});
   ASSERT_EQ(count<net::StartPeer>("a:1"), 1U);
   answer("a:1", {Code::already_present, "it is here"});
+  ASSERT_EQ(count<net::GetStatus>("a:1"), 1U);
+  answer("a:1", {});  // shows no member of this creation
   ASSERT_EQ(results_.size(), 1U);
   EXPECT_EQ(results_[0].error().code, Code::already_present);
   for (const char* host : {"b:1", "c:1"}) EXPECT_EQ(count<net::StartPeer>(host), 0U);

@@ -70,7 +70,7 @@ class MembersTest : public SessionBench {
       starts_.push_back(*start);
       const auto known = running_.find(start->peer);
       if (known != running_.end() && known->second != start->self) reply.error = {Code::already_present, "another"};
-      running_[start->peer] = start->self;
+      if (reply.error.code == Code::ok) running_[start->peer] = start->self;
       destroyed_.erase(host);
     } else if (std::holds_alternative<net::CheckPeer>(body) && host == misnamed_) {
       reply.error = {Code::bad_request, "the node at " + host + " has another name"};

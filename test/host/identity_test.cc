@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "test/host/five_hosts.h"
+#include "zraft/admin/advice.h"
 #include "zraft/kv/messages.h"
 
 namespace zraft::host::test {
@@ -42,6 +43,19 @@ TEST_F(Identity, ANodeThatHasLostItsDiskGetsANewMemberWithThePriorityAndTheNoteO
   EXPECT_EQ(now.members.size(), 3U);
   EXPECT_EQ(now.find(id)->priority, 2U);
   EXPECT_EQ(raft::note_of(now, id), "third");
+}
+
+// Otherwise an operator who renews one disk after the other would take the majority away.
+TEST_F(Identity, ANodeThatHasLostItsDiskIsNotReadyUntilItVotes) {
+  ASSERT_EQ(ensure(0).text, "");
+  wipe(2);
+  ASSERT_EQ(ensure(2).text, "");
+  net::PeerStatus member = status(2);
+  EXPECT_TRUE(votes(2));
+  EXPECT_EQ(client::problem_of(member), "");
+  std::erase(member.membership.voters, member.self);
+  member.membership.promoting = {member.self};
+  EXPECT_NE(client::problem_of(member), "");
 }
 
 TEST_F(Identity, AVolumeThatHasMissedAStartElectsNobodyAndKeepsItsData) {

@@ -39,19 +39,18 @@ void keep_only(SnapshotWorld& world, const std::vector<std::uint64_t>& numbers) 
   }));
 }
 
-TEST(MemberEnd, TheHostRemovesARunningMemberWithAReason) {
+TEST(MemberEnd, TheHostRemovesARunningMember) {
   HostWorld host;
   host.must_start();
   const net::StartPeer start = lone_peer("kv");
   ASSERT_EQ(host.told(start).error.code, Code::ok);
   ASSERT_EQ(host.propose("kv", "first").error.code, Code::ok);
-  host.host().shard(0).members().remove({start.group_id, start.self}, "it has a twin");
+  host.host().shard(0).members().remove({start.group_id, start.self});
   host.run(Duration::seconds(1));
   const net::PeerStatus status = std::get<net::Status>(host.told(net::GetStatus{"kv"}).body).peers.at(0);
   EXPECT_TRUE(status.is(net::MemberRole::removed));
-  EXPECT_EQ(status.problem, "it has a twin");
   EXPECT_NE(status.last, raft::Index{}) << "its data is kept";
-  EXPECT_TRUE(host.told(net::Propose{"kv", "second"}).error.text.ends_with(": it has a twin"));
+  EXPECT_EQ(host.told(net::Propose{"kv", "second"}).error.code, Code::not_found);
 }
 
 // --- one state machine after the other ---

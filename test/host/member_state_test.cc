@@ -97,8 +97,6 @@ TEST(MemberState, EveryPairHasItsTransitionOrChangesNothing) {
 }
 
 TEST(MemberState, AStateKeepsTheReasonOfItsEvent) {
-  EXPECT_EQ(std::get<Removed>(*next(Running{}, Remove{"it has a twin"}).state).reason, "it has a twin");
-  EXPECT_EQ(std::get<Removed>(*next(Removed{"first"}, Remove{"second"}).state).reason, "first");
   EXPECT_EQ(std::get<Damaged>(*next(Damaged{disk_is_full, true}, Failed{state_is_corrupt}).state).why,
             state_is_corrupt);
 }

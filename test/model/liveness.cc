@@ -38,7 +38,9 @@ bool Liveness::has_majority(const Group& group, Set failed, bool counts_damage) 
     return counts_damage && (facts(id).is_incomplete || has(group.outdated, id.value - 1));
   };
   const auto can_lead = [&](raft::NodeId id) {
-    return lives(id) && !hangs(id) && !is_incomplete(id) && (facts(id).log[1] != 0 || !steps_.bounds().has_founder);
+    const raft::Term last_term = steps_.member(group.members[id.value - 1]).core->log().last().term;
+    const bool lacks_log = steps_.bounds().has_founder && id.value != 1 && last_term.value < 2;
+    return lives(id) && !hangs(id) && !is_incomplete(id) && !lacks_log;
   };
   bool is_known = false;  // to any member
   for (std::size_t member = 0; member < steps_.bounds().members; ++member) {

@@ -8,6 +8,7 @@
 
 #include "test/model/key.h"
 #include "test/model/member_laws.h"
+#include "zraft/raft/lineage.h"
 
 namespace zraft::model {
 namespace {
@@ -209,8 +210,7 @@ class Turn {
     std::ranges::sort(wanted.members, {}, &raft::Member::id);
     std::vector<raft::NodeId>& list = founds ? wanted.voters : wanted.promoting;
     list.insert(std::ranges::lower_bound(list, successor), successor);
-    const raft::Term founded_in{founds ? 1U : 0U};
-    return request({id, founds}, raft::Reconfigure{id, core().log().membership_index(), wanted, lost, founded_in});
+    return request({id, founds}, raft::Reconfigure{id, core().log().membership_index(), wanted, lost});
   }
 
   void take_answer(const raft::Answer& answer) {
@@ -404,7 +404,9 @@ Member::Member(raft::NodeId id, const Bounds& bounds) : now(Instant{} + Duration
     disk.base.membership = without(bounds.first, id);
   } else {
     Bytes payload;
-    encode(bounds.first, payload);
+    raft::Membership first = bounds.first;
+    if (bounds.has_founder) first.removed = {raft::founder_mark(id, {1})};
+    encode(first, payload);
     disk.hard_state.term = {1};
     disk.entries = {raft::Record::make(group, {{1}, {1}}, raft::EntryType::membership, {}, payload)};
   }

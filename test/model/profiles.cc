@@ -121,6 +121,7 @@ constexpr auto quick_profiles = std::to_array<Row>({
     {"replacement_and_loss", "terms=4 replace=1 restore=1 attempts=1 depth=9", outvoted},
     {"survivor", "members=12 terms=4 replace=2 crash=1 wait=1 depth=8", led},
     {"founder", "founder terms=3 replace=1 crash=1 depth=8", ""},
+    {"founder_prefix", "founder replace=1 singly terms=3 depth=14 heals_every=50", ""},
 });
 
 // Each has bounds that no complete search could afford. See walks.h.

@@ -745,6 +745,7 @@ TEST_F(PeerMeshTest, AMemberIsAliveWhileBeatsOfItsHostArrive) {
   start({.name = "me", .run = 5});
   connect_to_b();
   agree_as(b(), 7);
+  EXPECT_EQ(mesh_->beat(), the_group) << "a host that sends no beats may not know this member";
   EXPECT_TRUE(mesh_->beat().empty());
   EXPECT_FALSE(transport_->heard(NodeId{2}).has_value()) << "no beat has arrived yet";
   mesh_->heard_beat({.run = 7, .number = 1});

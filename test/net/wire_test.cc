@@ -38,6 +38,7 @@ bool ends_before_version_12(const Format& format, const Sample& one, std::size_t
       {"pre_vote_of_incomplete", 42}, {"timeout_now_with_applied", 33},     {"vote_of_incomplete", 34}};
   if (one.name == "destroy_checked" || one.name == "destroy_last" || one.name == "save_current")
     return size + 1 == one.bytes.size();
+  if (one.name == "change_lost") return size + 8 == one.bytes.size();
   return format.name == "peer_frame" && ends.contains({one.name, size});
 }
 

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "test/raft/one_core.h"
+#include "zraft/raft/lineage.h"
 
 namespace zraft::raft {
 namespace {
@@ -186,12 +187,13 @@ Reconfigure founders_change(const OneCore& bench) {
   Reconfigure change = replacement(bench, 3);
   change.wanted.voters.push_back({9});
   change.wanted.promoting.clear();
-  change.founded_in = {1};
   return change;
 }
 
+Membership founded_by(std::uint64_t founder) { return with_removed(voters_up_to(3), {founder_mark({founder}, {1})}); }
+
 TEST(Founder, ChangesItsVotersBeforeTheFirstElection) {
-  OneCore bench({.hard_state = {.term = {1}}});
+  OneCore bench({.membership = founded_by(1), .hard_state = {.term = {1}}});
   bench.stand();
   ASSERT_EQ(try_change(bench, founders_change(bench)), Code::ok);
   EXPECT_EQ(bench.answered<Completed>().size(), 1U);
@@ -206,13 +208,30 @@ TEST(Founder, ChangesItsVotersBeforeTheFirstElection) {
 TEST(Founder, RefusesIfThereMayHaveBeenAnElection) {
   for (const HardState& state : {HardState{.term = {2}}, HardState{.term = {1}, .vote = NodeId{1}},
                                  HardState{.term = {1}, .is_incomplete = true}}) {
-    OneCore bench({.hard_state = state});
+    OneCore bench({.membership = founded_by(1), .hard_state = state});
     EXPECT_EQ(try_change(bench, founders_change(bench)), Code::not_leader);
   }
 }
 
+TEST(Founder, IsOnlyTheMemberThatTheMembershipNames) {
+  for (const Membership& membership : {voters_up_to(3), founded_by(2)}) {
+    OneCore bench({.membership = membership, .hard_state = {.term = {1}}});
+    EXPECT_EQ(try_change(bench, founders_change(bench)), Code::not_leader);
+  }
+}
+
+// Otherwise a replaced member whose disk returns could elect it.
+TEST(Founder, IsTheOnlyCandidateUntilAnotherHasAnEntryOfALaterTerm) {
+  OneCore bench({.membership = founded_by(2), .hard_state = {.term = {2}}});
+  bench.stand();
+  EXPECT_TRUE(bench.is_follower());
+  bench.append(2, 2, at(1, 1), {entry(2, 2)});
+  bench.stand();
+  EXPECT_TRUE(bench.is_pre_candidate());
+}
+
 TEST(Founder, StaysAVoter) {
-  OneCore bench({.hard_state = {.term = {1}}});
+  OneCore bench({.membership = founded_by(1), .hard_state = {.term = {1}}});
   Reconfigure change = founders_change(bench);
   std::erase(change.wanted.voters, NodeId{1});
   EXPECT_EQ(try_change(bench, change), Code::bad_request);

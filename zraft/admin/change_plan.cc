@@ -12,6 +12,7 @@
 #include "zraft/base/versions.h"
 #include "zraft/net/address.h"
 #include "zraft/net/peer_name.h"
+#include "zraft/raft/lineage.h"
 #include "zraft/raft/quorum.h"
 
 namespace zraft::client {
@@ -58,7 +59,7 @@ bool was_removed_before(const ChangePlan& plan, const raft::Membership& now, con
     return !plan.is_to_stay(member.peer) &&
            (net::name_in(member.peer) == net::name_in(peer) || net::address_in(member.peer) == net::address_in(peer));
   };
-  const bool is_plausible = plan.change.is_only_if_needed || !now.removed.empty();
+  const bool is_plausible = plan.change.is_only_if_needed || !std::ranges::all_of(now.removed, raft::is_founder_mark);
   return are_members(now, staying_in(plan.change)) &&
          (plan.moves.contains(peer) || (is_plausible && std::ranges::none_of(now.members, is_similar)));
 }

@@ -22,9 +22,9 @@ bool has_no_writes(const net::PeerStatus& copy, const Reports& rows, raft::Posit
   if (copy.is(MemberRole::loading, MemberRole::damaged, MemberRole::stopped, MemberRole::removed)) return false;
   if (copy.term <= first.term && copy.last <= first.index) return true;
   if (copy.self == founder_id_of(copy.group_id, copy.peer, copy.term)) return true;  // it has begun no election
-  if (copy.last != raft::Index{} || rows.empty()) return false;
+  if (!has_no_log_to_lead(copy) || rows.empty()) return false;
   // An empty voter may still be needed for the majority of another one that has a log.
-  const auto has_log = [&copy](const auto& row) { return row.group_id == copy.group_id && row.last != raft::Index{}; };
+  const auto has_log = [&copy](const auto& row) { return row.group_id == copy.group_id && !has_no_log_to_lead(row); };
   return copy.is(MemberRole::incomplete) || std::ranges::none_of(rows, has_log);
 }
 
@@ -36,6 +36,11 @@ bool is_voting(const Reports& rows, raft::GroupId group, raft::NodeId id) {
 }  // namespace
 
 bool is_candidate(const net::PeerStatus& row) { return row.is(MemberRole::forming, MemberRole::founding); }
+
+bool has_no_log_to_lead(const net::PeerStatus& row) {
+  return row.last == raft::Index{} ||
+         (row.first == raft::Index{1} && raft::waits_for_founder(row.membership, row.self, row.last_term));
+}
 
 bool can_vote(const net::PeerStatus& member) {
   using enum MemberRole;

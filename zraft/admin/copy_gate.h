@@ -17,6 +17,8 @@ namespace zraft::client {
 // True if the row is that of a node that has no member yet (host/forming/forming.h).
 [[nodiscard]] bool is_candidate(const net::PeerStatus& row);
 
+// True if the member has no data, and at most some of the entries that its founder began with.
+[[nodiscard]] bool has_no_log_to_lead(const net::PeerStatus& row);
 // True if the member runs with its whole log, and is not about to be destroyed.
 [[nodiscard]] bool can_vote(const net::PeerStatus& member);
 // True if a row shows that this member can vote, or fetches what it has lost.

@@ -11,6 +11,7 @@
 #include "zraft/admin/first_ids.h"
 #include "zraft/base/move_only_function.h"
 #include "zraft/base/versions.h"
+#include "zraft/raft/lineage.h"
 
 namespace zraft::client {
 namespace {
@@ -37,6 +38,9 @@ class Creation : public std::enable_shared_from_this<Creation> {
     });
     if (!membership) return finish(fail(membership));
     membership_ = std::move(*membership);
+    if (bring_ != nullptr) {
+      membership_.removed = {raft::founder_mark(founder_id_of(group_id_, group_.peers.front(), term), term)};
+    }
     unchecked_ = membership_.members;
     check();
   }

@@ -42,24 +42,24 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
         }
       }
     } else {
-      failures_[address] = reply.error;
-      destroyed_[address] = net::destroyed_in(reply);
+      failures_[address] = std::move(reply);
     }
     if (--under_way_ == 0) finish();
   }
 
   void finish() {
-    for (const auto& [address, error] : failures_) {
+    for (const auto& [address, reply] : failures_) {
       auto& peers = named_[address];
       std::ranges::sort(peers);
       const auto again = std::ranges::unique(peers);
       peers.erase(again.begin(), again.end());
       if (peers.empty()) peers.push_back(address);
       for (const std::string& peer : peers) {
-        rows_.push_back({.peer = peer, .host = {}, .version = {}, .error = error, .status = {}, .address = address});
-        rows_.back().was_destroyed = destroyed_.at(address) != net::Destroyed::nothing;
-        rows_.back().is_group_gone = destroyed_.at(address) == net::Destroyed::group;
-        if (error.code == Code::not_found && is_member(peer)) {
+        rows_.push_back({.peer = peer, .error = reply.error, .address = address});
+        rows_.back().was_destroyed = net::destroyed_in(reply) != net::Destroyed::nothing;
+        rows_.back().is_group_gone = net::destroyed_in(reply) == net::Destroyed::group;
+        rows_.back().is_silent = reply.error.code == Code::timeout || reply.cause == node::Cause::silence;
+        if (reply.error.code == Code::not_found && is_member(peer)) {
           rows_.back().error.text = problem_of_lost(group_, peer, leader_of(rows_) != nullptr);
         }
       }
@@ -86,17 +86,10 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
   const Former former_;
   std::size_t under_way_ = 0;
   std::map<std::string, bool> asked_;
-  std::map<std::string, Error> failures_;
-  std::map<std::string, net::Destroyed> destroyed_;
+  std::map<std::string, net::Reply> failures_;
   std::map<std::string, std::vector<std::string>> named_;  // peers at each address, according to the memberships
   std::vector<MemberStatus> rows_;
 };
-
-std::ptrdiff_t count_silent(const std::vector<MemberStatus>& rows) {
-  return std::ranges::count_if(rows, [](const MemberStatus& row) {
-    return row.error.code == Code::timeout || row.error.text.ends_with(" does not answer");
-  });
-}
 
 // NOLINTBEGIN(misc-no-recursion): through a callback
 void gather_again(node::Loop& loop, AsyncClient& session, StatusReader& reader, Instant deadline,
@@ -105,12 +98,14 @@ void gather_again(node::Loop& loop, AsyncClient& session, StatusReader& reader, 
   reader.gather(loop, session, deadline,
                 [&loop, &session, &reader, deadline, before = std::move(before),
                  done = std::move(done)](std::vector<MemberStatus> rows) mutable {
-                  if (count_silent(rows) == 0) return done(std::move(rows));
+                  const auto silent = std::ranges::count_if(rows, &MemberStatus::is_silent);
+                  if (silent == 0) return done(std::move(rows));
                   if (loop.now() < deadline) {
                     return gather_again(loop, session, reader, deadline, std::move(rows), std::move(done));
                   }
                   // The deadline may have cut this round short.
-                  done(before && count_silent(*before) <= count_silent(rows) ? std::move(*before) : std::move(rows));
+                  if (before && std::ranges::count_if(*before, &MemberStatus::is_silent) <= silent) rows = *before;
+                  done(std::move(rows));
                 });
 }
 // NOLINTEND(misc-no-recursion)

@@ -446,6 +446,8 @@ class Transferring final : public Looking {
     const bool is_done = peer_.empty() ? is_asked_ && leader.peer != first_leader_ : leader.peer == peer_;
     if (is_done) return std::exchange(done_, nullptr)(leader.peer);
     const raft::Membership& members = leader.status.membership;
+    if (target != nullptr && is_among(members.promoting, target->id))
+      return look_again(peer_ + " has not caught up yet");
     if (!is_asked_ && members.voters.size() == 1 && !members.is_joint()) {
       return end({Code::bad_request, leader.peer + " is the only voter of " + group_ + ": no other member can lead"});
     }

@@ -48,6 +48,7 @@ struct MemberStatus {
   std::string address = {};     // "host:port" that was asked
   bool was_destroyed = false;   // with the error not_found: an operator has destroyed the member of this node
   bool is_group_gone = false;   // and all other members before it
+  bool is_silent = false;       // the host has neither answered nor refused the connection
 
   // That of the member; "missing": the host answers, but does not have it; "unreachable": the host does not answer.
   [[nodiscard]] std::string role() const {

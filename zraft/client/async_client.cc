@@ -274,7 +274,8 @@ void AsyncClient::try_again(std::uint64_t id, Error why, Duration pause, node::C
   Request& request = requests_.at(id);
   request.is_out = false;
   request.failures.last = std::move(why);
-  if (request.is_pinned) return end(id, Code::all_failed, request.failures.last.text);
+  const node::Cause silence = request.failures.last.code == Code::timeout ? node::Cause::silence : node::Cause::none;
+  if (request.is_pinned) return end(id, {.error = {Code::all_failed, request.failures.last.text}, .cause = silence});
   if (request.is_outcome_unknown) request.failures.silent = request.host;
   if (request.on_attempt) return tell(requests_.extract(id).mapped(), {.cause = cause}, pause);
   if (std::holds_alternative<net::Watch>(request.body)) {

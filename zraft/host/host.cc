@@ -265,10 +265,6 @@ void Host::serve(net::Request&& request, Answer answer) {
   if (formations_->announced().contains(group) && is_for_member(request.body) && !shards_.has(group)) {
     return answer(reply_of({Code::loading, "node " + options_.name + " waits to join its cluster; its log says why"}));
   }
-  const auto* const start = std::get_if<net::StartPeer>(&request.body);
-  if (start != nullptr && start->is_incomplete && formations_->has_destroyed(*start)) {
-    return answer(reply_of({Code::conflict, "the member " + start->peer + " was destroyed on purpose"}));
-  }
   if (std::holds_alternative<net::DestroyPeer>(request.body)) return destroy(std::move(request), std::move(answer));
   if (std::holds_alternative<net::ChangeMembers>(request.body) && group != roles::roles_group) {
     return change_members(std::move(request), std::move(answer));

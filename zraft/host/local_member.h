@@ -117,9 +117,9 @@ class LocalMember {
 
   // Makes sure that the group exists; call it at every start. The group's name may be left empty. Either the nodes form
   // the group, or this node joins the existing group, even after it has lost its disk. The request ends when the group
-  // has a leader and, if the group lists a member on this node, that member exists. After a timeout, the node keeps
-  // trying. Errors: the errors of Client::ensure_group(); not_found, at the timeout, if an operator has removed or
-  // destroyed the member, or had destroyed the group before this process started.
+  // has a leader and, if the group lists a member on this node, that member exists. It also waits for the vote of a new
+  // member that needs no snapshot. After a timeout, the node keeps trying. Errors: those of Client::ensure_group();
+  // not_found, at the timeout, if an operator has removed or destroyed the member, or the group before this start.
   void ensure_group(client::NewGroup group, Duration timeout, Done<void> done);
   // Client (client/client.h) describes the next two functions. The group's name may be left empty. A node that has no
   // member finds the group through MemberChange::present, so it can add itself.

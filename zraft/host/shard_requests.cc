@@ -192,9 +192,8 @@ Group* Shard::member_for(const net::RequestBody& request) {
 Error Shard::not_here(const std::string& group) {
   if (const auto listed = members_.listed(group); !listed.empty() && !group.empty()) {
     const MemberRow& member = *listed.front();
-    if (const auto* const removed = std::get_if<members::Removed>(&member.state)) {
-      const std::string reason = removed->reason.empty() ? "" : ": " + removed->reason;
-      return {Code::not_found, member.entry.peer + " was removed from the group " + group + reason};
+    if (member.is<members::Removed>()) {
+      return {Code::not_found, member.entry.peer + " was removed from the group " + group};
     }
     if (const Error* why = member.damage()) return {Code::stopped, member.entry.peer + " cannot run: " + why->text};
     return {Code::loading, "node " + options_.name + " is loading the group " + group + "; try again"};
@@ -312,7 +311,7 @@ void Shard::on(Group& group, net::ChangeMembers&& body, Instant deadline, Answer
   if (group.counts_on_deleted(body.wanted)) {
     return answer(reply_of({Code::not_stable, "a voter that the group would need is being destroyed"}));
   }
-  group.node().reconfigure({{}, body.expected, std::move(body.wanted), body.lost, body.founded_in}, deadline,
+  group.node().reconfigure({{}, body.expected, std::move(body.wanted), body.lost}, deadline,
                            reply_later(group, std::move(answer)));
 }
 

@@ -134,7 +134,10 @@ struct PeerStatus {
   bool has_alarm = false;           // of etcd, with which the store refuses writes
   std::uint64_t memory_needed = 0;  // with so many bytes, a node holds the stores of this one well; 0: unknown
   std::vector<raft::NodeId> too_small = {};  // of a leader: the members whose nodes have too little memory
-  bool has_had_leader = false;               // since the member has started. Since version 14
+  // These since version 14.
+  bool has_had_leader = false;  // since the member has started
+  // Of a node that forms: the words of the command that adds it, if that is what it waits for.
+  std::vector<std::string> addition = {};
   // Empty: a later release has sent a role that this one does not know, or a program has set only `role`.
   std::optional<MemberRole> state = {};
   MemberFault fault = MemberFault::other;  // of `problem`

@@ -139,8 +139,7 @@ struct StartPeer {
   // Version of the group, which this host must support. A new group gets this version. Versions before 4 are not
   // encoded, so that older hosts understand the request.
   raft::Version version = 0;
-  // This member may have run before and lost its data, so it does not vote until it has caught up. Since version 10.
-  // Requires: `version` is given, and the membership lacks this member.
+  // Refused since version 14. Versions 10 to 13 continued a member with it that had lost its data.
   bool is_incomplete = false;
 };
 // Reverts the StartPeer of a failed creation. A StartPeer that is in progress or arrives later is refused. Errors:
@@ -173,7 +172,6 @@ struct ChangeMembers {
   raft::Membership wanted;
   // Since version 14, and not only for a leader. See raft::Reconfigure.
   raft::NodeId lost = {};
-  raft::Term founded_in = {};
 };
 // Asks the leader to hand over to another member. 0: the most suitable one.
 struct TransferLeadership {
@@ -380,9 +378,9 @@ constexpr const char* write_was_applied = "If this was a write, it was applied";
 
 struct Reply {
   std::uint64_t id = 0;
-  Error error;         // code ok: success
-  std::string leader;  // with not_leader: the leader, name@host:port, if known
-  ReplyBody body;
+  Error error;              // code ok: success
+  std::string leader = {};  // with not_leader: the leader, name@host:port, if known
+  ReplyBody body = {};
   raft::Version newest = 0;  // that the host supports; not encoded: the client knows it from the hello
   // With Data, Results or EarlyResults of writes: the state machine has little time to spare. Since version 12.
   bool is_machine_busy = false;

@@ -3,6 +3,7 @@
 // Encodes and decodes the requests and replies of clients. The format is in docs/wire_format.md. The type of a body
 // is its position in RequestBody or ReplyBody, from 1. Events of watches are in wire_watch.cc.
 #include <algorithm>
+#include <sstream>
 #include <type_traits>
 #include <utility>
 
@@ -49,6 +50,15 @@ void translate_texts(PeerStatus& status) {
   }
   if (status.problem.contains(" log is full")) status.fault = MemberFault::log_is_full;
   if (status.problem.contains(" have different data")) status.fault = MemberFault::data_differs;
+}
+
+// For a status before version 14.
+void translate_addition(PeerStatus& status) {
+  if (status.problem.contains("To add one")) status.addition = {"zraft", "add", status.group, status.peer};
+  if (const std::size_t at = status.problem.find("etcdctl member add "); at != std::string::npos) {
+    std::istringstream words(status.problem.substr(at, status.problem.find(", ", at) - at));
+    for (std::string word; words >> word;) status.addition.push_back(word);
+  }
 }
 
 struct ServiceFields {
@@ -117,8 +127,6 @@ struct ServiceFields {
   static void list(Is<ChangeMembers> auto& self, auto& fields) {
     fields(self.group, self.expected, self.wanted);
     fields.ending(self.lost, [](raft::NodeId lost) { return lost != raft::NodeId{}; });
-    if (self.lost == raft::NodeId{}) return;
-    fields.ending(self.founded_in, [](raft::Term term) { return term != raft::Term{}; });
   }
   static void list(Is<TransferLeadership> auto& self, auto& fields) { fields(self.group, self.target); }
   static void list(Is<DestroyPeer, UndoPeer> auto& self, auto& fields) {
@@ -229,10 +237,14 @@ struct ServiceFields {
       if (version >= versions::v5) fields(peer.etcd_address);
       if (version >= versions::v10) fields(peer.data_bytes, peer.history_bytes, peer.quota_bytes, peer.contacts);
       if (version >= versions::v11) fields(peer.program_version, peer.program_version_newest, peer.has_revisions);
+      if constexpr (requires { peer.state.reset(); }) {
+        if (version < versions::v14) translate_addition(peer);
+      }
       if (version < versions::v13) continue;
       fields(peer.last_term, peer.serves_only_peers, peer.is_being_destroyed, peer.has_alarm);
       fields(peer.memory_needed, peer.too_small);
-      if (version >= versions::v14) fields(peer.has_had_leader);
+      if (version < versions::v14) continue;
+      fields(peer.has_had_leader, peer.addition);
     }
   }
 };

@@ -15,6 +15,7 @@ enum class Cause : std::uint8_t {
   none = 0,
   session_is_full = 1,      // of `busy`: the session has no room for another answer
   answer_is_too_large = 2,  // of too_large: the request was carried out
+  silence = 3,              // of all_failed: the one host has not answered in time. Only the client itself says so
 };
 
 // The start of the text for Cause::session_is_full. Clients before version 12 look for it.

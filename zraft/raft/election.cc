@@ -35,7 +35,7 @@ void Core::arm_election() {
 bool Core::can_campaign() const {
   if (is_removed_ || hard_.is_incomplete || !disk_answers()) return false;
   if (is_only_voter()) return true;
-  if (now_ < config_.promised_until) return false;
+  if (now_ < config_.promised_until || waits_for_founder(membership(), config_.self, log_.last().term)) return false;
   const Membership* by = &membership();
   if (!by->is_voter(config_.self) && commit_ < log_.membership_index()) {
     const Membership& before = log_.membership_at(log_.membership_index() - 1).membership;

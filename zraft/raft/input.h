@@ -66,11 +66,9 @@ struct Reconfigure {
   Index expected;  // index of the membership that the caller wants to change
   Membership wanted;
   // If not 0: the disk of this member is gone, and `wanted` has a learner in its place. A member that does not lead may
-  // accept such a change too (replacement.cc). The leader refuses with not_stable while the lost member answers.
+  // accept such a change too (replacement.cc). The leader refuses with not_stable while the lost member answers. A
+  // founder before the first election takes any `wanted`, and does not wait for its disk before it answers.
   NodeId lost = {};
-  // If not 0: this member has begun the group alone, in this term. If it is still in this term, any `wanted` is in
-  // force at once. The answer does not wait for the disk. Requires: `lost`.
-  Term founded_in = {};
 };
 // Hand over leadership. Answered by Completed when the leader has stepped down for the target, or by Refused:
 //   not_leader            ask the leader

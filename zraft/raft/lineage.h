@@ -3,10 +3,11 @@
 // A group that was recovered from one copy gets a new id (directories/recover.h). Its membership remembers the former
 // group, so that every later member can tell the members that were left out to stop. The mark of the former group
 // stands among the removed members. So it is replicated and stored in every version of a group, and lasts for
-// `removed_max` further removals.
+// `removed_max` further removals. Another mark there names the founder of a group.
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 
 #include "zraft/base/random.h"
 #include "zraft/raft/membership.h"
@@ -23,6 +24,27 @@ namespace zraft::raft {
 // True if the group of this membership has taken the place of `former`, directly or after further recoveries.
 [[nodiscard]] inline bool continues(const Membership& membership, GroupId former) {
   return was_removed(membership, mark_of(former));
+}
+
+// Says that `founder` has begun the group alone, in this term, while the other members were empty (replacement.cc).
+[[nodiscard]] inline NodeId founder_mark(NodeId founder, Term term) {
+  constexpr std::uint64_t tag = 0xf0'04'de;
+  return {(tag << 40U) | (Random(Random(founder.value).next() ^ term.value).next() >> 24U)};
+}
+[[nodiscard]] inline bool is_founder_mark(NodeId id) { return id.value >> 40U == founder_mark({}, {}).value >> 40U; }
+
+// The member that has begun the group alone in this term. 0: none.
+[[nodiscard]] inline NodeId founder_in(const Membership& membership, Term term) {
+  if (membership.removed.empty() || !is_founder_mark(membership.removed.front())) return {};
+  const auto is_marked = [&](NodeId id) { return membership.removed.front() == founder_mark(id, term); };
+  const auto founder = std::ranges::find_if(membership.voters, is_marked);
+  return founder == membership.voters.end() ? NodeId{} : *founder;
+}
+
+// True if a member whose log ends in `last_term` may lack a change by the founder, so that it must not campaign.
+[[nodiscard]] inline bool waits_for_founder(const Membership& membership, NodeId self, Term last_term) {
+  const NodeId founder = founder_in(membership, last_term);
+  return founder != NodeId{} && founder != self;
 }
 
 }  // namespace zraft::raft

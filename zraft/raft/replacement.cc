@@ -8,15 +8,16 @@
 //    address twice. The successor catches up as a learner.
 // 2. The survivor of two voters. It is in every majority, so it has every committed entry, and nobody can lead without
 //    it. It leads the next term without an election, and then does the same.
-// 3. The founder of a group, before the first election. Nobody else has a log yet.
+// 3. The founder of a group, before the first election (lineage.h). Nobody else has a log yet. Its changes are all
+// among
+//    the first entries of the group. Another member campaigns only with an entry of a later term, so it has them all.
 //
-// Two limits remain, because a member cannot tell a lost disk from one that it does not hear:
-// - Two voters split if each is told that the other is lost, and the second one has heard a leader since its start.
-// - The first membership of a founder stays in its log. A member that gets the log only up to there may be elected
-//   under it, with the vote of a replaced member whose disk has returned.
+// One limit remains, because a member cannot tell a lost disk from one that it does not hear: two voters split if each
+// is told that the other is lost, and the second one has run without a break since it last heard a leader.
 //
 // This file also recognises the opposite case: an old copy of a member that was the only voter.
 #include "zraft/raft/core.h"
+#include "zraft/raft/lineage.h"
 
 namespace zraft::raft {
 
@@ -45,20 +46,14 @@ bool Core::is_survivor_of(NodeId lost) const {
 
 void Core::replace_without_leader(const Reconfigure& input) {
   const auto refuse = [&](Code code) { out_.answers.emplace_back(Refused{input.id, code, leader()}); };
-  const bool is_founder = input.founded_in == hard_.term && input.founded_in != Term{} && !hard_.vote && !leader();
+  const bool is_founder = founder_in(membership(), hard_.term) == config_.self && !hard_.vote && !leader();
   const bool may_decide = !is_removed_ && !hard_.is_incomplete && !membership().is_joint();
   if (!may_decide || (!is_founder && !is_survivor_of(input.lost))) return refuse(Code::not_leader);
   if (input.expected != log_.membership_index()) return refuse(Code::peers_changed);
   Membership wanted = input.wanted;
   wanted.removed = membership().removed;
   keep_notes(membership(), wanted);
-  // The changes of a founder all have one index, so `expected` does not tell them apart.
-  const auto is_as_expected = [&](const Member& one) {
-    return (wanted.find(one.id) == nullptr) == (one.id == input.lost);
-  };
-  if (membership().find(input.lost) == nullptr || !std::ranges::all_of(membership().members, is_as_expected)) {
-    return refuse(Code::peers_changed);
-  }
+  if (membership().find(input.lost) == nullptr) return refuse(Code::peers_changed);
   const bool fits = is_founder ? wanted.is_voter(config_.self) : drops_only_lost(input);
   if (!fits || wanted.is_joint() || !wanted.valid() || names_removed(wanted)) return refuse(Code::bad_request);
 
@@ -76,15 +71,8 @@ void Core::replace_without_leader(const Reconfigure& input) {
   adopt(role, single_step(membership(), std::move(wanted)));
 }
 
-// The entry belongs to the first entries of the group, which no leader has sent. So it has their term. It overwrites
-// the founder's previous change: a follower that got only that one could be elected by a member that was replaced.
+// The entry belongs to the first entries of the group, which no leader has sent. So it has their term.
 void Core::append_as_founder(const Membership& wanted) {
-  if (const Index previous = log_.membership_index(); std::max(commit_, Index{1}) < previous) {
-    log_.truncate_from(previous);
-    promises_.truncated_from(previous);
-    erase_entries_from(write().entries, previous);
-    write().truncate_from = previous;
-  }
   Bytes payload;
   encode(wanted, payload);
   const Position position{hard_.term, next(log_.last().index)};

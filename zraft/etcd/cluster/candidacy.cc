@@ -177,10 +177,11 @@ class EtcdCustoms final : public host::Customs {
     }
     if (own_.has_data && row.is(net::MemberRole::leader)) return removal_of(own_.places);
     if (own_.takes_commands && !own_.has_data) return step;
-    return Wait{For::addition, "the cluster of " + row.peer +
-                                   " has no member for this node. Add it with: etcdctl member add " + own_.self.name +
-                                   " --peer-urls=" + net::join_list(own_.self.peer_urls) +
-                                   (own_.has_data ? ", and move away " + own_.places : "")};
+    const std::string urls = "--peer-urls=" + net::join_list(own_.self.peer_urls);
+    return Wait{.what = For::addition,
+                .why = "the cluster of " + row.peer + " has no member for this node. Add it with: etcdctl member add " +
+                       own_.self.name + " " + urls + (own_.has_data ? ", and move away " + own_.places : ""),
+                .addition = {"etcdctl", "member", "add", own_.self.name, urls}};
   }
 
   // After the words "cluster ID mismatch", Bitnami's image deletes the data. So a cluster that began empty by accident

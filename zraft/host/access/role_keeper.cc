@@ -404,7 +404,7 @@ Result<> RoleKeeper::check_start(const net::RequestBody& request) const {
   if ((start == nullptr && members.members.empty()) || roles::group_of(request) == roles::roles_group) return {};
   const std::string& self = host_.options.name;
   if (rival_) return fail(Code::busy, "the node " + self + " " + has_rival);
-  if (start == nullptr || (members.find(start->self) != nullptr && !start->is_incomplete)) return {};
+  if (start == nullptr || members.find(start->self) != nullptr) return {};
   const auto is_elsewhere = [&self](const raft::Member& member) { return net::name_in(member.peer) != self; };
   const auto strangers = std::ranges::count_if(roles::members_without_roles(roles_, members), is_elsewhere);
   if (strangers == 0 || strangers < std::ranges::count_if(members.members, is_elsewhere)) return {};

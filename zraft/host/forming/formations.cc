@@ -269,9 +269,8 @@ void Formations::ask_others(const Shared& formation, std::optional<net::PeerStat
     announced_.erase(wish.group);
     // It shows no members, and the advice depends on whether the others were recovered from an older copy.
     if (member->is(net::MemberRole::removed)) addresses.insert(wish.addresses.begin(), wish.addresses.end());
-    for (const raft::Member& other :
-         member->leader.empty() ? member->membership.members : std::vector<raft::Member>()) {
-      if (other.id != member->self) addresses.insert(net::address_in(other.peer));
+    for (const raft::Member& one : member->membership.members) {
+      if (member->leader.empty()) addresses.insert(net::address_in(one.peer));
     }
   } else {
     announced_.try_emplace(wish.group, candidate_of(wish));
@@ -335,7 +334,8 @@ void Formations::decide(const Shared& formation, const Survey& survey) {
 
 void Formations::start(const Shared& formation, const net::StartPeer& peer) {
   const bool is_started = formation->wish.last != raft::Position{} && peer.membership.find(peer.self) != nullptr;
-  if (is_started || is_held(peer.group)) return look_later(formation, {Code::timeout, formation->step});
+  const bool is_destroyed = is_among_destroyed(destroyed_.find(peer.group), {peer.group_id, peer.self});
+  if (is_started || is_destroyed || is_held(peer.group)) return look_later(formation, {Code::timeout, formation->step});
   around_.services.serve({.body = peer}, while_formed(formation, [this](const Shared& it, const net::Reply& reply) {
                            const Code code = reply.error.code;
                            if (code == Code::ok) it->own_id = {};
@@ -394,6 +394,7 @@ void Formations::take(const Shared& formation, const Wait& step) {
   if (announced != announced_.end()) {
     announced->second = candidate_of(formation->wish);
     if (!formation->used_at.empty()) announced->second.group_id = {};  // so that no founder counts this node
+    announced->second.addition = step.addition;
     announced->second.problem = "it waits to join its cluster" + (words.empty() ? "" : ": " + words);
   }
   // A front end tells at once, because its operator watches the log. Most waits of a program end within a moment.

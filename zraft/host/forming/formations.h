@@ -51,9 +51,6 @@ class Formations {
   void after_release(const std::string& group, node::Task request) { held_.at(group).push_back(std::move(request)); }
   void release(const std::string& group);
 
-  [[nodiscard]] bool has_destroyed(const net::StartPeer& member) const {
-    return is_among_destroyed(destroyed_.find(member.group), {member.group_id, member.self});
-  }
   [[nodiscard]] std::optional<directories::PeerKey> destroyed(const std::string& group) const {
     return destroyed_.find(group);
   }

@@ -72,7 +72,8 @@ Step step_over(const Wish& wish, const Survey& survey, const net::PeerStatus& ro
                                      ", and has lost its data. Recover the group from a learner, or restore a backup"};
   }
   // The founder of an earlier release expects the first members to take the ids that it has given them.
-  if (is_founder && row.version_newest < versions::v14) return join_as(wish, row, lost);
+  const bool is_early = row.version_newest < versions::v14 || raft::founder_in(now, row.term) != row.self;
+  if (is_founder && is_early) return join_as(wish, row, lost);
   if (!is_founder && !row.is(MemberRole::leader) && !client::can_go_on_alone(row, lost.id)) {
     if (!row.leader.empty()) return Wait{For::answer, "the leader " + row.leader + " does not answer"};
     return Wait{For::leader, "it has no data, so it can join only when the other members have elected a leader",
@@ -102,7 +103,7 @@ Step step_over(const Wish& wish, const Survey& survey, const net::PeerStatus& ro
                          wish.node + "@" + (has_moved ? wish.address : address_in(lost.peer))};
   net::ChangeMembers change{wish.group, row.membership_index,
                             client::with_successor(client::with_promised_votes(now, survey.others), lost.id, own),
-                            lost.id, is_founder ? row.term : raft::Term{}};
+                            lost.id};
   if (is_founder && now.is_voter(lost.id)) {
     std::vector<raft::NodeId>& voters = change.wanted.voters;
     voters.insert(std::ranges::lower_bound(voters, own.id), own.id);
@@ -124,12 +125,11 @@ Step step_into(const Wish& wish, const Survey& survey, const net::PeerStatus& ro
     const bool was_member =
         std::ranges::any_of(row.membership.removed, [&](auto id) { return id == id_in(row.group_id, wish, id); }) ||
         raft::was_removed(row.membership, client::founder_id_of(row.group_id, wish.node, first_entries.term));
+    const auto adding = client::command_of(address_in(row.peer), "add", {wish.group, wish.node + "@" + wish.address});
     return Wait{was_member ? For::second_addition : For::addition,
                 was_member ? "its member was removed from the group " + wish.group
                            : "the group " + wish.group + " of " + row.peer + " has no member for this node",
-                "To add one, run: " + client::shell_line(client::command_of(
-                                          address_in(row.peer), "add", {wish.group, wish.node + "@" + wish.address})),
-                row};
+                "To add one, run: " + client::shell_line(adding), row, adding};
   }
   const raft::NodeId id = self->id;
   // Without a group id, the node was destroyed while it had no member yet.
@@ -195,6 +195,7 @@ Step found_with(const Wish& wish, const Survey& survey, const Statuses& candidat
     start.membership = with_new_ids(start.membership, wish.self, start.group_id);
     start.self = client::founder_id_of(start.group_id, wish.node, first_entries.term);
   }
+  start.membership.removed = {raft::founder_mark(start.self, has_data ? wish.last.term : first_entries.term)};
   return Found{.start = std::move(start), .is_hasty = !has_all};
 }
 
@@ -309,6 +310,7 @@ Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatu
                     client::shell_line(client::renewal_of(wish.address, wish.group, member.peer))};
   }
   if (!member.leader.empty()) return Formed{};
+  if (survey.twin_at.contains(address_in(member.peer))) return wait_for_twin(address_in(member.peer));
   if (is_unready(member)) return Wait{};
   const auto is_in_use = [&](const net::PeerStatus& row) {
     return row.group_id == member.group_id && (is_unready(row) || has_seen_election(*wish.customs, row));
@@ -326,7 +328,7 @@ Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatu
                 "See zraft health", rival};
   }
   // The founder has lost its disk, or has given way. After an election, a learner may still have the data.
-  const auto is_empty = [](const net::PeerStatus& row) { return row.last == raft::Index{}; };
+  const auto is_empty = client::has_no_log_to_lead;
   const auto is_gone = [&survey](const raft::Member& voter) {
     return std::ranges::count(survey.without, voter.peer) != 0 ||
            std::ranges::any_of(survey.others, [&voter](const auto& row) { return row.peer == voter.peer; });

@@ -102,8 +102,9 @@ struct Wait {
   };
   For what = For::moment;
   std::string why = {};
-  std::string advice = {};     // waiting alone may not help
-  net::PeerStatus about = {};  // the answer that is the reason, if there is one
+  std::string advice = {};                 // waiting alone may not help
+  net::PeerStatus about = {};              // the answer that is the reason, if there is one
+  std::vector<std::string> addition = {};  // see net::PeerStatus
 };
 struct Formed {};  // the member of this node knows a leader
 // An Error means that the node cannot have its member.

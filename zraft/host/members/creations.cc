@@ -33,7 +33,6 @@ raft::Recovered first_state(const net::StartPeer& wanted) {
     // This member joins an existing group, and gets the log from the leader. The membership tells it whom to answer.
     raft::Recovered first;
     first.base.membership = wanted.membership;
-    first.hard_state.is_incomplete = wanted.is_incomplete;
     return first;
   }
   Bytes payload;
@@ -175,11 +174,8 @@ Result<std::optional<directories::CatalogueEntry>> Creations::entry_of(const aut
   }
   const Group* const known = table_.running(key_of(body));
   if (known != nullptr && known->entry().group == body.group && known->entry().peer == body.peer) return std::nullopt;
-  // A member that joins a group with a leader is no late request of its creation.
-  bool is_late = true;
-  if constexpr (requires { body.is_incomplete; }) is_late = !body.is_incomplete;
   std::erase_if(undone_, [this](const auto& undone) { return shard_.loop.now() - undone.second > undo_memory; });
-  if (is_late && std::ranges::count(undone_, key_of(body), &Undone::first) != 0) {
+  if (std::ranges::count(undone_, key_of(body), &Undone::first) != 0) {
     return fail(Code::conflict, "the creation of the group " + body.group + " was undone; create it again");
   }
   const raft::GroupId log = directories::draw_log(shard_.random, shard_.directory_id, table_.catalogue());
@@ -196,18 +192,14 @@ Result<std::optional<directories::CatalogueEntry>> Creations::entry_of(const aut
 
 // The creator of a group and the node itself may start the same member at the same time.
 void Creations::on(const net::StartPeer& body, Answer answer) {
-  // The group lists this member already. If its address has led to another node, two would run it.
-  const Result<> is_named = check_peer({body.group, body.peer, body.backend}, shard_.options);
-  if (body.is_incomplete && !is_named) return answer(reply_of(is_named));
+  if (body.is_incomplete)
+    return answer(reply_of({Code::unsupported, "an empty disk never continues an earlier member"}));
   if (waits_for_start(body, answer)) return;
   const auto entry = entry_of(body);
   if (!entry) return answer(reply_of(entry.error()));
   if (!*entry) return answer(reply_of(Error{}));
   const auto supported = session::check_version(body.version, shard_.options.version);
   if (!supported) return answer(reply_of(supported));
-  if (body.is_incomplete && body.membership.find(body.self) != nullptr) {
-    return answer(reply_of({Code::bad_request, "invalid request: a first member cannot have lost entries"}));
-  }
   begin(**entry, body.membership, std::move(answer),
         [this, first = first_state(body)](MemberRow& member) mutable { start(member, std::move(first)); });
 }

@@ -40,9 +40,7 @@ Transition on(const Damaged& state, const Failed& event) {
   return state.is_restarting ? on(Loading{}, event) : Transition{state};
 }
 
-Transition on(const IsActive auto&, const Remove& event) {
-  return {Removed{event.reason}, {keep_log, stop, tell_view, list_as_removed}};
-}
+Transition on(const IsActive auto&, const Remove&) { return {Removed{}, {keep_log, stop, tell_view, list_as_removed}}; }
 Transition on(const IsActive auto&, const Destroy&) { return {Ending{}, {stop, unlist, tell_view, save}}; }
 Transition on(const Removed&, const Destroy&) { return {Ending{}, {unlist, tell_view, save}}; }
 

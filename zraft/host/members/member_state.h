@@ -13,7 +13,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <string>
 #include <variant>
 #include <vector>
 
@@ -28,9 +27,7 @@ struct Damaged {     // it cannot run, and waits for a repair (repair.h)
   Error why;
   bool is_restarting = false;
 };
-struct Removed {            // from its group. Its data is kept until it is destroyed
-  std::string reason = {};  // empty: a change of the members, or a recovery
-};
+struct Removed {};           // from its group. Its data is kept until it is destroyed
 struct Ending {              // it has stopped, and its data goes once the catalogue is saved without it
   bool is_in_doubt = false;  // a save has failed, so the catalogue on the disk may or may not list the member
 };
@@ -44,9 +41,7 @@ struct HandedOn {  // the failed node has completed its log, and has returned it
   Error why;
 };
 struct RetryIsDue {};
-struct Remove {
-  std::string reason = {};
-};
+struct Remove {};
 struct Destroy {};
 struct Unlisted {};  // the catalogue was saved without the member
 struct SaveFailed {

@@ -62,9 +62,8 @@ net::PeerStatus MemberRow::status(Instant now) const {
                          .peer = entry.peer,
                          .self = entry.self};
   status.set_state(net::MemberRole::loading);
-  if (const auto* const removed = std::get_if<members::Removed>(&state)) {
+  if (is<members::Removed>()) {
     status.set_state(net::MemberRole::removed);
-    status.problem = removed->reason;
     status.last = kept ? kept->last_write.index : raft::Index{};
     status.last_term = kept ? kept->last_write.term : raft::Term{};
   } else if (damage() != nullptr) {
@@ -153,15 +152,17 @@ void MemberTable::step(MemberRow& member, const members::Event& event, PreparedP
 }
 
 void MemberTable::post(const MemberRow& member, members::Event event, PreparedPeer prepared) {
-  auto later = [this, event = std::move(event), prepared = std::move(prepared)](MemberRow& it) mutable {
+  // On the heap, because GCC 12 takes a moved variant for uninitialized.
+  auto later = [this, event = std::make_unique<members::Event>(std::move(event)),
+                prepared = std::move(prepared)](MemberRow& it) mutable {
     // After a failure of the log, the host stops, and no member starts again.
-    if (!shard_.has_failed || !std::holds_alternative<members::Failed>(event)) step(it, event, std::move(prepared));
+    if (!shard_.has_failed || !std::holds_alternative<members::Failed>(*event)) step(it, *event, std::move(prepared));
   };
   shard_.loop.post(with_member(member, std::move(later)));
 }
 
-void MemberTable::remove(directories::PeerKey key, std::string reason) {
-  if (const MemberRow* const member = find(key)) post(*member, members::Remove{std::move(reason)});
+void MemberTable::remove(directories::PeerKey key) {
+  if (const MemberRow* const member = find(key)) post(*member, members::Remove{});
 }
 
 MemberRow& MemberTable::add(const directories::CatalogueEntry& entry) {
@@ -280,9 +281,7 @@ void MemberTable::repair(MemberRow& member, PreparedPeer prepared) {
 }
 
 void MemberTable::keep_log(MemberRow& member) {
-  const std::string& reason = std::get<members::Removed>(member.state).reason;
-  shard_.say(LogLevel::info, member.current_entry(),
-             " was removed from the group and stops; its data is kept" + (reason.empty() ? "" : ": " + reason));
+  shard_.say(LogLevel::info, member.current_entry(), " was removed from the group and stops; its data is kept");
   MemberRow::KeptLog& kept = member.kept.emplace(MemberRow::KeptLog{.membership = *member.membership()});
   if (member.group != nullptr) {
     member.group->snapshots().drop_fetch();

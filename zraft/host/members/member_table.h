@@ -66,9 +66,8 @@ class MemberTable {
 
   // `prepared`: the member's state machine and log for Ready, and its log and problem for Failed and HandedOn.
   void step(MemberRow& member, const members::Event& event, PreparedPeer prepared = {});
-  // Marks a running or damaged member as removed, in a later task. It stops, and keeps its data. Its status and its
-  // refusals show the reason until the host restarts.
-  void remove(directories::PeerKey key, std::string reason = {});
+  // Marks a running or damaged member as removed, in a later task. It stops, and keeps its data.
+  void remove(directories::PeerKey key);
   // Adds a member that is Creating. list() then writes it into the catalogue, and runs it.
   MemberRow& add(const directories::CatalogueEntry& entry);
   void list(MemberRow& member, PreparedPeer prepared);
