@@ -330,16 +330,16 @@ class GroupHealth {
   }
 
   void check_absent(const raft::Member& member) {
-    const bool is_voter = membership_.is_voter(member.id);
+    const bool is_to_vote =
+        membership_.is_voter(member.id) || std::ranges::count(membership_.promoting, member.id) != 0;
     if (const MemberStatus* silence = silence_of(member)) {
       // Without a leader, a learner may have the newest copy.
-      if (!is_voter && led_ != nullptr) return;
+      if (!is_to_vote && led_ != nullptr) return;
       if (silence->error.code == Code::loading) return tell(member.peer + ": " + silence->error.text, {Remedy::wait});
       return tell(member.peer + " does not answer (" + silence->error.text + "): start this node" + with_memory() +
                       if_lost(member),
                   {Remedy::start, member.peer});
     }
-    const bool is_to_vote = is_voter || std::ranges::count(membership_.promoting, member.id) != 0;
     if (!is_to_vote || std::ranges::any_of(forming_, [&](auto* row) { return member_for(*row) == &member; })) return;
     const bool can_replace = led_ != nullptr && !has_etcd_flags_;
     const bool has_other_group = std::ranges::any_of(members_, [&](const MemberStatus* row) {

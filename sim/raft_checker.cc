@@ -23,7 +23,8 @@ std::string text(NodeId id) { return "member " + std::to_string(id.value); }
 std::string text(Index index) { return std::to_string(index.value); }
 // True if `next` may be the next membership in a log after `before`. Thesis 4.1 and 4.3.
 bool may_follow(const raft::Membership& before, const raft::Membership& next) {
-  if (before.is_joint()) return next == raft::last_step(before);
+  const bool is_undone = before.outgoing.size() == 1 && before.voters.size() == 2 && next.voters == before.outgoing;
+  if (before.is_joint()) return next == raft::last_step(before) || (is_undone && !next.is_joint());
   if (next.is_joint()) return next.outgoing == before.voters;
   return std::ranges::includes(before.voters, next.voters) && before.voters.size() <= next.voters.size() + 1;
 }
@@ -39,7 +40,7 @@ bool has_gone_on_alone(NodeId id, const raft::Core& core) {
   const auto& all = core.log().memberships();
   if (all.size() < 2 || core.membership().is_joint() || core.membership().voters != std::vector{id}) return false;
   const raft::Membership& before = all[all.size() - 2].membership;
-  return !before.is_joint() && before.voters.size() == 2 && before.is_voter(id);
+  return std::ranges::any_of(before.voters, [&](NodeId other) { return raft::is_one_of_two(before, id, other); });
 }
 
 std::string text(Term term) { return std::to_string(term.value); }

@@ -5,6 +5,7 @@
 
 #include "test/host/five_hosts.h"
 #include "zraft/admin/advice.h"
+#include "zraft/admin/change_plan.h"
 #include "zraft/kv/messages.h"
 
 namespace zraft::host::test {
@@ -56,6 +57,21 @@ TEST_F(Identity, ANodeThatHasLostItsDiskIsNotReadyUntilItVotes) {
   std::erase(member.membership.voters, member.self);
   member.membership.promoting = {member.self};
   EXPECT_NE(client::problem_of(member), "");
+}
+
+TEST_F(Identity, ANodeThatDiesWhileItRejoinsCostsNoVoter) {
+  wanted_.priorities = {{peer(0), 3}};
+  ASSERT_EQ(ensure(0).text, "");
+  run_seconds(3);
+  const raft::Membership before = status(0).membership;
+  const raft::NodeId lost = status(2).self;
+  hosts_[2].end();
+  run_seconds(1);
+  hosts_[0].told(net::Propose{"kv", encode(kv::Command(kv::Put{"k", "v"}))});  // wakes the group
+  const raft::Membership wanted = client::with_successor(before, lost, {{99}, peer(2)});
+  ASSERT_EQ(hosts_[0].told(net::ChangeMembers{"kv", status(0).membership_index, wanted, lost}).error.text, "");
+  run_seconds(1);
+  EXPECT_EQ(status(0).membership.voters.size(), 3U);
 }
 
 TEST_F(Identity, AVolumeThatHasMissedAStartElectsNobodyAndKeepsItsData) {

@@ -206,6 +206,7 @@ class Turn {
     if (old == nullptr || core().membership().find(successor) != nullptr) return false;
     const bool founds = bounds_.has_founder && core().config().self.value == 1 && core().term().value == 1;
     raft::Membership wanted = without(core().membership(), lost);
+    wanted.outgoing.clear();
     wanted.members.push_back({successor, old->peer, old->priority});
     std::ranges::sort(wanted.members, {}, &raft::Member::id);
     std::vector<raft::NodeId>& list = founds ? wanted.voters : wanted.promoting;

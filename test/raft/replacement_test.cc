@@ -51,6 +51,16 @@ TEST(ReplacingLeader, RemovesTheLostVoterInOneStep) {
   EXPECT_EQ(bench.answered<Completed>().size(), 1U);
 }
 
+// Otherwise the group would have a voter less if the successor dies.
+TEST(ReplacingLeader, GivesTheSuccessorItsVoteBeforeItHasAnswered) {
+  OneCore bench = leader_without_3();
+  ASSERT_EQ(replace(bench, 3), Code::ok);
+  bench.receive(2, 2, Appended{last(bench)});
+  bench.receive(2, 2, Appended{last(bench)});
+  EXPECT_EQ(bench->membership().voters, (std::vector<NodeId>{{1}, {2}, {9}}));
+  EXPECT_FALSE(bench->membership().is_joint());
+}
+
 TEST(ReplacingLeader, RefusesWhileTheLostMemberAnswersOrTheOthersDoNot) {
   OneCore bench = leading();
   EXPECT_EQ(replace(bench, 3), Code::not_stable);
@@ -118,6 +128,16 @@ TEST(Survivor, LeadsTheNextTermAndCommitsAloneWhenItsWriteIsDurable) {
   EXPECT_EQ(bench.answered<Completed>().size(), 1U);
 }
 
+TEST(Survivor, ReplacesASuccessorThatIsLostBeforeItsPromotionIsCommitted) {
+  Membership joint = voters_up_to(2);
+  joint.outgoing = {{1}};
+  OneCore bench = survivor({.membership = joint});
+  Reconfigure change = replacement(bench, 2);
+  change.wanted.outgoing.clear();
+  ASSERT_EQ(try_change(bench, change), Code::ok);
+  EXPECT_EQ(bench->membership().voters, (std::vector<NodeId>{{1}, {9}}));
+}
+
 TEST(Survivor, MayNotKnowOfAnyCommit) {
   OneCore bench({.membership = voters_up_to(2)});
   bench.receive(2, 2, Heartbeat{});
@@ -153,7 +173,9 @@ TEST(Survivor, IsOneOfExactlyTwoVoters) {
   joint.outgoing = std::exchange(joint.voters, {{1}, {2}});
   Membership as_learner = voters_up_to(3);
   as_learner.voters = {{2}, {3}};
-  for (const Membership& membership : {voters_up_to(3), joint, as_learner}) {
+  Membership incoming = voters_up_to(2);
+  incoming.outgoing = {{2}};
+  for (const Membership& membership : {voters_up_to(3), joint, as_learner, incoming}) {
     OneCore bench = survivor({.membership = membership});
     EXPECT_EQ(replace(bench, 2), Code::not_leader);
   }
@@ -177,7 +199,7 @@ TEST(Survivor, RefusesAnOutdatedOrAnotherChange) {
   change.wanted.voters.push_back({9});
   change.wanted.promoting.clear();
   EXPECT_EQ(try_change(bench, change), Code::bad_request);
-  EXPECT_EQ(replace(bench, 1), Code::bad_request);
+  EXPECT_EQ(replace(bench, 1), Code::not_leader);
   EXPECT_EQ(bench->term(), Term{2});
 }
 

@@ -45,14 +45,6 @@ std::string shell_line(const CommandWords& words) {
   return line;
 }
 
-bool awaits_vote(const net::PeerStatus& member) {
-  const raft::Membership& now = member.membership;
-  const bool is_incoming =
-      now.is_joint() && now.is_voter(member.self) && std::ranges::count(now.outgoing, member.self) == 0;
-  return member.is(net::MemberRole::incomplete) || now.find(member.self) == nullptr || is_incoming ||
-         std::ranges::count(now.promoting, member.self) != 0;
-}
-
 std::string problem_of(const net::PeerStatus& member) {
   if (!member.problem.empty()) return member.problem;
   if (member.is(net::MemberRole::loading))
@@ -61,8 +53,7 @@ std::string problem_of(const net::PeerStatus& member) {
     return "its disk has lost entries, and it does not vote until it has fetched them from the leader";
   }
   if (member.leader.empty()) return "it knows no leader: a majority of the members must run and reach each other";
-  const bool is_new = member.membership.find(member.self) != nullptr && awaits_vote(member);
-  return is_new ? "it is a new member, and does not vote until it has caught up with the leader" : "";
+  return member.is_joining() ? "it is a new member, and is catching up with the leader" : "";
 }
 
 std::string problem_of_lost(const std::string& group, const std::string& peer, bool has_leader) {

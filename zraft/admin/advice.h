@@ -24,8 +24,6 @@ using CommandWords = std::vector<std::string>;
 // Quotes the words for a shell where necessary.
 [[nodiscard]] std::string shell_line(const CommandWords& words);
 
-// True if the member is new or has lost entries, and does not count for a majority yet as it is meant to.
-[[nodiscard]] bool awaits_vote(const net::PeerStatus& member);
 // Returns an empty text if the member serves and is in contact with a leader. Requires: the member was not removed.
 [[nodiscard]] std::string problem_of(const net::PeerStatus& member);
 

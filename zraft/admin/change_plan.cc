@@ -264,14 +264,15 @@ bool is_successor(raft::NodeId id, raft::NodeId old, bool is_to_vote) {
 
 raft::Membership with_successor(raft::Membership now, raft::NodeId lost, raft::Member successor) {
   const raft::NodeId id = successor.id;
+  now.outgoing.clear();  // a survivor undoes the promotion of the lost member
   if (is_to_vote(now, now.find(lost))) let_catch_up(now, id);
   successor.priority = now.find(lost)->priority;
   if (const auto note = now.notes.extract(lost)) now.notes[id] = note.mapped();
   erase_member(now, lost);
   now.members.insert(std::ranges::lower_bound(now.members, id, {}, &raft::Member::id), std::move(successor));
-  // The successor may have been the only one that is allowed to lead.
+  // The successor may have been the only one that is allowed to lead. It stays the preferred one.
   if (std::ranges::none_of(now.voters, [&now](raft::NodeId voter) { return now.find(voter)->priority > 0; })) {
-    for (raft::Member& member : now.members) member.priority += now.is_voter(member.id) ? 1U : 0U;
+    for (raft::Member& member : now.members) member.priority += now.is_voter(member.id) || member.id == id ? 1U : 0U;
   }
   return now;
 }

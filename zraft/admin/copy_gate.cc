@@ -61,7 +61,7 @@ bool is_working(const Reports& rows, raft::GroupId group, raft::NodeId id) {
   }
   return std::ranges::any_of(rows, [&](const net::PeerStatus& row) {
     const bool follows = !led || (!row.leader.empty() && row.term == *led);
-    return row.group_id == group && row.self == id && can_vote(row) && follows;
+    return row.group_id == group && row.self == id && can_vote(row) && follows && !(led && row.is_unlisted());
   });
 }
 
@@ -70,9 +70,7 @@ bool has_majority(const Reports& rows, raft::GroupId group, const raft::Membersh
 }
 
 bool can_go_on_alone(const net::PeerStatus& member, raft::NodeId lost) {
-  const raft::Membership& now = member.membership;
-  return member.has_had_leader && can_vote(member) && !now.is_joint() && now.voters.size() == 2 &&
-         now.is_voter(member.self) && now.is_voter(lost);
+  return member.has_had_leader && can_vote(member) && raft::is_one_of_two(member.membership, member.self, lost);
 }
 
 bool has_newer_log(const net::PeerStatus& member, const net::PeerStatus& other) {

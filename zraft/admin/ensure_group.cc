@@ -8,7 +8,6 @@
 #include <span>
 #include <utility>
 
-#include "zraft/admin/advice.h"
 #include "zraft/admin/async_admin.h"
 #include "zraft/admin/first_ids.h"
 #include "zraft/base/move_only_function.h"
@@ -120,11 +119,11 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
         const bool lacks_node = !is_final && !exists && rows_.size() < peers_.size();
         why_ = {lacks_node ? Code::all_failed : told.code, name_at(address) + told.text};
       }
-      const bool votes = is_led(row) && !awaits_vote(row.status);
+      const bool votes = is_led(row) && !row.status.is_joining() && !row.status.is(net::MemberRole::incomplete);
       is_awaited |= is_new_ && !is_final && !votes && (is_member(row) || told.code != Code::ok);
       const bool is_quick =
           row.status.is(net::MemberRole::learner, net::MemberRole::follower) && row.status.fetching.bytes_total == 0;
-      is_awaited |= is_home(address) && is_quick && awaits_vote(row.status);
+      is_awaited |= is_home(address) && is_quick && row.status.is_joining();
     }
     if (Result<> good = check_clusters(session_, hosts); !good && !exists) return finish(std::move(good));
     if (!exists && has_earlier_node_ && rows_.size() == peers_.size()) return create();

@@ -3,6 +3,7 @@
 // The status of a member of a group, for `zraft status` and Client::status.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <concepts>
 #include <cstddef>
@@ -146,6 +147,14 @@ struct PeerStatus {
   void set_state(MemberRole value) {
     state = value;
     role = name_of(value);
+  }
+  // True if the member's own log does not list it. The group may count a new member as a voter before that.
+  [[nodiscard]] bool is_unlisted() const { return !membership.members.empty() && membership.find(self) == nullptr; }
+  // True if the member is new, and its own log does not yet show it as the voter or learner that it is meant to be.
+  [[nodiscard]] bool is_joining() const {
+    const auto is_in = [this](const std::vector<raft::NodeId>& ids) { return std::ranges::count(ids, self) != 0; };
+    return is_unlisted() || is_in(membership.promoting) ||
+           (membership.is_joint() && is_in(membership.voters) && !is_in(membership.outgoing));
   }
   // True if the member has one of these roles.
   [[nodiscard]] bool is(std::same_as<MemberRole> auto... roles) const {

@@ -362,6 +362,7 @@ class Core {
   // replacement.cc
   [[nodiscard]] bool drops_only_lost(const Reconfigure& input) const;
   [[nodiscard]] bool may_have_third_voter() const;
+  [[nodiscard]] bool succeeds_voter(NodeId learner) const;
   [[nodiscard]] bool is_survivor_of(NodeId lost) const;
   void replace_without_leader(const Reconfigure& input);
   void append_as_founder(const Membership& wanted);

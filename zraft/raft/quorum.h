@@ -51,4 +51,10 @@ template <class Has, class IsIncomplete = Nobody>
   return quorum_value(membership, [&](NodeId id) { return has(id) ? 1 : 0; }, is_incomplete) == 1;
 }
 
+// True if these two are the voters, and `self` is in every majority, also of the membership before a joint one.
+[[nodiscard]] inline bool is_one_of_two(const Membership& membership, NodeId self, NodeId other) {
+  return membership.voters == std::vector{std::min(self, other), std::max(self, other)} &&
+         (!membership.is_joint() || membership.outgoing == std::vector{self});
+}
+
 }  // namespace zraft::raft

@@ -151,7 +151,7 @@ void Core::promote(Leader& role) {
   Membership wanted = membership();
   for (const NodeId learner : membership().promoting) {
     const Progress* progress = role.progresses.find(learner);
-    if (!can_vote(*progress) || !has_caught_up(*progress)) continue;
+    if (!succeeds_voter(learner) && (!can_vote(*progress) || !has_caught_up(*progress))) continue;
     wanted.voters.insert(std::ranges::lower_bound(wanted.voters, learner), learner);
   }
   if (wanted.voters != membership().voters) adopt(role, first_step(membership(), std::move(wanted)));

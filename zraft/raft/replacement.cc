@@ -5,7 +5,8 @@
 // (Reconfigure::lost). Three kinds of member can decide that:
 //
 // 1. The leader. It removes the lost voter in one step (thesis 4.1), because a joint membership could not list one
-//    address twice. The successor catches up as a learner.
+//    address twice. When that is committed, the successor gets the vote, even with an empty log. Otherwise each failed
+//    attempt to rejoin would cost a voter, until one disk alone acknowledged the writes.
 // 2. The survivor of two voters. It is in every majority, so it has every committed entry, and nobody can lead without
 //    it. It leads the next term without an election, and then does the same.
 // 3. The founder of a group, before the first election (lineage.h). Nobody else has a log yet. Its changes are all
@@ -36,18 +37,26 @@ bool Core::may_have_third_voter() const {
   return log_.membership_at(log_.membership_index() - 1).membership.voters.size() > 2;
 }
 
+// True if the newest membership has put this learner in the place of a voter.
+bool Core::succeeds_voter(NodeId learner) const {
+  const auto& all = log_.memberships();
+  if (all.size() < 2) return false;
+  const Membership& before = all[all.size() - 2].membership;
+  return membership().voters.size() < before.voters.size() && before.find(learner) == nullptr;
+}
+
 // A member that has restarted may be the one whose disk was missing. The other voter may then have gone on alone, so
 // only a member that has had a leader since its start can be sure that it is the survivor.
 bool Core::is_survivor_of(NodeId lost) const {
   const Membership& now = membership();
-  if (now.voters.size() != 2 || !now.is_voter(config_.self) || !now.is_voter(lost)) return false;
+  if (!is_one_of_two(now, config_.self, lost)) return false;
   return has_had_leader_ && !told_removed_by_ && !is_protecting_leader() && !may_have_third_voter();
 }
 
 void Core::replace_without_leader(const Reconfigure& input) {
   const auto refuse = [&](Code code) { out_.answers.emplace_back(Refused{input.id, code, leader()}); };
   const bool is_founder = founder_in(membership(), hard_.term) == config_.self && !hard_.vote && !leader();
-  const bool may_decide = !is_removed_ && !hard_.is_incomplete && !membership().is_joint();
+  const bool may_decide = !is_removed_ && !hard_.is_incomplete;
   if (!may_decide || (!is_founder && !is_survivor_of(input.lost))) return refuse(Code::not_leader);
   if (input.expected != log_.membership_index()) return refuse(Code::peers_changed);
   Membership wanted = input.wanted;

@@ -61,7 +61,8 @@ Health NodeHealth::now() {
   // A member learns the version of its group from the log.
   const std::string why = caught_up_ == member.self ? unsuitability_of(member) : "";
   if (!why.empty()) health.member = health.local_reads = why;
-  if (!member.problem.empty() || client::awaits_vote(member)) health.member = client::problem_of(member);
+  if (!member.problem.empty() || member.is(net::MemberRole::incomplete) || member.is_joining())
+    health.member = client::problem_of(member);
   health.is_learner = !member.membership.is_voter(member.self);
   return health;
 }

@@ -382,14 +382,16 @@ void Formations::take(const Shared& formation, const Wait& step) {
   const std::string words = step.why.empty() ? formation->step : words_of(step);
   // Only a leader is sure to know the members.
   const bool is_sure = step.about.is(net::MemberRole::leader);
-  const bool is_on_purpose =
-      step.what == For::removed || step.what == For::destroyed || (step.what == For::second_addition && is_sure);
+  const bool is_on_purpose = step.what >= For::removed || (step.what == For::second_addition && is_sure);
   // The caller asks in rounds. A new formation would have to find the leader again, so this one lasts until it is
   // heard.
   const bool needs_no_member = !formation->prepare && step.what == For::addition && is_sure;
   if (needs_no_member && !formation->answers.empty()) return end(formation, {});
   const bool is_settled = needs_no_member || (!formation->prepare && is_on_purpose);
   if (is_settled && !formation->until) formation->until = loop_.now() + life_of_foreign_wish;
+  for (std::size_t number = 0; step.what == For::twin && number < around_.shards.all().size(); ++number) {
+    around_.shards.at(number, [row = step.about](Shard& shard) { shard.members().remove({row.group_id, row.self}); });
+  }
   const auto announced = announced_.find(formation->wish.group);
   if (announced != announced_.end()) {
     announced->second = candidate_of(formation->wish);

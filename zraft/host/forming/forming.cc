@@ -85,7 +85,7 @@ Step step_over(const Wish& wish, const Survey& survey, const net::PeerStatus& ro
                     client::shell_line(client::renewal_of(address_in(row.peer), wish.group, lost.peer)),
                 row};
   }
-  if (now.is_joint()) return Wait{};
+  if (now.is_joint() && row.is(MemberRole::leader)) return Wait{};
 
   const bool has_moved = wish.self != raft::NodeId{} && survey.own_at.contains(wish.address) &&
                          !survey.own_at.contains(address_in(lost.peer));
@@ -310,7 +310,9 @@ Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatu
                     client::shell_line(client::renewal_of(wish.address, wish.group, member.peer))};
   }
   if (!member.leader.empty()) return Formed{};
-  if (survey.twin_at.contains(address_in(member.peer))) return wait_for_twin(address_in(member.peer));
+  if (survey.twin_at.contains(address_in(member.peer)) && runs_elsewhere(survey, member.group_id, member.self)) {
+    return Wait{For::twin, "its directory is a copy: another node runs " + member.peer, "This copy stops", member};
+  }
   if (is_unready(member)) return Wait{};
   const auto is_in_use = [&](const net::PeerStatus& row) {
     return row.group_id == member.group_id && (is_unready(row) || has_seen_election(*wish.customs, row));
