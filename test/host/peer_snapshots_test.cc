@@ -89,6 +89,49 @@ TEST_F(KeptSnapshots, P59_AreKeptForTenSecondsAfterATransfer) {
   EXPECT_EQ(rest->parsed.meta.last, up_to(20).last) << "a late receiver gets the newest snapshot";
 }
 
+// Serves the snapshots of a member on the first connection to "h:1".
+struct ServingMember final : node::LinkHandler {
+  ServingMember(node::Loop& loop, node::Network& network, snapshots::PeerSnapshots& snapshots) : rate(loop, 0) {
+    const auto accept = [this, &loop, &snapshots](std::unique_ptr<node::Link> accepted) {
+      link = std::move(accepted);
+      link->set_handler(this);
+      link->send(node::FrameKind::hello, {piece_of(net::encode(hello))});
+      sender.emplace(loop, *link, rate, [&snapshots](auto asked, auto found) { snapshots.open(asked, std::move(found)); });
+    };
+    listener = network.listen("h:1", accept).value();
+  }
+  void on_frame(node::FrameKind kind, const SharedBytes& body) override {
+    EXPECT_TRUE(kind != node::FrameKind::bulk || sender->on_message(*body));
+  }
+  void on_closed(const Error& /*why*/) override {}
+
+  const net::Hello hello{.role = net::Hello::Role::host, .name = "h"};
+  snapshots::RateLimiter rate;
+  std::unique_ptr<node::Listener> listener;
+  std::unique_ptr<node::Link> link;
+  std::optional<snapshots::SnapshotSender> sender;
+};
+
+// An earlier process has fetched the newer one from another leader, and has ended before it installed it.
+TEST_F(KeptSnapshots, AFetchedOneStaysUntilItIsReadAlthoughANewerOneIsThere) {
+  save(10);
+  const ServingMember source(loop_, network_, snapshots_);
+  storage::SnapshotManifest newer = send()->parsed;
+  newer.meta = up_to(20);
+  snapshots::PeerSnapshots receiver(
+      {.loop = loop_, .network = network_, .worker = worker_, .files = files_, .scrub_rate = nullptr},
+      {.hello = &source.hello}, {.group = {7}, .self = {2}, .backend = "test", .directory = "fetched"},
+      {.complete = {newer}, .can_sync = true}, Random(2), [](LogLevel, std::string_view) {});
+  receiver.learn({1}, "h:1");
+  receiver.fetch({.from = {1}, .last = up_to(10).last, .term = {1}}, [](const auto& got) { EXPECT_TRUE(got); });
+  run(Duration::seconds(1));
+  Result<> read = fail(Code::timeout, "no answer");
+  receiver.read(up_to(10).last, [](node::SnapshotReader&) { return Result<>(); }, [&read](Result<> how) { read = how; });
+  run(Duration::seconds(1));
+  EXPECT_TRUE(read) << read.error().text;
+  EXPECT_EQ(files_.list("fetched").value(), std::vector<std::string>());
+}
+
 TEST_F(KeptSnapshots, AreWrittenWhenAMemberNeedsTheFirstOne) {
   int wanted = 0;
   snapshots_.set_lost([&wanted] { ++wanted; });

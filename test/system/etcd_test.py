@@ -231,6 +231,7 @@ class Grpc(Etcd):
                 self.check(self.connect(node))
 
     def check(self, client):
+        client.KV.Range(key=b"g")  # a watch begins where its member is, which may be before the previous check's end
         watch = client.Watch.stream("Watch")
         self.addCleanup(watch.close)
         watch.send(create_request={"key": b"g", "prev_kv": True})

@@ -137,6 +137,7 @@ void PeerSnapshots::save(const raft::SnapshotMeta& meta, node::SnapshotTask task
           askers_served_ = std::exchange(askers_, {});
           static_cast<void>(pin(written->meta.last, settings_.keep_sent));
         }
+        on_machine_at(written->meta.last.index);
         remove_partial(written->meta.last.index);
         add(std::move(*written));
         const auto life = lifetime_.watch();
@@ -249,11 +250,15 @@ void PeerSnapshots::read(raft::Position position, Use use, Done done) {
         const bool is_sound = reader && manifest && storage::verify_snapshot(files, directory, *manifest, goes_on);
         return is_sound ? used : fail(Code::io, used.error().text);
       },
-      [held = std::move(held), done = std::move(done)](Result<> read) mutable { done(std::move(read)); });
+      [this, position, held = std::move(held), done = std::move(done)](Result<> read) mutable {
+        if (read) on_machine_at(position.index);
+        done(std::move(read));
+      });
 }
 
 void PeerSnapshots::supersede(raft::Index index) {
   synced_ = index;
+  on_machine_at(index);
   remove_partial(index);
   for (const raft::Position position : damaged_) {
     if (position.index < index) remove(position);
@@ -408,6 +413,10 @@ std::shared_ptr<void> PeerSnapshots::pin(raft::Position position, Duration keep)
   return {static_cast<void*>(this), [loop, unpin_later](void*) { loop->post(unpin_later); }};
 }
 
+void PeerSnapshots::on_machine_at(raft::Index index) {
+  if (fetched_ && fetched_->last.index <= index) fetched_->is_awaited = false;
+}
+
 // Removes old snapshots beyond `backups` and `backup_age`. Those that are being sent are removed later. A state machine
 // that was synced after the newest snapshot counts as a newer one.
 void PeerSnapshots::prune() {
@@ -417,7 +426,8 @@ void PeerSnapshots::prune() {
     const std::size_t newer = complete_.size() + machines - 1 - i;
     const Duration age = Duration::nanoseconds(complete_.back().meta.time.ns - meta.time.ns);
     const bool is_too_old = settings_.backup_age > Duration{} && settings_.backup_age < age;
-    if (pins_.contains(meta.last) || (newer <= settings_.backups && !is_too_old)) {
+    const bool is_awaited = fetched_ && fetched_->is_awaited && fetched_->last == meta.last;
+    if (is_awaited || pins_.contains(meta.last) || (newer <= settings_.backups && !is_too_old)) {
       ++i;
       continue;
     }

@@ -116,6 +116,7 @@ class PeerSnapshots final : public node::Snapshots {
   [[nodiscard]] storage::SnapshotManifest earlier_than(raft::Index index) const;
   void remove_damaged(raft::Position added);
   [[nodiscard]] bool is_superseded() const { return complete_.back().meta.last.index < synced_; }  // the newest one
+  void on_machine_at(raft::Index index);
   void prune();
   [[nodiscard]] const storage::SnapshotManifest* find(std::optional<raft::Position> position) const;
   void open_newest(raft::NodeId to, std::optional<raft::Position> partial, SnapshotSender::Found found);
@@ -153,6 +154,8 @@ class PeerSnapshots final : public node::Snapshots {
     raft::Position last;
     Instant at;
     std::uint64_t damages = 0;
+    // It is kept until the machine has got that far. An earlier process may have left a newer one, not installed.
+    bool is_awaited = true;
   };
   std::optional<LastFetched> fetched_;  // was verified then
   std::map<raft::Position, std::size_t> pins_;
