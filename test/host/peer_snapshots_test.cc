@@ -96,7 +96,7 @@ struct ServingMember final : node::LinkHandler {
       link = std::move(accepted);
       link->set_handler(this);
       link->send(node::FrameKind::hello, {piece_of(net::encode(hello))});
-      sender.emplace(loop, *link, rate, [&snapshots](auto asked, auto found) { snapshots.open(asked, std::move(found)); });
+      sender.emplace(loop, *link, rate, [&](auto asked, auto found) { snapshots.open(asked, std::move(found)); });
     };
     listener = network.listen("h:1", accept).value();
   }
@@ -126,7 +126,7 @@ TEST_F(KeptSnapshots, AFetchedOneStaysUntilItIsReadAlthoughANewerOneIsThere) {
   receiver.fetch({.from = {1}, .last = up_to(10).last, .term = {1}}, [](const auto& got) { EXPECT_TRUE(got); });
   run(Duration::seconds(1));
   Result<> read = fail(Code::timeout, "no answer");
-  receiver.read(up_to(10).last, [](node::SnapshotReader&) { return Result<>(); }, [&read](Result<> how) { read = how; });
+  receiver.read(up_to(10).last, [](auto& /*reader*/) { return Result<>(); }, [&read](Result<> how) { read = how; });
   run(Duration::seconds(1));
   EXPECT_TRUE(read) << read.error().text;
   EXPECT_EQ(files_.list("fetched").value(), std::vector<std::string>());

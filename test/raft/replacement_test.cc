@@ -68,6 +68,17 @@ TEST(ReplacingLeader, RefusesWhileTheLostMemberAnswersOrTheOthersDoNot) {
   EXPECT_EQ(replace(bench, 3), Code::not_stable);
 }
 
+// The change could be neither committed nor undone until the successor has the log.
+TEST(ReplacingLeader, DoesNotCountOnAnEmptySuccessorForTheNextChange) {
+  OneCore bench = leader_without_3();
+  ASSERT_EQ(replace(bench, 3), Code::ok);
+  for (int step = 0; step < 3; ++step) bench.receive(2, 2, Appended{last(bench)});
+  bench.receive(9, 2, HeartbeatReply{});
+  Membership wanted = bench->membership();
+  wanted.voters = {{1}, {9}};
+  EXPECT_EQ(try_change(bench, {{2}, bench->log().membership_index(), wanted}), Code::not_stable);
+}
+
 TEST(ReplacingLeader, RefusesAnyOtherChangeOfTheVoters) {
   OneCore bench = leader_without_3();
   const Reconfigure good = replacement(bench, 3);
@@ -277,6 +288,21 @@ TEST(OldCopy, StopsWhenAVoterOfALaterMembershipCampaigns) {
   EXPECT_FALSE(bench->is_removed()) << "a learner may have an entry that its leader has not written";
   bench.receive(2, 2, RequestPreVote{.proposed = {3}, .last = at(2, 7), .membership = {7}});
   EXPECT_TRUE(bench->is_removed());
+}
+
+TEST(OldCopy, StopsWhenItsLearnerHasBecomeAVoter) {
+  Membership before = voters_up_to(2);
+  before.voters = {{2}};
+  OneCore voter({.membership = before});
+  voter.append(2, 2, at(1, 1), {entry(2, 2), membership_entry(2, 3, voters_up_to(2))}, 3);
+  voter.forget();
+  voter.append(2, 2, at(1, 1), {entry(2, 2)});
+  const Message told = voter.everything_sent().front();
+
+  before.voters = {{1}};
+  OneCore image = leading({.membership = before});
+  image.receive(2, told.term.value, told.body);
+  EXPECT_TRUE(image->is_removed());
 }
 
 TEST(OldCopy, IsNotTheSurvivorThatMeetsTheLostDisk) {

@@ -10,7 +10,6 @@
 #include "zraft/admin/copy_gate.h"
 #include "zraft/base/digest.h"
 #include "zraft/base/versions.h"
-#include "zraft/net/address.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/lineage.h"
 #include "zraft/raft/quorum.h"

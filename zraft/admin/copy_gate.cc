@@ -100,7 +100,9 @@ bool is_beyond_recovery(const net::PeerStatus& copy, const Reports& rows) {
 
 bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row) {
   if (row.group_id != copy.group_id) return raft::continues(row.membership, copy.group_id);
-  return row.membership_index <= row.commit && raft::was_removed(row.membership, copy.self);
+  // A joint membership follows a committed one, and removes nobody.
+  return (row.membership_index <= row.commit || row.membership.is_joint()) &&
+         raft::was_removed(row.membership, copy.self);
 }
 
 bool is_left_over(const net::PeerStatus& copy, const Reports& rows) {

@@ -28,7 +28,6 @@
 #include "zraft/client/callback_guard.h"
 #include "zraft/host/host.h"
 #include "zraft/host/host_memory.h"
-#include "zraft/host/links/link_rules.h"
 #include "zraft/host/local/handle.h"
 #include "zraft/monitoring/host_metrics.h"
 #include "zraft/net/system_seed.h"

@@ -12,7 +12,6 @@
 #include "zraft/host/logged_rights.h"
 #include "zraft/host/members/member_parts.h"
 #include "zraft/host/store/store_keeper.h"
-#include "zraft/net/address.h"
 #include "zraft/net/frame.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/describe.h"

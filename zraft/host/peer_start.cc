@@ -15,7 +15,6 @@
 #include "zraft/snapshots/machine_files.h"
 #include "zraft/snapshots/machine_mark.h"
 #include "zraft/snapshots/peer_snapshots.h"
-#include "zraft/storage/directory.h"
 #include "zraft/storage/recovery.h"
 
 namespace zraft::host {

@@ -9,7 +9,6 @@
 
 #include "zraft/directories/lease_file.h"
 #include "zraft/directories/log_check.h"
-#include "zraft/directories/member_files.h"
 
 namespace zraft::host {
 namespace {

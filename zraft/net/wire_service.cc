@@ -360,6 +360,18 @@ Bytes encode(const Reply& reply, std::uint16_t version) {
     for (PeerStatus& peer : std::get<Status>(instead.body).peers) peer.membership.notes.clear();
     return encode(instead, version);
   }
+  // An earlier release would count an empty successor as a whole copy.
+  status = version < versions::v14 ? std::get_if<Status>(&reply.body) : nullptr;
+  const auto is_empty = [](const PeerStatus& peer) {
+    return peer.is(MemberRole::learner) && peer.is_unlisted() && !peer.leader.empty();
+  };
+  if (status != nullptr && std::ranges::any_of(status->peers, is_empty)) {
+    Reply instead = reply;
+    for (PeerStatus& peer : std::get<Status>(instead.body).peers) {
+      if (is_empty(peer)) peer.set_state(MemberRole::incomplete);
+    }
+    return encode(instead, version);
+  }
   return encode_listed<ServiceFields>([&](auto fields) {
     fields(reply.id, reply.error, reply.leader, reply.body);
     std::visit([&](const auto& body) { add_to(body, fields, version); }, reply.body);

@@ -171,7 +171,7 @@ Core::Objection Core::objection_to(const Message& message, Position last) const 
 }
 
 void Core::on(const Message& message, const RequestPreVote& body) {
-  if (tell_removed(message.from, body.membership) || body.proposed == Term{}) return;
+  if (tell_removed(message.from, body.membership) || body.proposed == Term{} || body.proposed == message.term) return;
   auto [why, is_incomplete] = objection_to(message, body.last);
   if (why == nullptr && body.proposed <= hard_.term) why = "its term is out of date";
   tell(why == nullptr ? Event::Kind::grants_pre_vote : Event::Kind::refuses_pre_vote, message.from, body.last,

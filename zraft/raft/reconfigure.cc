@@ -66,7 +66,9 @@ bool Core::would_work(const Leader& role, const Membership& wanted) const {
   };
   return std::ranges::none_of(role.progresses, is_unfit) && is_quorum(wanted, [&](NodeId id) {
     const Progress* progress = role.progresses.find(id);
-    return id == config_.self || (progress != nullptr && can_vote(*progress));
+    if (id == config_.self || progress == nullptr) return id == config_.self;
+    // The successor of a lost voter answers long before it has the log.
+    return can_vote(*progress) && progress->match() != Index{};
   });
 }
 

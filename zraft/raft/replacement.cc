@@ -97,10 +97,12 @@ bool Core::is_old_copy(const Message& message) const {
   if (is_of_leader(message)) {
     return hard_.term < message.term || (hard_.term == message.term && (is_leader() || is_removed_));
   }
+  const auto* const request = std::get_if<RequestPreVote>(&message.body);
+  if (request == nullptr || request->proposed == Term{}) return false;
+  if (request->proposed == message.term) return log_.membership_index() < request->membership;  // it is committed
   // An unknown voter was added and promoted after this log. The first of these changes must have been committed. But
   // beside a learner, one change can add a voter, and this member may have sent it and crashed before its own write.
-  const auto* const request = std::get_if<RequestPreVote>(&message.body);
-  if (request == nullptr || request->proposed == Term{} || membership().members.size() > 1) return false;
+  if (membership().members.size() > 1) return false;
   const Index newest = std::max(log_.membership_index(), log_.base().last.index);
   return log_.membership_index() < request->membership && *log_.term_at(newest) <= request->last.term;
 }

@@ -49,13 +49,9 @@ std::string peer_as_reached(const Survey& survey, const net::PeerStatus& member)
   return member.peer;
 }
 
-bool is_hasty(const Step& step) {
-  return std::visit(
-      [](const auto& any) {
-        if constexpr (requires { any.is_hasty; }) return any.is_hasty;
-        return false;
-      },
-      step);
+bool is_hasty(const auto& step) {
+  if constexpr (requires { step.is_hasty; }) return step.is_hasty;
+  return false;
 }
 
 Wish wish_of(const net::EnsureGroup& body, const Options& options, const std::string& address) {
@@ -322,7 +318,8 @@ void Formations::decide(const Shared& formation, const Survey& survey) {
     formation->step_since = loop_.now();
     formation->told_at.reset();
   }
-  if (is_hasty(step) && loop_.now() - formation->step_since < forming_patience) return take(formation, Wait{});
+  const bool is_early = std::visit([](const auto& any) { return is_hasty(any); }, step);
+  if (is_early && loop_.now() - formation->step_since < forming_patience) return take(formation, Wait{});
   if (found != nullptr) announced_[wish.group] = candidate_of(wish, /*is_founding=*/true);
   if (const auto* why = std::get_if<Error>(&step)) return take(formation, *why);
   auto go_on = while_formed(formation, [this, step](const Shared& it, const Result<>& prepared) {
@@ -377,6 +374,22 @@ void Formations::take(const Shared& formation, const GiveWay& step) {
       while_formed(formation, [this](const Shared& it, const net::Reply& /*reply*/) { take(it, Wait{}); }));
 }
 
+// Removes each member that the other node has too, unless its log is newer here: this node may have moved.
+void Formations::yield_to_twin(const std::string& address) {
+  const auto yield = [this](const Survey& twin, const std::set<std::string>& /*silent*/) {
+    for (const net::PeerStatus& row : twin.others) {
+      around_.shards.at(around_.shards.shard_of(row.group_id), [row](Shard& shard) {
+        const Group* const own = shard.members().running({row.group_id, row.self});
+        if (own == nullptr || !client::can_vote(row)) return;
+        if (!client::has_newer_log(own->status(shard.loop().now()), row))
+          shard.members().remove({row.group_id, row.self});
+      });
+    }
+  };
+  survey_nodes(loop_, current_client(), {}, {address}, while_alive(lifetime_, yield), host_.options.cluster, {},
+               around_.services.hello());
+}
+
 void Formations::take(const Shared& formation, const Wait& step) {
   using For = Wait::For;
   const std::string words = step.why.empty() ? formation->step : words_of(step);
@@ -389,9 +402,7 @@ void Formations::take(const Shared& formation, const Wait& step) {
   if (needs_no_member && !formation->answers.empty()) return end(formation, {});
   const bool is_settled = needs_no_member || (!formation->prepare && is_on_purpose);
   if (is_settled && !formation->until) formation->until = loop_.now() + life_of_foreign_wish;
-  for (std::size_t number = 0; step.what == For::twin && number < around_.shards.all().size(); ++number) {
-    around_.shards.at(number, [row = step.about](Shard& shard) { shard.members().remove({row.group_id, row.self}); });
-  }
+  if (step.what == For::twin) yield_to_twin(net::address_in(step.about.peer));
   const auto announced = announced_.find(formation->wish.group);
   if (announced != announced_.end()) {
     announced->second = candidate_of(formation->wish);

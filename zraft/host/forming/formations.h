@@ -90,6 +90,7 @@ class Formations {
   void take(const Shared& formation, const Wait& step);
   void take(const Shared& formation, const Formed& /*step*/) { end(formation, {}); }
   void take(const Shared& formation, const Error& why);
+  void yield_to_twin(const std::string& address);
   void start(const Shared& formation, const net::StartPeer& peer);
   void say(const Formation& formation, LogLevel level, const std::string& text) const;
 

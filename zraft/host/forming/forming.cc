@@ -305,13 +305,15 @@ Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatu
       return Wait{For::removed, "the group " + wish.group + " was recovered from an older copy than " + member.peer,
                   "To save this copy, or to give it up, see zraft health"};
     }
+    const bool is_led = any([](const auto& row) { return !row.leader.empty(); });
     return Wait{For::removed, member.peer + " was removed from the group " + wish.group,
-                "To delete its data and join again, run: " +
+                std::string(is_led ? "" : "If the group gets no leader, start this node on an empty directory. ") +
+                    "To delete its data and join again, run: " +
                     client::shell_line(client::renewal_of(wish.address, wish.group, member.peer))};
   }
   if (!member.leader.empty()) return Formed{};
   if (survey.twin_at.contains(address_in(member.peer)) && runs_elsewhere(survey, member.group_id, member.self)) {
-    return Wait{For::twin, "its directory is a copy: another node runs " + member.peer, "This copy stops", member};
+    return Wait{For::twin, "a copy of its directory runs at the address of " + member.peer, "Stop one of them", member};
   }
   if (is_unready(member)) return Wait{};
   const auto is_in_use = [&](const net::PeerStatus& row) {

@@ -97,8 +97,8 @@ struct Wait {
     replacement,      // by an operator, because the leader has a version before 14
     leader,           // this node gets no vote until the others have one
     choice,           // between this member's data and another group
-    removed,          // this member was removed. This and the later ones are final
-    twin,             // the same from now on, because another directory has this member at its address
+    removed,          // this member was removed. This and the later ones are told at once
+    twin,             // another directory has this member, at its address
     destroyed,
   };
   For what = For::moment;

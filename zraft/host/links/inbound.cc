@@ -8,7 +8,6 @@
 
 #include "zraft/host/links/moved_link.h"
 #include "zraft/net/address.h"
-#include "zraft/net/frame.h"
 #include "zraft/roles/access.h"
 
 namespace zraft::host {

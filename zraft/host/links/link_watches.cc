@@ -4,7 +4,6 @@
 #include "zraft/host/links/link_watches.h"
 
 #include <utility>
-#include <variant>
 
 #include "zraft/host/links/served_link.h"
 #include "zraft/net/frame.h"
