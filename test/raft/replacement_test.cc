@@ -73,7 +73,7 @@ TEST(ReplacingLeader, DoesNotCountOnAnEmptySuccessorForTheNextChange) {
   OneCore bench = leader_without_3();
   ASSERT_EQ(replace(bench, 3), Code::ok);
   for (int step = 0; step < 3; ++step) bench.receive(2, 2, Appended{last(bench)});
-  bench.receive(9, 2, HeartbeatReply{});
+  bench.receive(9, 2, Appended{{1}});
   Membership wanted = bench->membership();
   wanted.voters = {{1}, {9}};
   EXPECT_EQ(try_change(bench, {{2}, bench->log().membership_index(), wanted}), Code::not_stable);
@@ -303,6 +303,13 @@ TEST(OldCopy, StopsWhenItsLearnerHasBecomeAVoter) {
   OneCore image = leading({.membership = before});
   image.receive(2, told.term.value, told.body);
   EXPECT_TRUE(image->is_removed());
+}
+
+TEST(OldCopy, StopsWhenALeaderContradictsItsCommittedEntry) {
+  OneCore bench = leading({.membership = voters_up_to(1)});
+  bench.receive(2, 3, StaleTerm{});
+  bench.append(2, 3, at(1, 2), {});
+  EXPECT_TRUE(bench->is_removed());
 }
 
 TEST(OldCopy, IsNotTheSurvivorThatMeetsTheLostDisk) {

@@ -93,9 +93,9 @@ class StatusReader {
 };
 
 // A gathering gives a silent node up after about a second. It may only be slow, so this one asks until the deadline.
-// Requires: `reader` lives until `done` was called.
+// `before`: the rows of the previous round. Requires: `reader` lives until `done` was called.
 void gather_patiently(node::Loop& loop, AsyncClient& session, StatusReader& reader, Instant deadline,
-                      MoveOnlyFunction<void(std::vector<MemberStatus>)> done);
+                      MoveOnlyFunction<void(std::vector<MemberStatus>)> done, std::vector<MemberStatus> before = {});
 // Of the members that have answered.
 [[nodiscard]] std::vector<net::PeerStatus> statuses_in(const std::vector<MemberStatus>& rows);
 // For the rows of one name. Errors: conflict (groups with different ids have leaders).

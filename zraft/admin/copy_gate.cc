@@ -126,7 +126,10 @@ Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows, raft::
   }
   const net::PeerStatus* const best = best_informed(rows, copy.group_id);
   const auto remains = [&](raft::NodeId id) { return id != copy.self && is_working(rows, copy.group_id, id); };
-  if (best != nullptr && raft::is_quorum(best->membership, remains)) {
+  // An only voter that has never heard of this member's vote is an old image.
+  const bool is_outdated = best != nullptr && best->membership.voters.size() == 1 &&
+                           best->membership_index < copy.membership_index && copy.membership.voters.size() > 1;
+  if (best != nullptr && !is_outdated && raft::is_quorum(best->membership, remains)) {
     // The leader may give it a vote at any moment.
     raft::Membership later = best->membership;
     if (copy.is(MemberRole::learner) && std::ranges::count(later.promoting, copy.self) != 0)

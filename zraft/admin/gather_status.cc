@@ -91,25 +91,6 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
   std::vector<MemberStatus> rows_;
 };
 
-// NOLINTBEGIN(misc-no-recursion): through a callback
-void gather_again(node::Loop& loop, AsyncClient& session, StatusReader& reader, Instant deadline,
-                  std::optional<std::vector<MemberStatus>> before,
-                  MoveOnlyFunction<void(std::vector<MemberStatus>)> done) {
-  reader.gather(loop, session, deadline,
-                [&loop, &session, &reader, deadline, before = std::move(before),
-                 done = std::move(done)](std::vector<MemberStatus> rows) mutable {
-                  const auto silent = std::ranges::count_if(rows, &MemberStatus::is_silent);
-                  if (silent == 0) return done(std::move(rows));
-                  if (loop.now() < deadline) {
-                    return gather_again(loop, session, reader, deadline, std::move(rows), std::move(done));
-                  }
-                  // The deadline may have cut this round short.
-                  if (before && std::ranges::count_if(*before, &MemberStatus::is_silent) <= silent) rows = *before;
-                  done(std::move(rows));
-                });
-}
-// NOLINTEND(misc-no-recursion)
-
 }  // namespace
 
 Result<> check_group_name(const std::string& group) {
@@ -148,10 +129,20 @@ void StatusReader::gather(node::Loop& loop, AsyncClient& session, Instant deadli
   gather_status(loop, session, std::move(hosts), group_, deadline, std::move(take), Former::leads_on);
 }
 
+// NOLINTBEGIN(misc-no-recursion): through a callback
 void gather_patiently(node::Loop& loop, AsyncClient& session, StatusReader& reader, Instant deadline,
-                      MoveOnlyFunction<void(std::vector<MemberStatus>)> done) {
-  gather_again(loop, session, reader, deadline, std::nullopt, std::move(done));
+                      MoveOnlyFunction<void(std::vector<MemberStatus>)> done, std::vector<MemberStatus> before) {
+  auto take = [&, deadline, before = std::move(before),
+               done = std::move(done)](std::vector<MemberStatus> rows) mutable {
+    const auto silent = std::ranges::count_if(rows, &MemberStatus::is_silent);
+    if (silent == 0) return done(std::move(rows));
+    if (loop.now() < deadline) return gather_patiently(loop, session, reader, deadline, std::move(done), rows);
+    // The deadline may have cut this round short.
+    done(!before.empty() && std::ranges::count_if(before, &MemberStatus::is_silent) <= silent ? before : rows);
+  };
+  reader.gather(loop, session, deadline, std::move(take));
 }
+// NOLINTEND(misc-no-recursion)
 
 std::vector<net::PeerStatus> statuses_in(const std::vector<MemberStatus>& rows) {
   std::vector<net::PeerStatus> statuses;

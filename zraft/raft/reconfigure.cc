@@ -68,7 +68,7 @@ bool Core::would_work(const Leader& role, const Membership& wanted) const {
     const Progress* progress = role.progresses.find(id);
     if (id == config_.self || progress == nullptr) return id == config_.self;
     // The successor of a lost voter answers long before it has the log.
-    return can_vote(*progress) && progress->match() != Index{};
+    return can_vote(*progress) && log_.membership_index() <= progress->match();
   });
 }
 

@@ -372,19 +372,18 @@ void Core::take_entries(std::span<const Record> entries) {
 
 void Core::on(Follower& role, const Message& message, const Append& body) {
   if (!may_confirm(role)) return;
+  // The leader may be an old copy, from when it was the only voter (replacement.cc).
+  const auto& [index, committed] = log_.membership_at(commit_);
+  if (body.previous.index < index && committed.voters != std::vector{message.from}) {
+    send(message.from, RequestPreVote{.proposed = hard_.term, .last = log_.last(), .membership = index});
+  }
   const auto term = log_.term_at(body.previous.index);
   if (body.previous.index <= commit_ && term && *term != body.previous.term) {
+    if (is_only_voter()) return be_removed(message.from, "this directory is an old copy, with entries of its own");
     return ignore(message, "its log conflicts with an entry committed here: one of the two logs is corrupt");
   }
   // Committed entries match the log of every leader, so they can be acknowledged without a check.
-  if (body.previous.index < commit_) {
-    // The leader may be an old copy from when this member was its learner (replacement.cc).
-    const auto& [index, committed] = log_.membership_at(commit_);
-    if (body.previous.index < index && committed.is_voter(config_.self)) {
-      send(message.from, RequestPreVote{.proposed = hard_.term, .last = log_.last(), .membership = index});
-    }
-    return acknowledge(role, commit_);
-  }
+  if (body.previous.index < commit_) return acknowledge(role, commit_);
   if (term != body.previous.term) {
     const Index bound = std::min(body.previous.index, log_.last().index);
     const Position hint = log_.last_with_term_at_most(body.previous.term, bound);

@@ -374,20 +374,26 @@ void Formations::take(const Shared& formation, const GiveWay& step) {
       while_formed(formation, [this](const Shared& it, const net::Reply& /*reply*/) { take(it, Wait{}); }));
 }
 
-// Removes each member that the other node has too, unless its log is newer here: this node may have moved.
+// Removes the members that the other node has too, unless one has a newer log here: then this node may have moved.
 void Formations::yield_to_twin(const std::string& address) {
-  const auto yield = [this](const Survey& twin, const std::set<std::string>& /*silent*/) {
-    for (const net::PeerStatus& row : twin.others) {
-      around_.shards.at(around_.shards.shard_of(row.group_id), [row](Shard& shard) {
-        const Group* const own = shard.members().running({row.group_id, row.self});
-        if (own == nullptr || !client::can_vote(row)) return;
-        if (!client::has_newer_log(own->status(shard.loop().now()), row))
-          shard.members().remove({row.group_id, row.self});
-      });
+  const auto yield = [this](const Statuses& twins, const net::Reply& reply) {
+    const auto* const own = std::get_if<net::Status>(&reply.body);
+    std::vector<directories::PeerKey> shared;
+    for (const net::PeerStatus& row : own == nullptr ? Statuses() : own->peers) {
+      const auto is_it = [&row](const auto& any) { return any.group_id == row.group_id && any.self == row.self; };
+      const auto twin = std::ranges::find_if(twins, is_it);
+      if (twin == twins.end() || twin->is(net::MemberRole::removed) || row.membership.voters.size() < 2) continue;
+      if (client::has_newer_log(row, *twin)) return;
+      shared.emplace_back(row.group_id, row.self);
+    }
+    for (const auto& key : shared) {
+      around_.shards.at(around_.shards.shard_of(key.first), [key](Shard& shard) { shard.members().remove(key); });
     }
   };
-  survey_nodes(loop_, current_client(), {}, {address}, while_alive(lifetime_, yield), host_.options.cluster, {},
-               around_.services.hello());
+  const auto compare = [this, yield](const Survey& twin, const std::set<std::string>& /*silent*/) {
+    around_.services.serve({.body = net::GetStatus{}}, while_alive(lifetime_, std::bind_front(yield, twin.others)));
+  };
+  survey_nodes(loop_, current_client(), {}, {address}, while_alive(lifetime_, compare));
 }
 
 void Formations::take(const Shared& formation, const Wait& step) {
