@@ -282,27 +282,44 @@ TEST(OldCopy, StopsWhenItHearsAnotherLeaderOfItsTermOrALaterOne) {
   }
 }
 
-TEST(OldCopy, StopsWhenAVoterOfALaterMembershipCampaigns) {
-  OneCore bench = leading({.membership = voters_up_to(1)});
-  bench.receive(2, 2, RequestPreVote{.proposed = {}, .last = at(2, 7), .membership = {7}});
-  EXPECT_FALSE(bench->is_removed()) << "a learner may have an entry that its leader has not written";
-  bench.receive(2, 2, RequestPreVote{.proposed = {3}, .last = at(2, 7), .membership = {7}});
-  EXPECT_TRUE(bench->is_removed());
-}
-
-TEST(OldCopy, StopsWhenItsLearnerHasBecomeAVoter) {
+// Member 1 was the learner of member 2, and has become a voter. It does not know its commit index, as after a restart.
+OneCore former_learner() {
   Membership before = voters_up_to(2);
   before.voters = {{2}};
+  const Membership joint = first_step(before, voters_up_to(2));
   OneCore voter({.membership = before});
-  voter.append(2, 2, at(1, 1), {entry(2, 2), membership_entry(2, 3, voters_up_to(2))}, 3);
+  voter.append(2, 2, at(1, 1), {entry(2, 2), membership_entry(2, 3, joint), membership_entry(2, 4, last_step(joint))});
   voter.forget();
-  voter.append(2, 2, at(1, 1), {entry(2, 2)});
-  const Message told = voter.everything_sent().front();
+  return voter;
+}
 
-  before.voters = {{1}};
-  OneCore image = leading({.membership = before});
-  image.receive(2, told.term.value, told.body);
-  EXPECT_TRUE(image->is_removed());
+// True if what this member has sent stops an only voter that leads with the first membership.
+bool stops_image(OneCore& sender) {
+  OneCore image = leading({.membership = voters_up_to(1)});
+  for (const Message& message : sender.everything_sent()) image.receive(2, message.term.value, message.body);
+  return image->is_removed();
+}
+
+TEST(OldCopy, StopsWhenAVoterOfALaterMembershipCampaigns) {
+  OneCore voter = former_learner();
+  voter.tick();
+  EXPECT_TRUE(stops_image(voter));
+}
+
+// Both have led the same term, so their logs seem to match.
+TEST(OldCopy, StopsWhenAVoterOfALaterMembershipBeginsToFollowIt) {
+  OneCore voter = former_learner();
+  voter.append(2, 3, at(2, 4), {entry(3, 5)});
+  EXPECT_TRUE(stops_image(voter));
+}
+
+TEST(OldCopy, DoesNotOverwriteItsFormerLearner) {
+  OneCore voter = former_learner();
+  voter.receive(2, 3, Heartbeat{});
+  voter.forget();
+  voter.append(2, 3, at(2, 2), {entry(3, 3)});
+  EXPECT_EQ(voter->log().last(), at(2, 4));
+  EXPECT_TRUE(stops_image(voter));
 }
 
 TEST(OldCopy, StopsWhenALeaderContradictsItsCommittedEntry) {

@@ -366,6 +366,8 @@ class Core {
   [[nodiscard]] bool is_survivor_of(NodeId lost) const;
   void replace_without_leader(const Reconfigure& input);
   void append_as_founder(const Membership& wanted);
+  [[nodiscard]] Index membership_to_show(NodeId other) const;
+  void show_membership(NodeId to);
   [[nodiscard]] bool is_old_copy(const Message& message) const;
 
   // handover.cc: thesis 3.10

@@ -89,7 +89,9 @@ void Core::look_for_leader() {
 
 void Core::ask_voters(const Body& request) {
   for (const Member& member : membership().members) {
-    if (member.id != config_.self && membership().is_voter(member.id)) send(member.id, request);
+    if (member.id == config_.self || !membership().is_voter(member.id)) continue;
+    if (std::holds_alternative<RequestPreVote>(request)) show_membership(member.id);
+    send(member.id, request);
   }
 }
 

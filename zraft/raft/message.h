@@ -19,7 +19,7 @@ namespace zraft::raft {
 
 // Asks whether the receiver would vote for the sender in term `proposed`. Changes no state on either side (thesis 9.6).
 // With the term 0, the sender cannot campaign and only looks for a leader (Core::look_for_leader). With its own term,
-// it only says that it is a voter of this committed membership (Core::is_old_copy).
+// it only says that `membership` is committed (Core::show_membership).
 struct RequestPreVote {
   Term proposed;
   Position last;

@@ -10,8 +10,8 @@
 // 2. The survivor of two voters. It is in every majority, so it has every committed entry, and nobody can lead without
 //    it. It leads the next term without an election, and then does the same.
 // 3. The founder of a group, before the first election (lineage.h). Nobody else has a log yet. Its changes are all
-// among
-//    the first entries of the group. Another member campaigns only with an entry of a later term, so it has them all.
+//    among the first entries of the group. Another member campaigns only with an entry of a later term, so it has them
+//    all.
 //
 // One limit remains, because a member cannot tell a lost disk from one that it does not hear: two voters split if each
 // is told that the other is lost, and the second one has run without a break since it last heard a leader.
@@ -90,6 +90,20 @@ void Core::append_as_founder(const Membership& wanted) {
   tell(Event::Kind::adopts_membership, {}, position);
 }
 
+// The index of the newest membership that is known to be committed, if `other` may lack it and take itself for the only
+// voter. 0: there is none. A change begins only when the one before it is committed, so this is known after a restart.
+Index Core::membership_to_show(NodeId other) const {
+  const auto& all = log_.memberships();
+  const auto& [index, committed] = commit_ < all.back().index && all.size() > 1 ? all[all.size() - 2] : all.back();
+  return index <= Index{1} || committed.voters == std::vector{other} ? Index{} : index;
+}
+
+// Sent to each new leader, and to the voters while there is none. It stops an old copy.
+void Core::show_membership(NodeId to) {
+  const Index index = membership_to_show(to);
+  if (index != Index{}) send(to, RequestPreVote{.proposed = hard_.term, .last = log_.last(), .membership = index});
+}
+
 // The only voter takes part in every election and in every commit. So it cannot have missed either, unless its disk is
 // an old copy. Such a copy commits entries of its own as soon as it starts, so no leader can repair it.
 bool Core::is_old_copy(const Message& message) const {
@@ -97,14 +111,9 @@ bool Core::is_old_copy(const Message& message) const {
   if (is_of_leader(message)) {
     return hard_.term < message.term || (hard_.term == message.term && (is_leader() || is_removed_));
   }
-  const auto* const request = std::get_if<RequestPreVote>(&message.body);
-  if (request == nullptr || request->proposed == Term{}) return false;
-  if (request->proposed == message.term) return log_.membership_index() < request->membership;  // it is committed
-  // An unknown voter was added and promoted after this log. The first of these changes must have been committed. But
-  // beside a learner, one change can add a voter, and this member may have sent it and crashed before its own write.
-  if (membership().members.size() > 1) return false;
-  const Index newest = std::max(log_.membership_index(), log_.base().last.index);
-  return log_.membership_index() < request->membership && *log_.term_at(newest) <= request->last.term;
+  const auto* const shown = std::get_if<RequestPreVote>(&message.body);
+  if (shown == nullptr || shown->proposed != message.term || message.term == Term{}) return false;
+  return log_.membership_index() < shown->membership;
 }
 
 }  // namespace zraft::raft

@@ -295,6 +295,7 @@ void Core::follow(Follower& role, NodeId leader) {
     role.leader = leader;
     has_had_leader_ = true;
     tell(Event::Kind::follows, leader);
+    show_membership(leader);
   }
   leader_heard_ = now_;
   told_removed_by_.reset();
@@ -372,10 +373,14 @@ void Core::take_entries(std::span<const Record> entries) {
 
 void Core::on(Follower& role, const Message& message, const Append& body) {
   if (!may_confirm(role)) return;
-  // The leader may be an old copy, from when it was the only voter (replacement.cc).
-  const auto& [index, committed] = log_.membership_at(commit_);
-  if (body.previous.index < index && committed.voters != std::vector{message.from}) {
-    send(message.from, RequestPreVote{.proposed = hard_.term, .last = log_.last(), .membership = index});
+  // The leader may be an old copy, from when it was the only voter (replacement.cc). Only such a leader conflicts with a
+  // committed membership, or with an entry before it.
+  if (const Index shown = membership_to_show(message.from); body.previous.index < shown) {
+    show_membership(message.from);
+    const auto conflicts = [&](const Record& record) {
+      return record.index() <= shown && log_.term_at(record.index()).value_or(record.term()) != record.term();
+    };
+    if (std::ranges::any_of(body.entries, conflicts)) return ignore(message, "its directory is an old copy");
   }
   const auto term = log_.term_at(body.previous.index);
   if (body.previous.index <= commit_ && term && *term != body.previous.term) {
