@@ -52,6 +52,15 @@ TEST(CopyGate, AVoterMayGoOnlyIfAMajorityWorksWithoutIt) {
   }
 }
 
+TEST(CopyGate, AnOldImageOfTheOnlyVoterIsNoEvidence) {
+  net::PeerStatus image = voter(1, "leader", 1);
+  net::PeerStatus copy = voter(2, "follower", 2);
+  copy.membership_index = {50};
+  EXPECT_FALSE(may_go(copy, {image}));
+  image.membership_index = {60};
+  EXPECT_TRUE(may_go(copy, {image}));
+}
+
 TEST(CopyGate, MembersOfAnotherGroupWithTheNameAreNoEvidence) {
   std::vector others{voter(2, "leader"), voter(3)};
   for (net::PeerStatus& other : others) other.group_id = {78};

@@ -18,6 +18,17 @@ class Identity : public FiveHosts {
     hosts_[n].disk.exchange(other);
     hosts_[n].must_start();
   }
+  // Ends the host, and returns a copy of its disk.
+  sim::Disk::Volume image_of(std::size_t n) {
+    hosts_[n].end();
+    sim::Disk::Volume original;
+    hosts_[n].disk.exchange(original);
+    sim::Disk::Volume image = original;
+    for (auto& [path, inode] : image.names) inode = std::make_shared<sim::Disk::Inode>(*inode);
+    for (auto& [path, inode] : image.durable_names) inode = image.names.at(path);
+    hosts_[n].disk.exchange(original);
+    return image;
+  }
   std::size_t leader() {
     for (std::size_t n = 0; n < hosts_.size(); ++n) {
       if (hosts_[n].is_up() && status(n).is(net::MemberRole::leader)) return n;
@@ -127,6 +138,19 @@ TEST_F(Identity, ASecondMachineWithTheSameSettingsStaysOut) {
   EXPECT_NE(status(0).membership.find(before), nullptr);
 }
 
+TEST_F(Identity, ACopyOfADirectoryYieldsToTheOriginalAtItsAddress) {
+  ASSERT_EQ(ensure(0).text, "");
+  sim::Disk::Volume copy = image_of(2);
+  hosts_[2].must_start();
+  run_seconds(3);
+  hosts_[3].options.name = "n3";
+  ++hosts_[3].options.seed;
+  exchange(3, copy);
+  EXPECT_NE(ensure(3).text, "");
+  EXPECT_EQ(status(3).role, "removed");
+  EXPECT_TRUE(votes(2));
+}
+
 TEST_F(Identity, ANodeThatHasMovedWithoutItsDataIsFoundByItsName) {
   ASSERT_EQ(ensure(0).text, "");
   hosts_[2].end();
@@ -154,16 +178,8 @@ TEST_F(Identity, ANodeIsNotAddedAgainUnderAnotherAddress) {
 TEST_F(Identity, AnImageFromWhenAMemberWasAloneStopsWhenItMeetsItsIdleGroup) {
   wanted_.peers = {peer(0)};
   ASSERT_EQ(ensure(0).text, "");
-  hosts_[0].end();
-  sim::Disk::Volume image;
-  hosts_[0].disk.exchange(image);
-  sim::Disk::Volume original = image;
-  for (auto* names : {&original.names, &original.durable_names}) {
-    for (auto& [path, inode] : *names) {
-      inode = names == &original.names ? std::make_shared<sim::Disk::Inode>(*inode) : original.names.at(path);
-    }
-  }
-  exchange(0, original);
+  sim::Disk::Volume image = image_of(0);
+  hosts_[0].must_start();
   run_seconds(2);
   ASSERT_TRUE(change({.voters = {peer(1), peer(2)}}));
   hosts_[0].end();

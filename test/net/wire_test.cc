@@ -402,6 +402,17 @@ TEST(Wire, BuildsBeforeVersionTenGetNoNotes) {
   EXPECT_TRUE(std::get<StartPeer>(decode_request(encode(start, 5))->body).membership.notes.empty());
 }
 
+TEST(Wire, BuildsBeforeVersion14AreToldThatAnEmptySuccessorIsIncomplete) {
+  PeerStatus successor{.self = {9}, .leader = "n1@h:1", .membership = raft::membership_of({{{1}, "n1@h:1"}})};
+  successor.set_state(MemberRole::learner);
+  const auto role_for = [&](std::uint16_t version) {
+    const Bytes bytes = encode(Reply{.body = Status{.peers = {successor}}}, version);
+    return std::get<Status>(decode_reply(bytes, version).value().body).peers.at(0).role;
+  };
+  EXPECT_EQ(role_for(13), "incomplete");
+  EXPECT_EQ(role_for(14), "learner");
+}
+
 TEST(Wire, TheDecoderTranslatesTextsToValues) {
   const auto decoded = [](const PeerStatus& sent) {
     return std::get<Status>(decode_reply(encode(Reply{.body = Status{.peers = {sent}}})).value().body).peers.at(0);
