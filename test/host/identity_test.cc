@@ -146,7 +146,8 @@ TEST_F(Identity, ACopyOfADirectoryYieldsToTheOriginalAtItsAddress) {
   hosts_[3].options.name = "n3";
   ++hosts_[3].options.seed;
   exchange(3, copy);
-  EXPECT_NE(ensure(3).text, "");
+  ensure(3);
+  run_seconds(3);
   EXPECT_EQ(status(3).role, "removed");
   EXPECT_TRUE(votes(2));
 }

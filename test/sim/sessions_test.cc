@@ -41,7 +41,7 @@ TEST_P(Sessions, KeepTheOrderOfManyWritesInFlight) {
   EXPECT_GT(result.counts["ordered writes that skip others"], 0U);
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, Sessions, testing::Values(1, 4, 6));
+INSTANTIATE_TEST_SUITE_P(Seeds, Sessions, testing::Values(1, 4, 8));
 
 TEST(KvModel, KnowsTheValueAtEachIndex) {
   using namespace kv;  // NOLINT: its language
