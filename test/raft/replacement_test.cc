@@ -293,7 +293,7 @@ OneCore former_learner() {
   return voter;
 }
 
-// True if what this member has sent stops an only voter that leads with the first membership.
+// Returns true if the messages of `sender` stop a leader whose disk is from when it was the only voter.
 bool stops_image(OneCore& sender) {
   OneCore image = leading({.membership = voters_up_to(1)});
   for (const Message& message : sender.everything_sent()) image.receive(2, message.term.value, message.body);
@@ -306,7 +306,7 @@ TEST(OldCopy, StopsWhenAVoterOfALaterMembershipCampaigns) {
   EXPECT_TRUE(stops_image(voter));
 }
 
-// Both have led the same term, so their logs seem to match.
+// The old copy and its original have led the same term, so the follower's log seems to match.
 TEST(OldCopy, StopsWhenAVoterOfALaterMembershipBeginsToFollowIt) {
   OneCore voter = former_learner();
   voter.append(2, 3, at(2, 4), {entry(3, 5)});

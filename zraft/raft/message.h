@@ -18,8 +18,8 @@
 namespace zraft::raft {
 
 // Asks whether the receiver would vote for the sender in term `proposed`. Changes no state on either side (thesis 9.6).
-// With the term 0, the sender cannot campaign and only looks for a leader (Core::look_for_leader). With its own term,
-// it only says that `membership` is committed (Core::show_membership).
+// If `proposed` is 0, the sender cannot campaign and only looks for a leader (Core::look_for_leader). If `proposed` is
+// the sender's term, the message only reports that the entry at `membership` is committed (Core::show_membership).
 struct RequestPreVote {
   Term proposed;
   Position last;

@@ -9,9 +9,9 @@
 //    attempt to rejoin would cost a voter, until one disk alone acknowledged the writes.
 // 2. The survivor of two voters. It is in every majority, so it has every committed entry, and nobody can lead without
 //    it. It leads the next term without an election, and then does the same.
-// 3. The founder of a group, before the first election (lineage.h). Nobody else has a log yet. Its changes are all
-//    among the first entries of the group. Another member campaigns only with an entry of a later term, so it has them
-//    all.
+// 3. The founder of a group, before the first election (lineage.h). Nobody else has a log yet. The founder's changes
+//    are all among the first entries of the group. Another member campaigns only with an entry of a later term, so
+//    every candidate has all of these changes.
 //
 // One limit remains, because a member cannot tell a lost disk from one that it does not hear: two voters split if each
 // is told that the other is lost, and the second one has run without a break since it last heard a leader.
@@ -90,15 +90,19 @@ void Core::append_as_founder(const Membership& wanted) {
   tell(Event::Kind::adopts_membership, {}, position);
 }
 
-// The index of the newest membership that is known to be committed, if `other` may lack it and take itself for the only
-// voter. 0: there is none. A change begins only when the one before it is committed, so this is known after a restart.
+// Returns the log index of the newest membership that this member knows to be committed. Returns 0 if that is the
+// group's first membership, or if `other` is its only voter, because neither can show that `other` has an old disk.
+// A change begins only after the previous change is committed. So the next-to-last membership of the log is committed
+// even while the commit index is unknown, as after a restart.
 Index Core::membership_to_show(NodeId other) const {
   const auto& all = log_.memberships();
   const auto& [index, committed] = commit_ < all.back().index && all.size() > 1 ? all[all.size() - 2] : all.back();
   return index <= Index{1} || committed.voters == std::vector{other} ? Index{} : index;
 }
 
-// Sent to each new leader, and to the voters while there is none. It stops an old copy.
+// Tells `to` the index of a committed membership. If `to` runs on an old copy of its disk, from when it was the only
+// voter, it lacks that membership and stops (is_old_copy). A member tells each new leader, and tells all voters before
+// each request for pre-votes.
 void Core::show_membership(NodeId to) {
   const Index index = membership_to_show(to);
   if (index != Index{}) send(to, RequestPreVote{.proposed = hard_.term, .last = log_.last(), .membership = index});

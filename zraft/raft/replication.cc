@@ -373,8 +373,8 @@ void Core::take_entries(std::span<const Record> entries) {
 
 void Core::on(Follower& role, const Message& message, const Append& body) {
   if (!may_confirm(role)) return;
-  // The leader may be an old copy, from when it was the only voter (replacement.cc). Only such a leader conflicts with
-  // a committed membership, or with an entry before it.
+  // The sender may run on an old copy of its disk, from when it was the only voter (replacement.cc). A rightful leader
+  // has all committed entries, so its entries never conflict with this log up to the committed membership.
   if (const Index shown = membership_to_show(message.from); body.previous.index < shown) {
     show_membership(message.from);
     const auto conflicts = [&](const Record& record) {
