@@ -97,7 +97,8 @@ void Core::append_as_founder(const Membership& wanted) {
 Index Core::membership_to_show(NodeId other) const {
   const auto& all = log_.memberships();
   const auto& [index, committed] = commit_ < all.back().index && all.size() > 1 ? all[all.size() - 2] : all.back();
-  return index <= Index{1} || committed.voters == std::vector{other} ? Index{} : index;
+  const bool votes_alone = committed.voters.size() == 1 && committed.voters.front() == other;
+  return index <= Index{1} || votes_alone ? Index{} : index;
 }
 
 // Tells `to` the index of a committed membership. If `to` runs on an old copy of its disk, from when it was the only
