@@ -94,6 +94,7 @@ class TlsGoRules : public testing::Test {
     X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(revoked.certificate.get()));
     X509_REVOKED_set_revocationDate(entry, time);
     X509_CRL_add0_revoked(list.get(), entry);
+    X509_CRL_set_issuer_name(list.get(), X509_get_issuer_name(revoked.certificate.get()));
     X509_CRL_set1_lastUpdate(list.get(), time);
     X509_CRL_sign(list.get(), ca_.key.get(), EVP_sha256());
     rules_.crl = place_.write("revoked.crl", "");
@@ -164,6 +165,16 @@ TEST_F(TlsGoRules, ARevokedSerialNumberHitsOnlyWhatIsSent) {
   EXPECT_TRUE(verdict({issue_odd({}, &ca_), ca_}, {ca_}).contains("is revoked"));
   rules_.completes_chain = true;
   EXPECT_TRUE(verdict(Order()).contains("is revoked")) << "the CA is sent too";
+}
+
+TEST_F(TlsGoRules, AListConcernsOnlyTheCertificatesOfItsIssuer) {
+  revoke(7);
+  Order order = order_of_ca("issuing");
+  order.serial = 8;
+  const Issued issuing = issue_odd(order, &ca_);
+  EXPECT_EQ(verdict({issue_odd({.serial = 7}, &issuing), issuing}, {ca_}), "accepted");
+  revoke(8);
+  EXPECT_TRUE(verdict({issue_odd({.serial = 7}, &issuing), issuing}, {ca_}).contains("is revoked"));
 }
 
 TEST(GoNames, AnAddressMatchesWhateverItsZone) {

@@ -56,6 +56,7 @@ class TlsRulesTest : public testing::Test {
     X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(certificate_in(whom.files.cert).get()));
     X509_REVOKED_set_revocationDate(entry, long_ago.get());
     X509_CRL_add0_revoked(list.get(), entry);
+    X509_CRL_set_issuer_name(list.get(), X509_get_issuer_name(certificate_in(whom.files.cert).get()));
     X509_CRL_set1_lastUpdate(list.get(), long_ago.get());
     X509_CRL_sign(list.get(), key.get(), EVP_sha256());
     std::string path = ca_.write("revoked.crl", "");

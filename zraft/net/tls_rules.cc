@@ -33,22 +33,6 @@ Result<std::string> cipher_list_of(const std::vector<std::string>& ciphers) {
   return list;
 }
 
-std::string serial_of(const ASN1_INTEGER* number) {
-  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(number)),
-          static_cast<std::size_t>(ASN1_STRING_length(number))};
-}
-
-// Adds the revoked serial numbers of `list` to `serials`, and frees `list`. Returns false if `list` is null.
-bool add_serials(X509_CRL* list, std::set<std::string>& serials) {
-  const std::unique_ptr<X509_CRL, decltype(&X509_CRL_free)> owned(list, X509_CRL_free);
-  if (list == nullptr) return false;
-  const STACK_OF(X509_REVOKED)* const revoked = X509_CRL_get_REVOKED(list);
-  for (int i = 0; i < sk_X509_REVOKED_num(revoked); ++i) {
-    serials.insert(serial_of(X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(revoked, i))));
-  }
-  return true;
-}
-
 }  // namespace
 
 Result<> set_versions_and_ciphers(SSL_CTX* context, const TlsRules& rules) {
@@ -115,8 +99,8 @@ Result<CertificateFilter> CertificateFilter::load(const TlsRules& rules) {
   }
   if (!pem.blocks.empty() && text->contains('\x06')) return refuse("mixes DER and PEM; use one format");  // an OID
   const unsigned char* const end = lists.data() + lists.size();
-  for (const unsigned char* at = lists.data();
-       at != end && add_serials(d2i_X509_CRL(nullptr, &at, end - at), filter.revoked_);) {
+  for (const unsigned char* at = lists.data(); at != end;) {
+    if (!filter.lists_.emplace_back(d2i_X509_CRL(nullptr, &at, end - at), X509_CRL_free)) break;
     if (std::all_of(at, end, [](unsigned char c) { return c == '\n' || c == '\r'; })) return filter;
   }
   return refuse("must be a list of revoked certificates, in DER or PEM format, and whole");
@@ -128,8 +112,11 @@ CertificateFilter CertificateFilter::in_doubt() const {
   return copy;
 }
 
-bool CertificateFilter::is_revoked(const X509* certificate) const {
-  return revoked_.contains(serial_of(X509_get0_serialNumber(certificate)));
+bool CertificateFilter::is_revoked(X509* certificate) const {
+  return std::ranges::any_of(lists_, [certificate](const std::shared_ptr<X509_CRL>& list) {
+    X509_REVOKED* entry = nullptr;
+    return X509_CRL_get0_by_cert(list.get(), &entry, certificate) == 1;
+  });
 }
 
 int CertificateFilter::judge(X509* certificate, bool is_leaf) const {

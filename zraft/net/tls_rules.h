@@ -5,8 +5,8 @@
 
 #include <openssl/ssl.h>
 
+#include <memory>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -39,16 +39,17 @@ class CertificateFilter {
   // A copy for the time in which the list cannot be read. Any certificate may be in it, so the judges refuse all.
   [[nodiscard]] CertificateFilter in_doubt() const;
   [[nodiscard]] bool is_in_doubt() const { return is_in_doubt_; }
-  [[nodiscard]] bool is_revoked(const X509* certificate) const;  // by the last list that could be read
+  // By the last file that could be read. A list concerns only the certificates of its issuer (RFC 5280, 5.3).
+  [[nodiscard]] bool is_revoked(X509* certificate) const;
 
   // Returns X509_V_OK, or the reason for a refusal. `is_leaf`: the certificate is the peer's own, not an authority's.
   [[nodiscard]] int judge(X509* certificate, bool is_leaf) const;
   // The same for all that the other side has sent. As in etcd, only the certificates that a client sends count as
-  // revoked, so a trusted CA may have a revoked serial number.
+  // revoked, and not the trusted CAs.
   [[nodiscard]] int judge_as_etcd(std::span<const GoCertificate> sent, CertificateRole role) const;
 
  private:
-  std::set<std::string> revoked_;  // serial numbers
+  std::vector<std::shared_ptr<X509_CRL>> lists_;
   std::vector<std::string> names_;
   std::vector<std::string> hosts_;
   bool is_in_doubt_ = false;

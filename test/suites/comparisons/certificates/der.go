@@ -153,13 +153,13 @@ func (c *certificate) signWith(key crypto.Signer) {
 		sequence(encoded(c.begin), encoded(c.end)), c.subject, must(x509.MarshalPKIXPublicKey(c.key.Public())), extensions)
 }
 
-// etcd checks neither the issuer of a list, nor its signature, nor its dates.
-func revocationList(serials []int64) []byte {
+// Neither etcd nor zraft checks the signature of a list, or its dates.
+func revocationList(issuer []byte, serials []int64) []byte {
 	longAgo := encoded(time.Unix(1e9, 0).UTC())
 	var entries [][]byte
 	for _, serial := range serials {
 		entries = append(entries, sequence(encoded(serial), longAgo))
 	}
 	return signing{hash: crypto.SHA256}.sign(newKey("P-256", 0),
-		encoded(1), nil, distinguished(asn1.TagUTF8String, "anyone"), longAgo, longAgo, sequence(entries...))
+		encoded(1), nil, issuer, longAgo, longAgo, sequence(entries...))
 }

@@ -143,8 +143,10 @@ func (r *round) configure() {
 	if r.caller != nil {
 		info.ClientCertFile, info.ClientKeyFile = r.writeParty("caller", *r.caller)
 	}
+	lists := ""
 	if r.revoked != nil {
-		info.CRLFile = r.write("revoked.crl", revocationList(r.revoked))
+		info.CRLFile = r.write("revoked.crl", revocationList(r.trusted[0].subject, r.revoked))
+		lists = r.write("of_each_issuer.crl", r.listsOfAllIssuers())
 	}
 	newest := "TLS1.3"
 	if r.isTLS12 {
@@ -155,12 +157,26 @@ func (r *round) configure() {
 		"--listen-client-urls", "https://" + clientAddress, "--advertise-client-urls", "https://" + clientAddress,
 		"--listen-peer-urls", "https://" + peerAddress, "--initial-advertise-peer-urls", r.url(peerAddress),
 		"--cert-file", info.CertFile, "--key-file", info.KeyFile, "--trusted-ca-file", info.TrustedCAFile,
-		"--client-crl-file", info.CRLFile, "--client-cert-allowed-hostname", hosts,
+		"--client-crl-file", lists, "--client-cert-allowed-hostname", hosts,
 		"--peer-cert-file", info.CertFile, "--peer-key-file", info.KeyFile, "--peer-trusted-ca-file", info.TrustedCAFile,
 		"--peer-client-cert-file", info.ClientCertFile, "--peer-client-key-file", info.ClientKeyFile,
-		"--peer-crl-file", info.CRLFile, "--peer-cert-allowed-hostname", hosts,
+		"--peer-crl-file", lists, "--peer-cert-allowed-hostname", hosts,
 		"--peer-cert-allowed-cn", strings.Join(r.allowedNames, ","),
 		fmt.Sprint("--peer-skip-client-san-verification=", r.skipsAddress), "--tls-max-version", newest}
+}
+
+// etcd applies a list to the certificates of every issuer, and zraft only to those of the list's own.
+func (r *round) listsOfAllIssuers() (lists []byte) {
+	parties := append([]party{r.own, {r.trusted}}, r.others...)
+	if r.caller != nil {
+		parties = append(parties, *r.caller)
+	}
+	for _, one := range parties {
+		for _, sent := range one.sent {
+			lists = append(lists, revocationList(sent.issuer, r.revoked)...)
+		}
+	}
+	return lists
 }
 
 func (r *round) url(address string) string {
