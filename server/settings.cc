@@ -200,6 +200,12 @@ std::vector<std::string> open_doors_of(const Settings& settings) {
     if ((!is_host_safe && !is_etcd_safe) || !net::parse_address(address)) continue;
     doors.push_back("another port demands certificates, but " + address + " of " + name + " does not");
   }
+  const bool names_clients = is_host_safe && own.identity == net::TlsRules::Identity::node;
+  if (names_clients && !used.auth.has_certificate_users && !used.host.host.serves_only_peers) {
+    doors.emplace_back(
+        "etcd_certificate_users does not guard listen, where the common name of a certificate is still a user of "
+        "etcd; to close that port for clients, set peers_only");
+  }
   if (!is_host_safe || !is_etcd_safe || used.etcd_listen == "none") return doors;
   const auto compare = [&doors](const std::string& name, bool has_own, bool has_etcd) {
     if (has_own && !has_etcd) doors.push_back(name + " does not guard etcd_listen; for that port, set etcd_" + name);

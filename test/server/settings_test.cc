@@ -86,6 +86,10 @@ TEST(OpenDoors, AreThePortsThatAGuardLeavesOut) {
   EXPECT_EQ(open_doors_of(settings), Problems{});
   settings.host.tls_rules.crl = "list";
   EXPECT_EQ(open_doors_of(settings), Problems{"tls_crl does not guard etcd_listen; for that port, set etcd_tls_crl"});
+  settings.auth.has_certificate_users = false;
+  EXPECT_TRUE(open_doors_of(settings).at(0).starts_with("etcd_certificate_users does not guard listen"));
+  settings.host.host.serves_only_peers = true;
+  EXPECT_EQ(open_doors_of(settings).size(), 1U);
 }
 
 TEST(SampleFile, ContainsEverySettingWithItsDefault) {
