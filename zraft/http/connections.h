@@ -49,7 +49,7 @@ class Connections : public std::enable_shared_from_this<Connections> {
   const std::string name_;
   const LogSink log_;
   const bool has_roles_;
-  const node::Principal nameless_ = {};
+  const node::Principal nameless_ = {.names = {}, .is_anonymous = true};
   const std::unique_ptr<Application> application_;
   const std::shared_ptr<net::TcpConnections> shared_;
   std::vector<std::shared_ptr<Connection>> connections_;

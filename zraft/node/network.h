@@ -64,6 +64,7 @@ struct Principal {
   std::vector<std::string> names;  // the DNS names in the certificate
   bool may_be_host = false;        // false: the certificate is for clients only
   std::string common_name = {};    // names a client too, but never a host
+  bool is_anonymous = false;       // it has shown no certificate, on a port that asks for none
 
   [[nodiscard]] bool has(const std::string& name) const { return std::ranges::find(names, name) != names.end(); }
 };

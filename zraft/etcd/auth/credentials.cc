@@ -68,7 +68,7 @@ kv::Caller Credentials::caller_of(const Answers& call) {
   if (call.token().empty()) {
     const node::Principal* client = settings_.has_certificate_users ? call.client() : nullptr;
     // As in etcd, a certificate without a common name is nobody in JSON. In gRPC it is a user who has no rights.
-    if (client == nullptr || (client->common_name.empty() && call.is_json())) return {};
+    if (client == nullptr || client->is_anonymous || (client->common_name.empty() && call.is_json())) return {};
     return {.kind = kv::Caller::Kind::user, .name = client->common_name};
   }
   if (jwt_) return caller_of_jwt(call.token());
