@@ -8,7 +8,10 @@
 //
 //   u8 7, the fields of Caller, the message
 //
-// A message without this prefix is from nobody. Hosts take signed messages only from other nodes.
+// A message without this prefix is from nobody. Hosts take signed messages only from other nodes. Since version 14, a
+// caller with `lease_keys` has another prefix:
+//
+//   u8 8, the fields of Caller, the list of prefixes, the message
 #pragma once
 
 #include <cstdint>
@@ -76,12 +79,20 @@ enum class Denial : std::uint8_t {
   no_root_role,
   invalid_change,  // the change would remove root, or has an empty key range
   too_large,       // a name or the accounts would exceed their size limit
-  last = too_large,
+  foreign_lease,   // a lease has a key outside of Caller::lease_keys
+  last = foreign_lease,
 };
 // Translates a denial into an error for zraft's own clients.
 [[nodiscard]] Error error_of(Denial why);
 
 // --- callers ---
+
+struct KeyPrefix {
+  Bytes start = {};
+  bool may_write = false;
+  static void list(auto& self, auto& fields) { fields(self.start, self.may_write); }
+  friend bool operator==(const KeyPrefix&, const KeyPrefix&) = default;
+};
 
 struct Caller {
   enum class Kind : std::uint8_t {
@@ -95,6 +106,9 @@ struct Caller {
   Kind kind = Kind::nobody;
   Bytes name = {};                             // the user's name, or the SHA-256 of the token
   std::optional<std::uint64_t> revision = {};  // the rights revision in a JWT; a stale one gives access to no key
+  // Of a client whose roles (roles/roles.h) cover only some keys. It may use a lease only if they cover all keys of the
+  // lease. This holds whatever the user may do, and also while authentication is off. Empty: there is no such limit.
+  std::vector<KeyPrefix> lease_keys = {};
   static void list(auto& self, auto& fields) { fields(self.kind, self.name, self.revision); }
   friend bool operator==(const Caller&, const Caller&) = default;
 };
@@ -105,6 +119,7 @@ struct Signed {
 };
 [[nodiscard]] Bytes signed_by(const Caller& caller, BytesView message);
 [[nodiscard]] bool is_signed(BytesView bytes);
+[[nodiscard]] bool has_lease_keys(BytesView bytes);
 // Bytes without a valid prefix are a message of nobody.
 [[nodiscard]] Signed split_signed(BytesView bytes);
 

@@ -7,6 +7,9 @@
 
 namespace zraft::kv {
 
+// A lease can own any key, so its use counts for the whole store.
 [[nodiscard]] KeyFinder key_finder();
+// Leaves out the keys of leases, for a message whose Caller has `lease_keys` (accounts.h).
+[[nodiscard]] KeyFinder key_finder_without_leases();
 
 }  // namespace zraft::kv

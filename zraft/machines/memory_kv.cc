@@ -99,6 +99,7 @@ Result<> MemoryKv::restore(node::SnapshotReader& reader) {
 
 std::uint16_t MemoryKv::version_needed(BytesView command) const {
   const BytesView message = kv::split_signed(command).message;
+  if (kv::has_lease_keys(command)) return versions::v14;
   if (kv::is_checkpoint(message)) return versions::v13;
   if (kv::is_configure(message)) {
     const auto wanted = kv::decode_revision_command(message);

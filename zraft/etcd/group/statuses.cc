@@ -17,6 +17,7 @@ std::pair<Status::Code, const char*> words_of(kv::Denial denial) {
     case no_user: return {argument, "user name is empty"};
     case invalid_token: return {Status::Code::unauthenticated, "invalid auth token"};
     case old_revision: return {argument, "revision of auth store is old"};
+    case foreign_lease:
     case no_permission: return {Status::Code::permission_denied, "permission denied"};
     case wrong_password: return {argument, "authentication failed, invalid user ID or password"};
     case authentication_is_off: return {state, "authentication is not enabled"};

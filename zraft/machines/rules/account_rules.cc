@@ -22,6 +22,33 @@ using AccountsPart = kv::ReadAccounts::Part;
 
 constexpr Duration token_lifetime_max = Duration::seconds(std::int64_t{50} * 365 * 24 * 3600);
 
+// True if `end_of` gives each key of the lease the end of a range that is allowed. Takes one step for each such range,
+// however many keys are in it.
+bool covers_lease(const MemoryStore& store, std::int64_t lease, const auto& end_of) {
+  for (const std::uint64_t owner : store.owners_of(lease, versions::v10)) {
+    for (auto key = store.first_owned(owner, {}); key;) {
+      const auto end = end_of(*key);
+      if (!end) return false;
+      key = *end == kv::no_end ? std::nullopt : store.first_owned(owner, *end);
+    }
+  }
+  return true;
+}
+
+// See kv::Caller::lease_keys.
+bool may_use_leases(const MemoryStore& store, const kv::Caller& caller, const auto& message) {
+  if (!message) return true;  // it has no effect
+  return std::ranges::all_of(kv::needs_of(*message).leases, [&](const kv::LeaseUse& use) {
+    return covers_lease(store, use.lease, [&](BytesView key) -> std::optional<Bytes> {
+      for (const kv::KeyPrefix& prefix : caller.lease_keys) {
+        const bool covers = key.starts_with(prefix.start) && (prefix.may_write || !use.is_write);
+        if (covers) return kv::KeyRange::of_prefix(prefix.start).end;
+      }
+      return std::nullopt;
+    });
+  });
+}
+
 // Checks the rights of one caller, while authentication is on.
 class Judge {
  public:
@@ -74,22 +101,12 @@ class Judge {
     for (const kv::KeyUse& use : needs.keys) {
       if (!table_.allows(*user_, use)) return Denial::no_permission;
     }
+    const kv::User* const user = is_outdated_ ? nullptr : table_.find_user(name());
     for (const kv::LeaseUse& use : needs.leases) {
-      for (const std::uint64_t owner : store_.owners_of(use.lease, versions::v10)) {
-        if (const auto why = check_keys_of(owner, use.is_write)) return why;
-      }
-    }
-    return std::nullopt;
-  }
-
-  // Takes one step for each permitted range of the user, however many of the owner's keys are in that range.
-  [[nodiscard]] std::optional<Denial> check_keys_of(std::uint64_t owner, bool is_write) const {
-    const kv::User* user = table_.find_user(name());
-    for (auto key = store_.first_owned(owner, {}); key;) {
-      if (is_outdated_) return Denial::old_revision;
-      const auto end = user == nullptr ? std::nullopt : table_.covered_until(*user, *key, is_write);
-      if (!end) return Denial::no_permission;
-      key = *end == kv::no_end ? std::nullopt : store_.first_owned(owner, *end);
+      const auto end_of = [&](BytesView key) {
+        return user == nullptr ? std::nullopt : table_.covered_until(*user, key, use.is_write);
+      };
+      if (!covers_lease(store_, use.lease, end_of)) return is_outdated_ ? Denial::old_revision : Denial::no_permission;
     }
     return std::nullopt;
   }
@@ -109,6 +126,10 @@ ClusterTime end_of_token(const MemoryStore& store, Duration lifetime) {
 }  // namespace
 
 Admission check_command(const MemoryStore& store, const kv::Signed& command) {
+  const bool is_limited = !command.caller.lease_keys.empty() && kv::is_revision_command(command.message);
+  if (is_limited && !may_use_leases(store, command.caller, store.command_in(command.message))) {
+    return std::unexpected(Denial::foreign_lease);
+  }
   if (!store.accounts().accounts().is_on) return BytesView();
   const Judge judge(store, command.caller);
   const auto decode = [&store](BytesView bytes) -> const auto& { return store.command_in(bytes); };
@@ -117,6 +138,10 @@ Admission check_command(const MemoryStore& store, const kv::Signed& command) {
 }
 
 Admission check_query(const MemoryStore& store, const kv::Signed& query) {
+  const bool is_limited = !query.caller.lease_keys.empty() && kv::is_revision_query(query.message);
+  if (is_limited && !may_use_leases(store, query.caller, store.query_in(query.message))) {
+    return std::unexpected(Denial::foreign_lease);
+  }
   if (!store.accounts().accounts().is_on) return BytesView();
   const Judge judge(store, query.caller);
   const auto decode = [&store](BytesView bytes) -> const auto& { return store.query_in(bytes); };
