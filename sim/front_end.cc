@@ -30,7 +30,7 @@ FrontEnd::Life::Life(World& world, Fabric& fabric, HostId host, const FrontEndOp
       network(fabric, process, world.name_of(host)),
       group(loop, network, {.own_address = options.addresses[node], .name = options.group}, random.fork()),
       hub(group),
-      renewals(group),
+      renewals(group, [] { return etcd::Sender::this_node().user; }),
       healthy(world.now()) {}
 
 FrontEnd::FrontEnd(World& world, Fabric& fabric, const RevisionChecker& checker, HostId id, FrontEndOptions options)

@@ -73,7 +73,7 @@ void LeaseHolder::renew() {
     return grant();
   }
   write();
-  renewals_.renew(lease_, [this, lease = lease_, called = world_.now()](const auto& renewed) {
+  renewals_.renew(lease_, {}, [this, lease = lease_, called = world_.now()](const auto& renewed) {
     if (renewed) on_renewed(lease, called, renewed->seconds);
   });
   later(time_to_live_ / 3, &LeaseHolder::renew);

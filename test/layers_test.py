@@ -40,6 +40,7 @@ MAY_TOUCH_WORLD = [
     "zraft/net/tls*",  # OpenSSL, and the files of the certificates
     "zraft/storage/real_files.cc", "zraft/storage/*_io.*",  # files, io_uring, and the thread that replaces io_uring
     "zraft/directories/stopped_hosts.*",  # opens the directories of stopped hosts
+    "zraft/roles/guard.h",  # uses a lock between threads
     "zraft/machines/store/value_*",  # use locks between threads
     "zraft/machines/rocksdb/*",  # the files and threads of RocksDB
     "zraft/host/embed*",  # connects the real seams to a host, and to the clients in the host's process

@@ -210,7 +210,7 @@ TEST_F(Forwarding, AMemberThatLacksARestrictionWhichItHasForwardedAnswersNoLocal
   change({kv::SetAuthentication{true}});
   EXPECT_EQ(home.told(read).error.code, Code::loading);
   Code of_stranger = Code::ok;
-  home.host().serve({.body = net::SaveSnapshot{"kv"}, .outsider = std::make_shared<node::Principal>()},
+  home.host().serve({.body = net::SaveSnapshot{"kv"}}, {std::make_shared<node::Principal>(), {}},
                     [&of_stranger](const net::Reply& reply) { of_stranger = reply.error.code; });
   world_.run(round_trip);
   EXPECT_EQ(of_stranger, Code::loading);
@@ -223,8 +223,7 @@ TEST_F(Forwarding, AClientCannotAdmitItsOwnWrite) {
   const Piece large = piece_of(kv::encode(kv::Command(kv::Put{"key", Bytes(1'500'000, 'v')})));
   Code code = Code::ok;
   world_.host(leader_).host().serve(
-      {.body = net::SessionWrite{.group = "kv", .session = {1}, .sequence = 1, .data = large, .is_admitted = true},
-       .outsider = std::make_shared<node::Principal>()},
+      {.body = net::SessionWrite{.group = "kv", .session = {1}, .sequence = 1, .data = large, .is_admitted = true}}, {std::make_shared<node::Principal>(), {}},
       [&code](const net::Reply& reply) { code = reply.error.code; });
   world_.run(Duration::seconds(1));
   EXPECT_EQ(code, Code::too_large);

@@ -499,7 +499,7 @@ TEST(DestroyedMember, AnswersTheRequestsThatWaitForIt) {
   HostWorld& host = world.host(1);
   std::vector<Code> answers;
   const auto ask = [&](net::RequestBody body) {
-    host.host().serve({.id = 1, .timeout_ms = 60'000, .body = std::move(body)},
+    host.host().serve({.id = 1, .timeout_ms = 60'000, .body = std::move(body)}, roles::Caller::this_node(),
                       [&answers](const net::Reply& reply) { answers.push_back(reply.error.code); });
   };
   ask(net::QueryChanges{"kv", {1'000}, ""});

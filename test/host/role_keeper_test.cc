@@ -77,7 +77,7 @@ class GuardedHosts : public FiveHosts {
   }
   bool is_loading_roles(std::size_t n) {
     bool is_loading = false;
-    hosts_[n].host().serve({.body = net::GetStatus{roles::roles_group}}, [&is_loading](const net::Reply& reply) {
+    hosts_[n].host().serve({.body = net::GetStatus{roles::roles_group}}, roles::Caller::this_node(), [&is_loading](const net::Reply& reply) {
       const auto* status = std::get_if<net::Status>(&reply.body);
       is_loading = status != nullptr && !status->peers.empty() && status->peers[0].is(net::MemberRole::loading);
     });
@@ -106,7 +106,7 @@ TEST_F(GuardedHosts, ANodeThatHasSeenTheFirstMemberLoadStillLetsAClientCreateThe
   const auto start_of = [&](std::size_t n) {
     return net::StartPeer{roles::roles_group, {9}, "memory", {n + 1}, peer(n), members, versions::newest};
   };
-  hosts_[0].host().serve({.body = start_of(0)}, [](const net::Reply& /*reply*/) {});
+  hosts_[0].host().serve({.body = start_of(0)}, roles::Caller::this_node(), [](const net::Reply& /*reply*/) {});
   for (int step = 0; step < 10'000 && !is_loading_roles(0); ++step) hosts_[0].run(Duration::microseconds(1));
   hosts_[0].worker_gate().close();
   for (const std::size_t n : {1U, 2U}) hosts_[n].restart();  // they look at the others

@@ -40,7 +40,7 @@ class Shards : public ::testing::Test {
   std::vector<net::Reply> told_at_once(const net::RequestBody& one, const net::RequestBody& other) {
     std::vector<net::Reply> replies(2);
     const auto ask = [&](const net::RequestBody& body, net::Reply& reply) {
-      world_.host().serve({.id = 1, .timeout_ms = 1'000, .body = body},
+      world_.host().serve({.id = 1, .timeout_ms = 1'000, .body = body}, roles::Caller::this_node(),
                           [&reply](net::Reply told) { reply = std::move(told); });
     };
     ask(one, replies[0]);

@@ -105,11 +105,11 @@ void gather_patiently(node::Loop& loop, AsyncClient& session, StatusReader& read
 
 // See Client::change_members().
 void change_members(node::Loop& loop, AsyncClient& session, MemberChange change, Instant deadline, Random random,
-                    Progress progress, MoveOnlyFunction<void(Result<>)> done);
+                    Progress progress, MoveOnlyFunction<void(Result<>)> done, net::Requesters requesters = {});
 
 // See Client::transfer_leadership().
 void transfer_leadership(node::Loop& loop, AsyncClient& session, std::string group, std::string peer, Instant deadline,
-                         MoveOnlyFunction<void(Result<std::string>)> done);
+                         MoveOnlyFunction<void(Result<std::string>)> done, net::Requesters requesters = {});
 
 // --- destroy_group.cc ---
 
@@ -124,6 +124,6 @@ struct Caution {
 };
 // Deletes the member of one row, which has answered. May call `done` at once. Errors: conflict, and those of its node.
 void destroy_copy(AsyncClient& client, const std::vector<MemberStatus>& rows, const MemberStatus& copy, Caution caution,
-                  Instant deadline, MoveOnlyFunction<void(Result<>)> done);
+                  Instant deadline, MoveOnlyFunction<void(Result<>)> done, net::Requesters requesters = {});
 
 }  // namespace zraft::client

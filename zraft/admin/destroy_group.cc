@@ -128,7 +128,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
 
 // A node of version 13 asks the other members itself, and so notices another deletion at the same time.
 void destroy_copy(AsyncClient& client, const Rows& rows, const MemberStatus& copy, Caution caution, Instant deadline,
-                  MoveOnlyFunction<void(Result<>)> done) {
+                  MoveOnlyFunction<void(Result<>)> done, net::Requesters requesters) {
   const net::PeerStatus& member = copy.status;
   // The node may not know where the group is that has gone on without it.
   caution.is_checked = caution.is_checked && !is_left_over(member, statuses_in(rows));
@@ -145,7 +145,7 @@ void destroy_copy(AsyncClient& client, const Rows& rows, const MemberStatus& cop
                               .ends_group = caution.ends_group};
   client.ask(copy.address, body, deadline, [done = std::move(done)](const net::Reply& reply) mutable {
     done(reply.error.code == Code::ok ? Result<>() : std::unexpected(reply.error));
-  });
+  }, std::move(requesters));
 }
 
 void destroy(node::Loop& loop, AsyncClient& session, Destruction wanted, Instant deadline, Destroyed done) {

@@ -30,6 +30,7 @@ class Looking : public std::enable_shared_from_this<Looking> {
       : loop_(loop), session_(session), group_(std::move(group)), deadline_(deadline) {}
   virtual ~Looking() = default;
 
+  void act_for(net::Requesters requesters) { requesters_ = std::move(requesters); }
   void look() {
     const Instant patience = std::min(deadline_, loop_.now() + Duration::seconds(1));
     std::vector<std::string> hosts = session_.hosts();
@@ -53,13 +54,14 @@ class Looking : public std::enable_shared_from_this<Looking> {
   // This object lives until `then` was called.
   void ask(const std::string& address, net::RequestBody body, std::function<void(const net::Reply&)> then) {
     session_.ask(address, std::move(body), deadline_,
-                 [self = shared_from_this(), then = std::move(then)](const net::Reply& reply) { then(reply); });
+                 [self = shared_from_this(), then = std::move(then)](const net::Reply& reply) { then(reply); }, requesters_);
   }
 
   node::Loop& loop_;
   AsyncClient& session_;
   const std::string group_;
   const Instant deadline_;
+  net::Requesters requesters_;
   std::vector<std::string> more_hosts_;  // addresses to ask in addition to those that the client knows
 
  private:
@@ -289,7 +291,7 @@ class Changing final : public Looking {
                    }
                    if (code == Code::conflict || code == Code::denied) return end(gone.error());
                    look_again(peer + ": " + gone.error().text);
-                 });
+                 }, requesters_);
   }
 
   // A node that forms the group by itself would start the old member again.
@@ -483,18 +485,20 @@ const MemberStatus* leader_of(const Rows& rows) {
 }
 
 void change_members(node::Loop& loop, AsyncClient& session, MemberChange change, Instant deadline, Random random,
-                    Progress progress, MoveOnlyFunction<void(Result<>)> done) {
+                    Progress progress, MoveOnlyFunction<void(Result<>)> done, net::Requesters requesters) {
   Result<ChangePlan> plan = plan_of(std::move(change));
   if (!plan) return loop.post([why = plan.error(), done = std::move(done)]() mutable { done(std::unexpected(why)); });
   auto changing = std::make_shared<Changing>(loop, session, std::move(*plan), deadline, random, std::move(progress),
                                              std::move(done));
+  changing->act_for(std::move(requesters));
   loop.post([changing] { changing->look(); });
 }
 
 void transfer_leadership(node::Loop& loop, AsyncClient& session, std::string group, std::string peer, Instant deadline,
-                         MoveOnlyFunction<void(Result<std::string>)> done) {
+                         MoveOnlyFunction<void(Result<std::string>)> done, net::Requesters requesters) {
   auto transferring =
       std::make_shared<Transferring>(loop, session, std::move(group), std::move(peer), deadline, std::move(done));
+  transferring->act_for(std::move(requesters));
   loop.post([transferring] { transferring->look(); });
 }
 

@@ -60,19 +60,20 @@ AsyncClient::~AsyncClient() { loop_.cancel(sweep_timer_); }
 // --- requests ---
 
 RequestNumber AsyncClient::propose(Bytes command, Instant deadline, Done done) {
-  Request& request = begin(net::Propose{settings_.group, std::move(command)}, deadline);
+  Request& request = begin(net::Propose{settings_.group, std::move(command)}, deadline, {});
   request.is_write = true;
   request.done = with_outcome(std::move(done));
   return {last_id_};
 }
 
-RequestNumber AsyncClient::query(Bytes query, net::ReadChoice choice, Instant deadline, Done done) {
+RequestNumber AsyncClient::query(Bytes query, net::ReadChoice choice, Instant deadline, Done done,
+                                 net::Requesters requesters) {
   Request& request = begin(net::Query{.group = settings_.group,
                                       .consistency = choice.consistency,
                                       .data = std::move(query),
                                       .staleness_max_ms = staleness_ms(choice),
                                       .after = {choice.index}},
-                           deadline);
+                           deadline, std::move(requesters));
   request.is_local = choice.consistency == net::Consistency::stale ||
                      choice.consistency == net::Consistency::bounded || choice.consistency == net::Consistency::after;
   request.is_for_leader = !request.is_local;
@@ -81,18 +82,18 @@ RequestNumber AsyncClient::query(Bytes query, net::ReadChoice choice, Instant de
 }
 
 void AsyncClient::ask(const std::string& address, net::RequestBody body, Instant deadline,
-                      MoveOnlyFunction<void(net::Reply)> done) {
-  begin_pinned(address, std::move(body), deadline, std::move(done)).is_for_leader = false;
+                      MoveOnlyFunction<void(net::Reply)> done, net::Requesters requesters) {
+  begin_pinned(address, std::move(body), deadline, std::move(done), std::move(requesters)).is_for_leader = false;
 }
 
 void AsyncClient::ask_for_leader(const std::string& address, net::RequestBody body, Instant deadline,
-                                 MoveOnlyFunction<void(net::Reply)> done) {
-  begin_pinned(address, std::move(body), deadline, std::move(done));
+                                 MoveOnlyFunction<void(net::Reply)> done, net::Requesters requesters) {
+  begin_pinned(address, std::move(body), deadline, std::move(done), std::move(requesters));
 }
 
 AsyncClient::Request& AsyncClient::begin_pinned(const std::string& address, net::RequestBody body, Instant deadline,
-                                                MoveOnlyFunction<void(net::Reply)> done) {
-  Request& request = begin(std::move(body), deadline);
+                                                MoveOnlyFunction<void(net::Reply)> done, net::Requesters&& requesters) {
+  Request& request = begin(std::move(body), deadline, std::move(requesters));
   request.done = [done = std::move(done)](Repeated&& ended) mutable { done(std::move(ended.reply)); };
   request.is_pinned = true;
   request.host = address;
@@ -100,7 +101,7 @@ AsyncClient::Request& AsyncClient::begin_pinned(const std::string& address, net:
 }
 
 RequestNumber AsyncClient::repeat(Repeat&& repeat) {
-  Request& request = begin(std::move(repeat.body), repeat.deadline);
+  Request& request = begin(std::move(repeat.body), repeat.deadline, std::move(repeat.requesters));
   request.attempt_timeout = repeat.attempt_timeout;
   request.refresh = std::move(repeat.refresh);
   request.done = std::move(repeat.done);
@@ -110,8 +111,8 @@ RequestNumber AsyncClient::repeat(Repeat&& repeat) {
 }
 
 RequestNumber AsyncClient::send_once(net::RequestBody&& body, Instant deadline, Failures failures,
-                                     std::function<void(Repeated)> on_reply) {
-  Request& request = begin(std::move(body), deadline);
+                                     std::function<void(Repeated)> on_reply, net::Requesters requesters) {
+  Request& request = begin(std::move(body), deadline, std::move(requesters));
   request.on_attempt = std::move(on_reply);
   request.failures = std::move(failures);
   request.is_repeatable = true;
@@ -134,8 +135,9 @@ Repeated AsyncClient::take_local_reply(net::Reply&& reply, const Failures* failu
   return answer;
 }
 
-AsyncClient::Request& AsyncClient::begin(net::RequestBody&& body, Instant deadline) {
+AsyncClient::Request& AsyncClient::begin(net::RequestBody&& body, Instant deadline, net::Requesters&& requesters) {
   Request& request = requests_.try_emplace(requests_.end(), ++last_id_, std::move(body), deadline)->second;
+  request.requesters = std::move(requesters);
   request.is_too_many = requests_.size() > settings_.requests_max;
   arm_sweep();
   new_.push_back(last_id_);
@@ -232,6 +234,12 @@ void AsyncClient::send(std::uint64_t id, Connection& to) {
       return try_again(id, {Code::busy, std::move(why)}, pause_after(request.failures.refusals));
     return end(id, Code::busy, std::move(why));
   }
+  if (settings_.local_node != nullptr && !request.requesters.empty()) {
+    if (Result<> may = settings_.local_node->admit(request.requesters, request.body); !may) {
+      if (may.error().code != Code::loading) return end(id, may.error().code, std::move(may.error().text));
+      return try_again(id, std::move(may.error()), pause_after(++request.failures.refusals));
+    }
+  }
   net::Request sent = begin_attempt(id, request);
   // The body is lent, because it may be large.
   const Connection::Expects expects = Connection::expects_of(request);
@@ -267,7 +275,7 @@ void AsyncClient::send_directly(std::uint64_t id, Request& request) {
     connection(host).note_answer();
     on_reply(host, std::move(reply));
   };
-  settings_.local_node->serve(std::move(sent), std::move(answer));
+  settings_.local_node->serve(std::move(sent), request.requesters, std::move(answer));
 }
 
 void AsyncClient::try_again(std::uint64_t id, Error why, Duration pause, node::Cause cause) {

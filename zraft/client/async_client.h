@@ -16,6 +16,7 @@
 //   - A client inside a node leaves all this to the node's member, which forwards its requests. It only tries again
 //     after a refusal. It goes to other hosts by itself while its *home* runs no member. It calls the node
 //     directly if it has Settings::local_node.
+//   - A front end names the `requesters` of each request. That node decides for them at each attempt.
 // Uses only the seams Loop and Network, so the simulator runs the same code. Not thread-safe. For threads: client.h.
 #pragma once
 
@@ -35,6 +36,7 @@
 #include "zraft/client/hosts.h"
 #include "zraft/client/outcome.h"
 #include "zraft/client/settings.h"
+#include "zraft/net/requester.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/loop.h"
 #include "zraft/node/network.h"
@@ -101,7 +103,7 @@ class AsyncClient {
   ~AsyncClient();  // callbacks of requests in progress are not called
 
   RequestNumber propose(Bytes command, Instant deadline, Done done);
-  RequestNumber query(Bytes query, net::ReadChoice choice, Instant deadline, Done done);
+  RequestNumber query(Bytes query, net::ReadChoice choice, Instant deadline, Done done, net::Requesters requesters = {});
   // Ends a request soon after this returns: with timeout_unknown_outcome if it is a write that was sent, otherwise with
   // `cancelled`. Does nothing if the request has ended.
   void cancel(RequestNumber request);
@@ -114,10 +116,10 @@ class AsyncClient {
   // Sends a request to one host, without retries. Errors: timeout; all_failed (the host is unreachable, or the
   // connection broke).
   void ask(const std::string& address, net::RequestBody body, Instant deadline,
-           MoveOnlyFunction<void(net::Reply)> done);
+           MoveOnlyFunction<void(net::Reply)> done, net::Requesters requesters = {});
   // The same, but if the host is the client's home, its member forwards the request to the leader if it can.
   void ask_for_leader(const std::string& address, net::RequestBody body, Instant deadline,
-                      MoveOnlyFunction<void(net::Reply)> done);
+                      MoveOnlyFunction<void(net::Reply)> done, net::Requesters requesters = {});
   // Learns the leader and the members from the answer to a GetStatus for this group.
   void learn(const net::Status& status);
   void learn_host(const std::string& address) { hosts_.learn(address); }
@@ -131,13 +133,14 @@ class AsyncClient {
     Duration attempt_timeout{};  // then it is sent again, perhaps to another host; 0: see Settings
     MoveOnlyFunction<void(net::RequestBody&)> refresh;  // called before each attempt; may be null
     MoveOnlyFunction<void(Repeated)> done;
+    net::Requesters requesters = {};
   };
   // Returns 0 for a Watch, which cannot be cancelled this way, because each attempt has its own id.
   RequestNumber repeat(Repeat&& repeat);
   // One attempt of such a request, for a caller that retries by itself; see Repeated::pause. `on_reply` also gets early
   // replies.
   RequestNumber send_once(net::RequestBody&& body, Instant deadline, Failures failures,
-                          std::function<void(Repeated)> on_reply);
+                          std::function<void(Repeated)> on_reply, net::Requesters requesters = {});
   // The node of this process, while it has a member of the group. A caller may give it such an attempt directly, and
   // then passes each reply through take_local_reply(). `failures` may be null.
   [[nodiscard]] LocalNode* node_with_member() const {
@@ -178,6 +181,7 @@ class AsyncClient {
 
     net::RequestBody body;
     Instant deadline;
+    net::Requesters requesters;
     MoveOnlyFunction<void(Repeated)> done;
     MoveOnlyFunction<void(net::RequestBody&)> refresh = nullptr;
     std::function<void(Repeated)> on_attempt = nullptr;  // of send_once(), instead of `done`
@@ -201,9 +205,9 @@ class AsyncClient {
   };
 
   // Returns a new request, whose first attempt follows when the present task has ended.
-  Request& begin(net::RequestBody&& body, Instant deadline);
+  Request& begin(net::RequestBody&& body, Instant deadline, net::Requesters&& requesters);
   Request& begin_pinned(const std::string& address, net::RequestBody body, Instant deadline,
-                        MoveOnlyFunction<void(net::Reply)> done);
+                        MoveOnlyFunction<void(net::Reply)> done, net::Requesters&& requesters);
   void attempt_new();
   void attempt(std::uint64_t id);
   void send(std::uint64_t id, Connection& to);

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "zraft/base/move_only_function.h"
+#include "zraft/net/requester.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::client {
@@ -19,7 +20,10 @@ class LocalNode {
 
   // `answer` gets the early replies and the last one, on the loop of the client, and never inside this call. It gets
   // nothing more after the node has stopped. Requires: the request is not about a watch, which needs a connection.
-  virtual void serve(net::Request&& request, Answer answer) = 0;
+  virtual void serve(net::Request&& request, net::Requesters requesters, Answer answer) = 0;
+  // Decides whether the request may leave over a connection now. The other side sees only the certificate of this node.
+  // Errors: denied, bad_request, loading (try again).
+  [[nodiscard]] virtual Result<> admit(const net::Requesters& requesters, net::RequestBody& request) = 0;
   [[nodiscard]] virtual bool has_address(const std::string& address) const = 0;
   [[nodiscard]] virtual const net::Hello& hello() const = 0;  // what the node would say on a connection
 };

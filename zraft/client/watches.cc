@@ -53,12 +53,13 @@ Watches::~Watches() {
   }
 }
 
-WatchNumber Watches::watch(WatchOptions options, Instant deadline, OnEvent on_event) {
+WatchNumber Watches::watch(WatchOptions options, Instant deadline, OnEvent on_event, net::Requesters requesters) {
   const WatchNumber number{++last_};
   Watch& watch = watches_[number];
   watch.options = std::move(options);
   watch.deadline = deadline;
   watch.on_event = std::move(on_event);
+  watch.requesters = std::move(requesters);
   if (session_) {
     ask(number);
     return number;
@@ -127,7 +128,8 @@ void Watches::ask(WatchNumber number) {
                    if (!life.is_over() && watches_.contains(number)) return on_answer(number, std::move(answer));
                    // The watch was cancelled in the meantime.
                    if (answer.reply.error.code == Code::ok) light.cancel_watch(answer.host, answer.reply.id);
-                 }});
+                 },
+                 .requesters = watch.requesters});
 }
 
 void Watches::on_answer(WatchNumber number, Repeated answer) {

@@ -24,7 +24,7 @@ class Watches final : private EventSink {
   ~Watches() override;
 
   // Reports `set`, or `closed` if the watch is refused or not set by the deadline.
-  WatchNumber watch(WatchOptions options, Instant deadline, OnEvent on_event);
+  WatchNumber watch(WatchOptions options, Instant deadline, OnEvent on_event, net::Requesters requesters = {});
   // Does nothing if the watch has ended or never existed.
   void cancel(WatchNumber watch);
   // nullopt: the watch has ended, or is not set yet.
@@ -43,6 +43,7 @@ class Watches final : private EventSink {
     WatchOptions options;
     Instant deadline;  // for setting it
     OnEvent on_event;
+    net::Requesters requesters;
     std::optional<WatchPosition> position;  // since it was set
     std::string host;                       // the host where it is set; empty: none
     std::uint64_t id = 0;                   // its id at this host

@@ -133,17 +133,6 @@ Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHo
   network = std::make_unique<net::TcpNetwork>(*loop, host.network_settings());
   const auto route = std::make_shared<host::LocalRoute>(host.port(), *loop, net::Origin::node);
   access = std::make_unique<host::EmbeddedAccess>(host, *loop);
-  const auto authorise = [this](const node::Principal& client, std::string from, net::RequestBody request,
-                                MoveOnlyFunction<void(Result<Audited>)> then) {
-    access->check(client, std::move(from), std::move(request),
-                  [then = std::move(then)](Result<host::EmbeddedAccess::Allowed> may) mutable {
-                    then(may ? Result<Audited>(std::move(may->audited)) : fail(may));
-                  });
-  };
-  const auto permit = [this, name = options.group](const auto& client, std::string from, const auto& right, auto then) {
-    access->permit(client, std::move(from), right, name, std::move(then));
-  };
-  const auto allows_all_keys = [this, name = options.group] { return access->allows_all_keys(name); };
   ServedGroupOptions wanted{.group = {.own_address = host.address(),
                                       .name = options.group,
                                       .tls = host.tls(),
@@ -151,16 +140,14 @@ Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHo
                                       .election_timeout = options.election_timeout,
                                       .raises_alarm = options.cluster.quota_bytes != 0,
                                       .needs_own_member = !options.cluster.initial_cluster.empty(),
-                                      .authorise = authorise,
-                                      .permit = permit,
-                                      .allows_all_keys = allows_all_keys},
+                                      .guard = host.port()->facts().guard},
                             .watches = {.log = options.log},
                             .auth = options.auth,
                             .jwt = std::move(*jwt)};
   PortMemory(options.memory).set_in(wanted);
   if (!options.directory.empty()) keep_client_urls_in(options.directory + "/etcd_addresses", wanted);
   group = std::make_unique<ServedGroup>(*loop, *network, std::move(wanted), Random(net::seed_of_the_system()));
-  access->listen([this](const roles::HasLost& has_lost) { group->client.callers().on_roles_changed(has_lost); });
+  access->listen([this](const roles::HasLost& has_lost) { group->client.callers().followers().tell(has_lost); });
   route->set_own([&status = group->client.status()](const std::string& address) {
     return status.has_member() && status.member().peer.ends_with("@" + address);
   });

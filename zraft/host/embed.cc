@@ -472,13 +472,6 @@ net::Reply HostInside::call(net::RequestBody body, Duration timeout) {
   return wait_for_reply([&](Answer answer) { submit(std::move(body), timeout, std::move(answer)); });
 }
 
-Audited HostInside::from_any_thread(Audited audited) {
-  if (audited == nullptr) return nullptr;
-  return [this, audited = std::move(audited)](const Error& outcome) mutable {
-    post([audited = std::move(audited), outcome](Host&) mutable { audited(outcome); });
-  };
-}
-
 Result<std::unique_ptr<LocalMember>> EmbeddedHost::member(const std::string& group, MemberCallbacks callbacks) {
   if (const Result<> good = world_->check_wait(/*is_possible=*/true); !good) return fail(good);
   auto state = LocalMember::State::make(*world_->hub, group, std::move(callbacks));

@@ -42,9 +42,6 @@ class HostInside {
   void submit(net::RequestBody body, Duration timeout, MoveOnlyFunction<void(net::Reply)> done);
   // Like submit(), but blocks until the request is answered. Errors: stopped.
   [[nodiscard]] net::Reply call(net::RequestBody body, Duration timeout);
-  // Wraps `audited` so that any thread may call it. `audited` reports the outcome of a request that Access::authorise
-  // has allowed. Returns null if `audited` is null.
-  [[nodiscard]] MoveOnlyFunction<void(const Error&)> from_any_thread(MoveOnlyFunction<void(const Error&)> audited);
 
  protected:
   // --- internal: the state of the derived class ---

@@ -117,7 +117,7 @@ Result<> Host::start() {
                          .address = address(),
                          .election_timeout = options_.election_timeout,
                          .query_queue_bytes_max = options_.query_queue_bytes_max,
-                         .serves_only_peers = options_.serves_only_peers,
+                         .guard = context_.guard,
                          .names_nodes = context_.seams.front().names_nodes};
   if (options_.memory != nullptr && options_.memory->account != nullptr) {
     facts.posted_bytes_max = std::min(facts.posted_bytes_max, 2 * options_.memory->command_bytes_max());
@@ -241,13 +241,20 @@ void Host::read_load(const std::string& group, TakeLoad then) {
 
 // --- requests ---
 
-void Host::serve(net::Request&& request, Answer answer) {
-  if (is_loading() && is_of_creation(request.body)) return answer(shards_.still_loading());
-  if (access_->keeper().must_ask_before(request.body)) {
-    return access_->keeper().after_look([this, later = std::move(request), answer = std::move(answer)]() mutable {
-      serve(std::move(later), std::move(answer));
-    });
+// The shard decides the requests that concern keys, because it knows the state machine.
+// NOLINTBEGIN(misc-no-recursion): through later tasks
+void Host::serve(net::Request&& request, const roles::Caller& caller, Answer answer) {
+  if (!roles::is_checked_by_port(roles::right_of(request.body).need)) {
+    return route(std::move(request), caller, std::move(answer));
   }
+  access_->admit(std::move(request), caller,
+                 [this, caller, answer = std::move(answer)](Result<net::Request> admitted) mutable {
+                   admitted ? route(std::move(*admitted), caller, std::move(answer)) : answer(reply_of(admitted.error()));
+                 });
+}
+
+void Host::route(net::Request&& request, const roles::Caller& caller, Answer answer) {
+  if (is_loading() && is_of_creation(request.body)) return answer(shards_.still_loading());
   if (const auto* asked = std::get_if<net::GetStatus>(&request.body)) {
     answer = [this, life = lifetime_.watch(), of = asked->group, answer = std::move(answer)](net::Reply reply) mutable {
       if (!life.is_over()) complete_status(of, reply);
@@ -256,36 +263,51 @@ void Host::serve(net::Request&& request, Answer answer) {
   }
   const std::string group = roles::group_of(request.body);
   if (is_of_creation(request.body) && formations_->is_held(group)) {
-    return formations_->after_release(group, [this, later = std::move(request), answer = std::move(answer)]() mutable {
-      serve(std::move(later), std::move(answer));
+    return formations_->after_release(group, [this, later = std::move(request), caller, answer = std::move(answer)]() mutable {
+      serve(std::move(later), caller, std::move(answer));
     });
   }
   if (const Result<> may = access_->keeper().check_start(request.body); !may) return answer(reply_of(may));
-  if (const auto* body = std::get_if<net::EnsureGroup>(&request.body)) return formations_->on(*body, std::move(answer));
+  if (const auto* body = std::get_if<net::EnsureGroup>(&request.body)) return ensure_group(*body, caller, std::move(answer));
   if (formations_->announced().contains(group) && is_for_member(request.body) && !shards_.has(group)) {
     return answer(reply_of({Code::loading, "node " + options_.name + " waits to join its cluster; its log says why"}));
   }
-  if (std::holds_alternative<net::DestroyPeer>(request.body)) return destroy(std::move(request), std::move(answer));
+  if (std::holds_alternative<net::DestroyPeer>(request.body)) return destroy(std::move(request), caller, std::move(answer));
   if (std::holds_alternative<net::ChangeMembers>(request.body) && group != roles::roles_group) {
-    return change_members(std::move(request), std::move(answer));
+    return change_members(std::move(request), caller, std::move(answer));
   }
-  shards_.serve(group, std::move(request), std::move(answer));
+  shards_.serve(group, std::move(request), caller, std::move(answer));
+}
+// NOLINTEND(misc-no-recursion)
+
+// Only the member of a store knows etcd's users.
+void Host::ensure_group(const net::EnsureGroup& body, const roles::Caller& caller, Answer answer) {
+  if (caller.sender() == nullptr || !shards_.has(body.group)) return formations_->on(body, std::move(answer));
+  const std::size_t number = shards_.shard_of(body.group);
+  auto then = [this, body, caller, answer = std::move(answer)](const Result<>& may) mutable {
+    net::RequestBody request = body;
+    const auto verdict = may ? context_.guard->admit(caller, request, loop().now()) : fail(may);
+    verdict ? formations_->on(body, std::move(answer)) : answer(reply_of(verdict.error()));
+  };
+  shards_.at(number, [name = body.group, caller, then = shards_.to_host(number, std::move(then))](Shard& shard) mutable {
+    shard.await_admin(shard.members().running(name), caller.sender().get(), std::move(then));
+  });
 }
 
 // The node of a new member first joins the group `_roles`. Only the shard knows which members are new. The group may
 // keep members whose hosts do not know the roles, for example a lost one that is about to be replaced.
-void Host::change_members(net::Request request, Answer answer) {
+void Host::change_members(net::Request request, const roles::Caller& caller, Answer answer) {
   const auto& body = std::get<net::ChangeMembers>(request.body);
   const std::size_t number = shards_.shard_of(body.group);
   auto without = roles::members_without_roles(access_->keeper().roles(), body.wanted);
-  shards_.at(number, [this, number, request = std::move(request), without = std::move(without),
+  shards_.at(number, [this, number, request = std::move(request), caller, without = std::move(without),
                       answer = std::move(answer)](Shard& shard) mutable {
     const Group* const group = shard.members().running(roles::group_of(request.body));
     const auto added = std::ranges::find_if(without, [group](const raft::Member& member) {
       return group != nullptr && group->node().core().is_leader() && !group->node().core().membership().find(member.id);
     });
     if (added == without.end())
-      return shard.serve(std::move(request), shards_.answer_at_host(number, std::move(answer)));
+      return shard.serve(std::move(request), caller, shards_.answer_at_host(number, std::move(answer)));
     shards_.at_host(number, [this, member = *added, answer = std::move(answer)]() mutable {
       answer(reply_of(access_->keeper().enrol(member)));
     });

@@ -32,7 +32,7 @@ class Host final : public HostServices {
   // Requires: the loops of the other shards have stopped.
   ~Host() override;
 
-  void serve(net::Request&& request, Answer answer) override;
+  void serve(net::Request&& request, const roles::Caller& caller, Answer answer) override;
   [[nodiscard]] std::string address() const override;
   [[nodiscard]] net::Hello hello() const override;
   [[nodiscard]] Callers callers() const override { return links_->callers(); }
@@ -93,10 +93,13 @@ class Host final : public HostServices {
   void on_failed(const Error& why);
   void complete_status(const std::string& group, net::Reply& reply) const;
   [[nodiscard]] std::string etcd_address_of(const net::PeerStatus& member) const;
-  void change_members(net::Request request, Answer answer);
+  void route(net::Request&& request, const roles::Caller& caller, Answer answer);
+  void ensure_group(const net::EnsureGroup& body, const roles::Caller& caller, Answer answer);
+  void change_members(net::Request request, const roles::Caller& caller, Answer answer);
 
   // --- host_deletion.cc ---
-  void destroy(net::Request request, Answer answer);
+  void destroy(net::Request request, const roles::Caller& caller, Answer answer);
+  void check_user(net::Request request, const roles::Caller& caller, MoveOnlyFunction<void(const Result<>&)> then);
   void mark_as_being_destroyed(directories::PeerKey key, bool is_marked);
   void check_deletion(const net::DestroyPeer& body, std::uint32_t timeout_ms,
                       MoveOnlyFunction<void(const Result<>&)> then);

@@ -16,6 +16,7 @@
 #include "zraft/net/wire.h"
 #include "zraft/node/network.h"
 #include "zraft/node/worker.h"
+#include "zraft/roles/guard.h"
 #include "zraft/storage/file.h"
 
 namespace zraft::client {
@@ -49,6 +50,12 @@ struct HostContext {
   const LogSink log_sink;
   Watcher* const watcher = nullptr;                  // may be null
   const std::shared_ptr<SharedRoom> room = nullptr;  // of all stores; null: the host has no quota
+  const std::shared_ptr<roles::Guard> guard =
+      std::make_shared<roles::Guard>(roles::Guard::Settings{.node = options.name,
+                                                            .serves_only_peers = options.serves_only_peers,
+                                                            .logs_changes = log_sink && options.audit != Audit::none,
+                                                            .logs_writes = log_sink && options.audit == Audit::writes,
+                                                            .log = log_sink});
   Random random{options.seed};                       // only for the loop of the host
   const std::uint64_t run = random.next() | 1;       // identifies this run of the process
 
@@ -70,9 +77,9 @@ struct Callers {
 class HostServices {
  public:
   virtual ~HostServices() = default;
-  // Serves one request from the network or from this process. The caller sets the id of the reply.
+  // Serves one request from the network or from this process. The receiver of the reply sets its id.
   // Watches need a connection.
-  virtual void serve(net::Request&& request, Answer answer) = 0;
+  virtual void serve(net::Request&& request, const roles::Caller& caller, Answer answer) = 0;
   [[nodiscard]] virtual std::string address() const = 0;  // on which the host listens, with the actual port
   [[nodiscard]] virtual net::Hello hello() const = 0;
   [[nodiscard]] virtual Callers callers() const = 0;

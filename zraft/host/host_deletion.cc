@@ -21,47 +21,53 @@ const Error needs_root{Code::denied,
 
 }  // namespace
 
-// The disk remembers the member first, so that the node cannot take it for lost after a crash.
-void Host::destroy(net::Request request, Answer answer) {
+// The disk remembers the member first, so that the node cannot take it for lost after a crash. That is the first effect,
+// and the rest is the node's own work.
+void Host::destroy(net::Request request, const roles::Caller& caller, Answer answer) {
   const auto body = std::get<net::DestroyPeer>(request.body);
   // Clients before version 13 took an empty name for all groups, and sent it to each member.
   if (const Result<> named = client::check_group_name(body.group); !named) return answer(reply_of(named));
   formations_->hold(body.group);
-  auto go_on = [this, body, request, answer = std::move(answer)](const Result<>& may) mutable {
-    if (!may) {
-      answer(reply_of(may));
-      return formations_->release(body.group);
+  auto go_on = [this, caller, own = net::Request{.timeout_ms = request.timeout_ms, .body = body},
+                answer = std::move(answer)](const Result<>& may) mutable {
+    const auto verdict = may ? context_.guard->admit(caller, own.body, loop().now()) : fail(may);
+    const auto allowed = std::get<net::DestroyPeer>(own.body);
+    if (!verdict) {
+      if (may) mark_as_being_destroyed({allowed.group_id, allowed.self}, false);
+      answer(reply_of(verdict.error()));
+      return formations_->release(allowed.group);
     }
-    if (request.outsider != nullptr || request.is_of_outsider) {
-      request.outsider = nullptr;
-      request.is_of_outsider = false;
-      return destroy(std::move(request), std::move(answer));
-    }
-    Answer told = [this, life = lifetime_.watch(), body, answer = std::move(answer)](net::Reply reply) mutable {
-      if (!life.is_over()) mark_as_being_destroyed({body.group_id, body.self}, false);
+    Answer told = [this, life = lifetime_.watch(), allowed, answer = std::move(answer)](net::Reply reply) mutable {
+      if (!life.is_over()) mark_as_being_destroyed({allowed.group_id, allowed.self}, false);
       answer(std::move(reply));
     };
-    formations_->on(body, [this, body, request = std::move(request), told = std::move(told)](Result<> saved) mutable {
-      saved ? shards_.serve(body.group, std::move(request), std::move(told)) : told(reply_of(saved));
-      formations_->release(body.group);
+    formations_->on(allowed, [this, group = allowed.group, own = std::move(own), told = std::move(told)](Result<> saved) mutable {
+      saved ? shards_.serve(group, std::move(own), roles::Caller::this_node(), std::move(told)) : told(reply_of(saved));
+      formations_->release(group);
     });
   };
-  if (request.outsider != nullptr || request.is_of_outsider) {
-    // Only the shard knows the client's rights. It checks them for a request whose condition never holds.
-    std::get<net::DestroyPeer>(request.body).only_at = raft::Index{UINT64_MAX};
-    const std::size_t number = shards_.shard_of(body.group_id);
-    Answer told = shards_.answer_at_host(number, [go_on = std::move(go_on)](const net::Reply& reply) mutable {
-      go_on(reply.error.code == Code::conflict ? Result<>() : std::unexpected(reply.error));
-    });
-    const bool was_root = access_->keeper().was_root(body.group_id, request.outsider.get());
-    auto check = [was_root, body, request = std::move(request), told = std::move(told)](Shard& shard) mutable {
-      const MemberRow* const member = shard.members().find({body.group_id, body.self});
-      const bool is_at_rest = member != nullptr && member->is<members::Removed, members::Damaged>();
-      is_at_rest && !was_root ? told(reply_of(needs_root)) : shard.serve(std::move(request), std::move(told));
-    };
-    return shards_.at(number, std::move(check));
-  }
-  body.is_checked ? check_deletion(body, request.timeout_ms, std::move(go_on)) : go_on({});
+  auto check_copy = [this, body, timeout_ms = request.timeout_ms, go_on = std::move(go_on)](const Result<>& may) mutable {
+    may && body.is_checked ? check_deletion(body, timeout_ms, std::move(go_on)) : go_on(may);
+  };
+  if (caller.sender() == nullptr && !request.is_of_outsider) return check_copy({});
+  check_user(std::move(request), caller, std::move(check_copy));
+}
+
+// Only the shard knows etcd's users. It checks them for a request whose condition never holds.
+void Host::check_user(net::Request request, const roles::Caller& caller, MoveOnlyFunction<void(const Result<>&)> then) {
+  auto& body = std::get<net::DestroyPeer>(request.body);
+  body.only_at = raft::Index{UINT64_MAX};
+  const directories::PeerKey key{body.group_id, body.self};
+  const std::size_t number = shards_.shard_of(key.first);
+  Answer told = shards_.answer_at_host(number, [then = std::move(then)](const net::Reply& reply) mutable {
+    then(reply.error.code == Code::conflict ? Result<>() : std::unexpected(reply.error));
+  });
+  const bool was_root = access_->keeper().was_root(key.first, caller.sender().get());
+  shards_.at(number, [was_root, key, request = std::move(request), caller, told = std::move(told)](Shard& shard) mutable {
+    const MemberRow* const member = shard.members().find(key);
+    const bool is_at_rest = member != nullptr && member->is<members::Removed, members::Damaged>();
+    is_at_rest && !was_root ? told(reply_of(needs_root)) : shard.serve(std::move(request), caller, std::move(told));
+  });
 }
 
 void Host::mark_as_being_destroyed(directories::PeerKey key, bool is_marked) {
@@ -118,7 +124,7 @@ void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
     if (!may || copy.is(net::MemberRole::removed)) return then(may);
     std::set<std::string> answering;
     std::ranges::set_difference(addresses, silent, std::inserter(answering, answering.end()));
-    serve({.body = net::GetStatus{copy.group, copy.self}}, [](const net::Reply& /*reply*/) {});
+    serve({.body = net::GetStatus{copy.group, copy.self}}, roles::Caller::this_node(), [](const net::Reply& /*reply*/) {});
     survey_nodes(
         loop(), *checker_, {copy.group, copy.self}, answering,
         [judge, then](Survey again, const auto& late) { then(judge(std::move(again), late)); }, options_.cluster,

@@ -46,8 +46,14 @@ class MachineRules {
   virtual void add_to(net::PeerStatus& /*status*/) const {}
   [[nodiscard]] const kv::StoreUsage& usage() const { return usage_; }  // after the last batch of entries
 
-  // --- rights. `outsider`: see net::Request ---
+  // --- rights. `outsider`: see roles::Caller::sender() ---
 
+  // Makes the request depend on whether the keys of its leases have these prefixes. `version`: of the group. Returns
+  // like admit().
+  [[nodiscard]] virtual Result<Check> limit_leases(const std::vector<kv::KeyPrefix>& /*prefixes*/,
+                                                   raft::Version /*version*/, net::RequestBody& /*request*/) {
+    return fail(Code::denied, "this group has no leases");
+  }
   // May change the request. Returns the check that it must still pass, or null. Errors: denied, loading.
   [[nodiscard]] virtual Result<Check> admit(const node::Principal* /*outsider*/, net::RequestBody& /*request*/) {
     return nullptr;

@@ -35,9 +35,10 @@ class Shard {
   // host introduces itself to others.
   void load(net::Hello hello, Loaded loaded);
 
+  // Decides whether the caller may send the request, and then executes or forwards it.
   // `link`: the connection of the request, for watches. Requests that create or remove a member require that the shard
   // is loaded.
-  void serve(net::Request&& request, Answer answer, std::uint64_t link = 0);
+  void serve(net::Request&& request, const roles::Caller& caller, Answer answer, std::uint64_t link = 0);
   // Answers with Data::index when the member here has applied every write that was acknowledged before the call.
   void read_barrier(const std::string& group, Duration timeout, Answer answer);
   // Proposes a command without a session, if the member here leads in the term of the binding. Errors: not_leader.
@@ -56,8 +57,10 @@ class Shard {
   // Starts a member from the snapshot that `fetch` supplies. Requires: the shard is loaded.
   void restore(const net::RestorePeer& body, const node::Principal* caller, Creations::Fetch fetch, Answer answer);
   // Opens a snapshot for sending. Calls `found` on this loop.
-  void open_snapshot(const net::FetchSnapshot& asked, const node::Principal* caller,  // see net::Request::outsider
+  void open_snapshot(const net::FetchSnapshot& asked, const roles::Caller& caller,
                      snapshots::SnapshotSender::Found found);
+  // Calls `then` once the group, which may be null, has said whether etcd's users let the sender do everything.
+  void await_admin(Group* group, const node::Principal* sender, MoveOnlyFunction<void(Result<>)> then);
   // Hands the leadership of all groups to other members. Calls `done` in a later task, at the latest at the deadline.
   void hand_over(Instant deadline, node::Task done);
 
@@ -78,6 +81,15 @@ class Shard {
   [[nodiscard]] node::Lifetime::Watch watch() const { return context_.lifetime.watch(); }
 
  private:
+  // A request that the roles allow.
+  struct Admitted {
+    net::Request request;
+    roles::Verdict verdict;
+    Instant deadline;
+    Answer answer;
+    std::uint64_t link = 0;
+  };
+
   Shard(const HostContext& host, std::size_t number, Random random, ShardEvents events, directories::Claimed claimed);
 
   // --- shard.cc ---
@@ -97,13 +109,19 @@ class Shard {
   void take_rejection(const net::TurnedAwayEvent& event);
 
   // --- shard_forwarding.cc ---
-  [[nodiscard]] bool may_forward(const net::Request& request) const;
+  [[nodiscard]] bool may_forward(const net::Request& request, const node::Principal* sender) const;
   [[nodiscard]] Result<> check_carriage(std::size_t command_bytes) const;
   void forward(Group& group, net::Request&& request, Instant deadline, Answer answer);
 
+  // --- shard_admission.cc ---
+  using Step = void (Shard::*)(Admitted&&, const roles::Caller&);
+  void pass_check(Result<MachineRules::Check> check, Step next, Admitted&& call, const roles::Caller& caller);
+  void dispatch(Admitted&& call, const roles::Caller& caller);
+
   // --- shard_requests.cc ---
-  void serve_after(MachineRules::Check check, net::Request request, Instant deadline, Answer answer,
-                   std::uint64_t link);
+  void execute(Admitted&& call, const roles::Caller& caller);
+  void open_allowed(const net::FetchSnapshot& asked, const node::Principal* sender,
+                    snapshots::SnapshotSender::Found found);
   void on(Group& group, net::Propose&& body, Instant deadline, Answer answer);
   void on(Group& group, net::Query&& body, Instant deadline, Answer answer);
   void on(net::AwaitStatus&& body, Instant deadline, Answer answer);
@@ -124,8 +142,6 @@ class Shard {
   void propose(Group& group, const session::Entry& entry, const std::string& client, Instant deadline, Answer answer,
                Piece command = {}, bool is_admitted = false);
   [[nodiscard]] Group* member_for(const net::RequestBody& request);
-  // Calls `then` once the group, which may be null, has said whether the client may do everything.
-  void await_admin(Group* group, const node::Principal* caller, MoveOnlyFunction<void(Result<>)> then);
   [[nodiscard]] node::Done reply_later(const Group& group, Answer answer);
   [[nodiscard]] Error not_here(const std::string& group);
   [[nodiscard]] net::Reply refusal(const std::string& group);

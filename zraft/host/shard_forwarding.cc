@@ -62,10 +62,9 @@ Result<> Shard::check_carriage(std::size_t command_bytes) const {
 }
 
 // A client with a name of its own would lose it on the way. A watch belongs to the connection that has set it.
-bool Shard::may_forward(const net::Request& request) const {
-  const node::Principal* const client = request.outsider.get();
+bool Shard::may_forward(const net::Request& request, const node::Principal* sender) const {
   const bool is_inside =
-      client == nullptr || (client->common_name.empty() && (client->names.empty() || client->has(options_.name)));
+      sender == nullptr || (sender->common_name.empty() && (sender->names.empty() || sender->has(options_.name)));
   return request.is_for_leader && is_inside && !std::holds_alternative<net::Watch>(request.body);
 }
 
@@ -97,7 +96,6 @@ void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answ
     if (member == nullptr || !member->should_await(index)) return pass_on(std::move(reply));
     member->await(index, deadline, [pass_on, reply = std::move(reply)]() mutable { pass_on(std::move(reply)); });
   };
-  request.is_of_outsider = request.outsider != nullptr && !request.outsider->may_be_host;
   // Otherwise a session would expire while its keep-alive waits behind large writes.
   const bool is_urgent = std::holds_alternative<net::KeepAlive>(request.body) || group.rules().is_urgent(request.body);
   const net::Forwarder::Lane lane = is_urgent ? net::Forwarder::Lane::control : net::Forwarder::Lane::entries;

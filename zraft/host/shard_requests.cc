@@ -17,7 +17,6 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::uint32_t timeout_ms_max = 3'600'000;  // an hour
 constexpr std::size_t names_told_max = 16;
 constexpr std::size_t changes_told_max = 1'000;  // of leaders, in the status of all groups
 
@@ -90,18 +89,6 @@ session::Write write_of(const auto& request) {
           .opening = request.opening};
 }
 
-// Only a host may say that a write is admitted. A request that it forwards for a client does not get its rights.
-void take_marks_of_forwarder(net::Request& request) {
-  if (auto* write = std::get_if<net::SessionWrite>(&request.body); write != nullptr && request.outsider != nullptr) {
-    write->is_admitted = write->is_admitted && request.outsider->may_be_host;
-  }
-  if (std::exchange(request.is_of_outsider, false)) {
-    node::Principal client = request.outsider == nullptr ? node::Principal() : *request.outsider;
-    client.may_be_host = false;
-    request.outsider = std::make_shared<node::Principal>(std::move(client));
-  }
-}
-
 // The host or the connection serves these requests, so they never get to a shard over the network.
 Error misrouted(const net::CancelWatch&) {
   return {Code::bad_request, "a watch must be cancelled over the connection on which it was set"};
@@ -115,28 +102,9 @@ Error misrouted(const net::EnsureGroup&) {
 
 }  // namespace
 
-void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
-  const std::uint32_t timeout_ms = std::min(request.timeout_ms, timeout_ms_max);
-  const Duration timeout = timeout_ms == 0 ? options_.request_timeout : Duration::milliseconds(timeout_ms);
-  const Instant deadline = loop_.now() + timeout;
-  take_marks_of_forwarder(request);
-  if (may_forward(request)) {
-    Group* const own = members_.running(roles::group_of(request.body));
-    if (own != nullptr && !own->node().core().is_leader() && !own->node().stopped()) {
-      return forward(*own, std::move(request), deadline, std::move(answer));
-    }
-  }
-  request.is_for_leader = false;  // it may come here again, without its sender
-  const std::shared_ptr<const node::Principal> outsider = std::exchange(request.outsider, nullptr);
-  if (auto* asked = std::get_if<net::GetStatus>(&request.body);
-      asked && outsider != nullptr && !outsider->may_be_host) {
-    asked->doomed = {};
-  }
-  if (Group* group = outsider == nullptr && !is_local_read(request.body) ? nullptr : member_for(request.body)) {
-    auto check = group->rules().admit(outsider.get(), request.body);
-    if (!check) return answer(reply_of(check.error()));
-    if (*check != nullptr) return serve_after(std::move(*check), std::move(request), deadline, std::move(answer), link);
-  }
+void Shard::execute(Admitted&& call, const roles::Caller& /*caller*/) {
+  Answer& answer = call.answer;
+  const Instant deadline = call.deadline;
   std::visit(
       [&](auto& body) {
         constexpr bool is_watch = std::is_same_v<std::decay_t<decltype(body)>, net::Watch>;
@@ -144,7 +112,7 @@ void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
           Group* const group = members_.running(body.group);
           if (group == nullptr) return answer(refusal(body.group));
           if constexpr (is_watch) {
-            watch(*group, std::move(body), {link, request.id}, deadline, std::move(answer));
+            watch(*group, std::move(body), {call.link, call.request.id}, deadline, std::move(answer));
           } else {
             on(*group, std::move(body), deadline, std::move(answer));
           }
@@ -156,37 +124,7 @@ void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
           answer(reply_of(misrouted(body)));
         }
       },
-      request.body);
-}
-
-// The member answers within its turn, which it must outlive. Other requests go on at once, so that no change of the
-// rights comes between the check and a watch.
-void Shard::serve_after(MachineRules::Check check, net::Request request, Instant deadline, Answer answer,
-                        std::uint64_t link) {
-  const bool ends_member =
-      std::holds_alternative<net::DestroyPeer>(request.body) || std::holds_alternative<net::UndoPeer>(request.body);
-  auto go_on = [this, life = watch(), request = std::move(request), answer = std::move(answer),
-                link](const Result<>& may) mutable {
-    if (life.is_over()) return;
-    may ? serve(std::move(request), std::move(answer), link) : answer(reply_of(may.error()));
-  };
-  if (!ends_member) return check(deadline, std::move(go_on));
-  check(deadline, [&loop = loop_, go_on = std::move(go_on)](Result<> may) mutable {
-    loop.post([go_on = std::move(go_on), may = std::move(may)]() mutable { go_on(may); });
-  });
-}
-
-// The ids in a request count, whichever name it has.
-Group* Shard::member_for(const net::RequestBody& request) {
-  const auto by_id = [this](const auto& body) -> Group* {
-    if constexpr (requires { body.group_id; }) {
-      const auto next = std::ranges::lower_bound(peers(), body.group_id, {}, [](auto& one) { return one.first.first; });
-      if (next != peers().end() && next->first.first == body.group_id) return next->second;
-    }
-    return nullptr;
-  };
-  Group* const group = std::visit(by_id, static_cast<const net::AnyRequest&>(request));
-  return group != nullptr ? group : members_.running(roles::group_of(request));
+      call.request.body);
 }
 
 Error Shard::not_here(const std::string& group) {
@@ -572,33 +510,14 @@ void Shard::unwatch(const std::string& group, session::WatchId watch) {
 
 // --- snapshots ---
 
-void Shard::await_admin(Group* group, const node::Principal* caller, MoveOnlyFunction<void(Result<>)> then) {
-  auto check = group == nullptr || caller == nullptr ? nullptr : group->rules().admit_admin(*caller);
-  if (!check || *check == nullptr) return then(check ? Result<>() : fail(check));
-  (*check)(loop_.now() + options_.request_timeout, while_alive(context_.lifetime, std::move(then)));
-}
-
-void Shard::restore(const net::RestorePeer& body, const node::Principal* caller, Creations::Fetch fetch,
-                    Answer answer) {
-  await_admin(member_for(body), caller,
-              [this, body, fetch = std::move(fetch), answer = std::move(answer)](const Result<>& may) mutable {
-                may ? creations_.restore(body, std::move(fetch), std::move(answer)) : answer(reply_of(may.error()));
-              });
-}
-
-void Shard::open_snapshot(const net::FetchSnapshot& asked, const node::Principal* caller,
-                          snapshots::SnapshotSender::Found found) {
+void Shard::open_allowed(const net::FetchSnapshot& asked, const node::Principal* sender,
+                         snapshots::SnapshotSender::Found found) {
   const MemberRow* const member = members_.find({asked.group, asked.from});
   if (Group* const group = member == nullptr ? nullptr : member->group.get()) {
-    if (caller != nullptr) {
-      return await_admin(group, caller, [this, asked, found = std::move(found)](const Result<>& may) mutable {
-        may ? open_snapshot(asked, nullptr, std::move(found)) : found(fail(may));
-      });
-    }
     if (asked.partial && asked.partial->term == raft::Term{}) group->node().need_snapshot(asked.partial->index);
     return group->snapshots().open(asked, std::move(found));
   }
-  if (member != nullptr && member->repair != nullptr && member->repair->may_offer(asked.to, caller)) {
+  if (member != nullptr && member->repair != nullptr && member->repair->may_offer(asked.to, sender)) {
     const auto open = [&files = context_.seams.snapshot_files, log = member->entry.log, asked] {
       return snapshots::open_unverified(files, log, asked);
     };

@@ -157,7 +157,7 @@ Answer Shards::hold_place(std::size_t number, const std::string& group, Answer a
   };
 }
 
-void Shards::serve(const std::string& group, net::Request&& request, Answer answer) {
+void Shards::serve(const std::string& group, net::Request&& request, const roles::Caller& caller, Answer answer) {
   std::size_t number = 0;
   if (const auto* start = std::get_if<net::StartPeer>(&request.body)) {
     number = claim(group, start->group_id);
@@ -167,28 +167,28 @@ void Shards::serve(const std::string& group, net::Request&& request, Answer answ
     number = shard_of(undo->group_id);
     // The StartPeer may still arrive, and go to the shard of another group with this name. So all shards must know.
     for (std::size_t other = 0; other < shards_.size() && !has(undo->group_id); ++other) {
-      if (other != number) serve_at(other, request, [](const net::Reply&) {});
+      if (other != number) serve_at(other, request, caller, [](const net::Reply&) {});
     }
   } else {
     if (group.empty() && std::holds_alternative<net::GetStatus>(request.body)) {
-      return serve_at_all(request, std::move(answer));
+      return serve_at_all(request, caller, std::move(answer));
     }
     number = shard_of(group);
-    if (number == 0) return shards_.front()->serve(std::move(request), std::move(answer));
-    return serve_at(number, std::move(request), answer_at_host(number, std::move(answer)));
+    if (number == 0) return shards_.front()->serve(std::move(request), caller, std::move(answer));
+    return serve_at(number, std::move(request), caller, answer_at_host(number, std::move(answer)));
   }
-  serve_at(number, std::move(request), hold_place(number, group, std::move(answer)));
+  serve_at(number, std::move(request), caller, hold_place(number, group, std::move(answer)));
 }
 
 // `answer` runs on the loop of the shard.
-void Shards::serve_at(std::size_t number, net::Request request, Answer answer) {
-  at(number, [request = std::move(request), answer = std::move(answer)](Shard& shard) mutable {
-    shard.serve(std::move(request), std::move(answer));
+void Shards::serve_at(std::size_t number, net::Request request, const roles::Caller& caller, Answer answer) {
+  at(number, [request = std::move(request), caller, answer = std::move(answer)](Shard& shard) mutable {
+    shard.serve(std::move(request), caller, std::move(answer));
   });
 }
 
 // Collects the status of all groups from all shards.
-void Shards::serve_at_all(const net::Request& request, Answer answer) {
+void Shards::serve_at_all(const net::Request& request, const roles::Caller& caller, Answer answer) {
   struct Gathering {
     std::vector<net::Reply> replies;
     std::size_t left;
@@ -208,7 +208,7 @@ void Shards::serve_at_all(const net::Request& request, Answer answer) {
       }
       gathering->answer(std::move(all));
     };
-    serve_at(number, request, to_host(number, take));
+    serve_at(number, request, caller, to_host(number, take));
   }
 }
 

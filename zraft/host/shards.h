@@ -64,7 +64,7 @@ class Shards {
 
   // --- requests ---
   // `group`: that of the request. Requires: no shard is loading, if the request creates or removes a member.
-  void serve(const std::string& group, net::Request&& request, Answer answer);
+  void serve(const std::string& group, net::Request&& request, const roles::Caller& caller, Answer answer);
   // Starts a member from a snapshot. `fetch` gets the place for it, on the host's loop.
   using Fetch = std::function<void(snapshots::SnapshotFetcher::Wanted, Creations::Fetched)>;
   void restore(const net::RestorePeer& body, std::shared_ptr<const node::Principal> caller, Fetch fetch, Answer answer);
@@ -82,8 +82,8 @@ class Shards {
   std::size_t claim(const std::string& group, raft::GroupId id);
   void settle(const std::string& group, std::set<raft::GroupId> there);
   [[nodiscard]] Answer hold_place(std::size_t number, const std::string& group, Answer answer);
-  void serve_at(std::size_t number, net::Request request, Answer answer);
-  void serve_at_all(const net::Request& request, Answer answer);
+  void serve_at(std::size_t number, net::Request request, const roles::Caller& caller, Answer answer);
+  void serve_at_all(const net::Request& request, const roles::Caller& caller, Answer answer);
 
   HostContext& host_;
   LocalPort& port_;

@@ -77,8 +77,6 @@ struct AdminServer::State {
 
   using Show = std::function<Response(const net::Status&)>;
 
-  // The requests of HTTP clients reach the groups with the certificate of this node, so their roles are checked here.
-  void authorise(const CallPtr& call, net::RequestBody wanted, MoveOnlyFunction<void(Result<net::RequestBody>)> then);
   void permit(const CallPtr& call, const roles::Right& right, node::Task pass);
   Result<> listen();
   void add_pages();
@@ -100,25 +98,12 @@ struct AdminServer::State {
   host::EmbeddedAccess access{host, loop};
   Random random{net::seed_of_the_system()};
   GroupRequests all{loop, network, settings, random.fork()};  // all groups
-  Groups groups{loop, network, settings, random.fork(),
-                [this](const CallPtr& call, net::RequestBody wanted, auto then) {
-                  authorise(call, std::move(wanted), std::move(then));
-                }};
+  roles::Guard& guard = *host.port()->facts().guard;
+  Groups groups{loop, network, settings, random.fork(), guard};
   SessionApi sessions{groups};
   KeyValueApi keys{groups, sessions};
   MemberApi member_changes{groups};
 };
-
-void AdminServer::State::authorise(const CallPtr& call, net::RequestBody wanted,
-                                   MoveOnlyFunction<void(Result<net::RequestBody>)> then) {
-  if (call->client() == nullptr) return then(std::move(wanted));
-  access.check(*call->client(), call->client_address(), std::move(wanted),
-               [call, then = std::move(then)](Result<host::EmbeddedAccess::Allowed> may) mutable {
-                 if (!may) return then(fail(may));
-                 if (may->audited) call->audit(std::move(may->audited));
-                 then(std::move(may->request));
-               });
-}
 
 void AdminServer::State::add(const char* path, Show show, std::size_t size) {
   server->add({"GET", path, {any_parameter}, [this, show = std::move(show), size](const CallPtr& call) {
@@ -227,10 +212,12 @@ void AdminServer::State::guard_routes(const std::string& own_host) {
 }
 
 void AdminServer::State::permit(const CallPtr& call, const roles::Right& right, node::Task pass) {
-  if (call->client() == nullptr || !roles::is_checked_by_port(right.need)) return pass();
-  access.permit(
-      *call->client(), call->client_address(), right, group_in(call->request()),
-      [call, pass = std::move(pass)](const Result<>& may) mutable { may ? pass() : call->refuse(may.error()); });
+  if (call->requesters().empty() || right.need == roles::Need::nothing) return pass();
+  guard.after_start(loop, [this, call, right, pass = std::move(pass)]() mutable {
+    if (!roles::is_checked_by_port(right.need)) return pass();
+    const Result<> may = guard.admit(*call->requesters().front(), right, group_in(call->request()), loop.now());
+    may ? pass() : call->refuse(may.error());
+  });
 }
 
 Result<> AdminServer::State::listen() {

@@ -25,9 +25,9 @@ void compress(HttpContent& content) {
 Call::Call(HttpServer& server, HttpAnswer& back, std::shared_ptr<const char> presence)
     : server_(server),
       back_(&back),
-      client_(back.principal() == nullptr ? std::nullopt : std::optional(*back.principal())),
-      address_(back.client_address()),
-      presence_(std::move(presence)) {}
+      presence_(std::move(presence)) {
+  if (back.principal() != nullptr) requesters_ = {std::make_shared<net::Requester>(*back.principal(), back.client_address())};
+}
 
 void Call::start(HttpRequest request) {
   request_ = Request{std::move(request)};

@@ -15,6 +15,7 @@
 #include "zraft/admin/json.h"
 #include "zraft/base/move_only_function.h"
 #include "zraft/http/request.h"
+#include "zraft/net/requester.h"
 
 namespace zraft::http {
 
@@ -26,8 +27,7 @@ class Call final : public Exchange, public std::enable_shared_from_this<Call> {
   Call(HttpServer& server, HttpAnswer& back, std::shared_ptr<const char> presence);
 
   [[nodiscard]] Request& request() { return request_; }
-  [[nodiscard]] const node::Principal* client() const { return client_ ? &*client_ : nullptr; }  // null: no TLS
-  [[nodiscard]] const std::string& client_address() const { return address_; }
+  [[nodiscard]] const net::Requesters& requesters() const { return requesters_; }  // the client; empty: no TLS
   // True if the client has closed the connection, or at least its sending side.
   [[nodiscard]] bool is_left() const { return back_ == nullptr || is_input_over_; }
 
@@ -64,8 +64,7 @@ class Call final : public Exchange, public std::enable_shared_from_this<Call> {
 
   HttpServer& server_;
   HttpAnswer* back_;  // null: the client has its answer, or has gone
-  const std::optional<node::Principal> client_;
-  const std::string address_;
+  net::Requesters requesters_;
   std::shared_ptr<const char> presence_;
   Request request_;
   std::vector<MoveOnlyFunction<void(const Error&)>> audited_;

@@ -38,7 +38,7 @@ Duration GroupRequests::request_time() const {
   return std::max(Duration::seconds(10), client::request_time_for(client_.attempt_timeout()));
 }
 
-void GroupRequests::read(const kv::Query& query, net::ReadChoice choice, Then<Result<kv::Answer>> then) {
+void GroupRequests::read(const net::Requesters& requesters, const kv::Query& query, net::ReadChoice choice, Then<Result<kv::Answer>> then) {
   client_.query(kv::encode(query), choice, deadline(),
                 [query, then = std::move(then)](client::Outcome outcome) mutable {
                   const Result<Bytes> data = client::result_of(std::move(outcome));
@@ -46,12 +46,12 @@ void GroupRequests::read(const kv::Query& query, net::ReadChoice choice, Then<Re
                   auto answer = kv::decode_answer(*data);
                   const bool is_good = answer && belongs_to(*answer, query);
                   then(is_good ? std::move(answer) : std::unexpected(kv::not_a_store()));
-                });
+                }, requesters);
 }
 
 void GroupRequests::check_store(Then<Result<>> then) {
   if (is_store_) return then({});
-  read(kv::Get{}, {}, [this, then = std::move(then)](const Result<kv::Answer>& answer) mutable {
+  read({}, kv::Get{}, {}, [this, then = std::move(then)](const Result<kv::Answer>& answer) mutable {
     is_store_ = answer.has_value();
     then(answer ? Result<>() : fail(answer));
   });
@@ -68,9 +68,9 @@ void GroupRequests::cancel_when_left(std::weak_ptr<Call> caller, std::function<v
                 });
 }
 
-void GroupRequests::commit(const kv::Transaction& transaction, Then<Result<client::Committed>> then,
+void GroupRequests::commit(const net::Requesters& requesters, const kv::Transaction& transaction, Then<Result<client::Committed>> then,
                            const CallPtr& caller) {
-  check_store([this, caller, begun = loop_.now(), command = kv::encode(kv::Command(transaction)),
+  check_store([this, requesters, caller, begun = loop_.now(), command = kv::encode(kv::Command(transaction)),
                then = std::move(then)](Result<> store) mutable {
     if (!store) return then(fail(store));
     if (caller != nullptr && caller->is_left() && loop_.now() - begun >= left_check_interval) {
@@ -79,15 +79,15 @@ void GroupRequests::commit(const kv::Transaction& transaction, Then<Result<clien
     const std::uint64_t write =
         writes_.write(std::move(command), deadline(), [then = std::move(then)](client::Outcome outcome) mutable {
           then(client::committed_of(client::result_of(std::move(outcome))));
-        });
+        }, {.requesters = requesters});
     cancel_when_left(caller, [this, write] { writes_.cancel(write); });
   });
 }
 
-void GroupRequests::repeat(net::RequestBody request, Then<client::Repeated> then, Then<net::RequestBody&> refresh,
+void GroupRequests::repeat(const net::Requesters& requesters, net::RequestBody request, Then<client::Repeated> then, Then<net::RequestBody&> refresh,
                            const CallPtr& caller) {
   const client::RequestNumber number = client_.repeat(
-      {.body = std::move(request), .deadline = deadline(), .refresh = std::move(refresh), .done = std::move(then)});
+      {.body = std::move(request), .deadline = deadline(), .refresh = std::move(refresh), .done = std::move(then), .requesters = requesters});
   cancel_when_left(caller, [this, number] { client_.cancel(number); });
 }
 
@@ -97,8 +97,8 @@ void GroupRequests::status(Duration timeout, Then<std::vector<client::MemberStat
 
 // --- all groups ---
 
-Groups::Groups(node::Loop& loop, node::Network& network, client::Settings node, Random random, Authorise authorise)
-    : loop_(loop), network_(network), node_(std::move(node)), random_(random), authorise_(std::move(authorise)) {}
+Groups::Groups(node::Loop& loop, node::Network& network, client::Settings node, Random random, roles::Guard& guard)
+    : loop_(loop), network_(network), node_(std::move(node)), random_(random), guard_(guard) {}
 
 GroupRequests& Groups::group(const std::string& name) {
   auto found = groups_.find(name);
@@ -119,12 +119,19 @@ GroupRequests& Groups::group(const std::string& name) {
 
 void Groups::open(const CallPtr& call, const std::string& name, net::RequestBody wanted, Then then) {
   if (call->request().has_param("group") && name.empty()) return call->refuse(client::check_group_name(name).error());
-  authorise_(call, std::move(wanted), [this, call, name, then = std::move(then)](Result<net::RequestBody> may) mutable {
-    if (!may) return call->refuse(may.error());
-    GroupRequests& found = group(name);
-    call->keep(found.presence());
-    then(found, *may);
-  });
+  for (const auto& client : call->requesters()) {
+    if (const Result<> may = check(*call, wanted); !may) return call->refuse(may.error());
+    if (roles::Audited audited = guard_.audited(*client, wanted)) call->audit(std::move(audited));
+    roles::limit_to_own_sessions(client->certificate, wanted);
+  }
+  GroupRequests& found = group(name);
+  call->keep(found.presence());
+  then(found, wanted);
+}
+
+Result<> Groups::check(const Call& call, net::RequestBody wanted) {
+  const auto verdict = guard_.admit({nullptr, call.requesters()}, wanted, loop_.now());
+  return verdict ? Result<>() : fail(verdict);
 }
 
 void Groups::open_to_write(const CallPtr& call, const kv::Command& wanted, Then then) {
@@ -133,13 +140,11 @@ void Groups::open_to_write(const CallPtr& call, const kv::Command& wanted, Then 
 }
 
 void Groups::follow_roles(const CallPtr& call, net::RequestBody wanted, void (*end)(Call&, const Error&)) {
-  if (call->client() == nullptr) return;
+  if (call->requesters().empty()) return;
   call->keep(followers_.add([this, weak = std::weak_ptr(call), wanted = std::move(wanted), end](const auto& has_lost) {
     const CallPtr here = weak.lock();
-    if (here == nullptr || here->client() == nullptr || !has_lost(*here->client())) return;
-    authorise_(here, wanted, [here, end](const Result<net::RequestBody>& may) {
-      if (!may) end(*here, may.error());
-    });
+    if (here == nullptr || !has_lost(here->requesters().front()->certificate)) return;
+    if (const Result<> may = check(*here, wanted); !may) end(*here, may.error());
   }));
 }
 
@@ -148,7 +153,7 @@ void Groups::read(const CallPtr& call, const kv::Query& query, net::ReadChoice c
   const std::string group = group_in(call->request());
   open(call, group, net::Query{.group = group, .data = kv::encode(query)},
        [call, query, choice, then = std::move(then)](GroupRequests& found, net::RequestBody&) mutable {
-         found.read(query, choice, [call, then = std::move(then)](const Result<kv::Answer>& answer) mutable {
+         found.read(call->requesters(), query, choice, [call, then = std::move(then)](const Result<kv::Answer>& answer) mutable {
            if (!answer) return call->refuse(answer.error());
            then(*answer);
          });

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The groups that requests to the admin port address. All requests for a group share one client, which reaches this
-// node without a socket and has the node's certificate, so it may do everything. Therefore each request is first
-// checked against the roles of the HTTP client. Everything runs on the loop of the server.
+// node without a socket. Each request names its HTTP client, so that the node's guard can decide (roles/guard.h).
+// Everything runs on the loop of the server.
 #pragma once
 
 #include <cstdint>
@@ -18,6 +18,7 @@
 #include "zraft/client/watches.h"
 #include "zraft/client/writes/proposer.h"
 #include "zraft/http/call.h"
+#include "zraft/roles/guard.h"
 #include "zraft/roles/role_followers.h"
 
 namespace zraft::http {
@@ -30,14 +31,14 @@ class GroupRequests {
   GroupRequests(node::Loop& loop, node::Network& network, const client::Settings& settings, Random random);
 
   // `then` gets an answer of the kind that belongs to the query.
-  void read(const kv::Query& query, net::ReadChoice choice, Then<Result<kv::Answer>> then);
+  void read(const net::Requesters& requesters, const kv::Query& query, net::ReadChoice choice, Then<Result<kv::Answer>> then);
   // Here and below, `caller` may be null. Otherwise the request is cancelled soon after the caller's client has left.
-  void commit(const kv::Transaction& transaction, Then<Result<client::Committed>> then,
+  void commit(const net::Requesters& requesters, const kv::Transaction& transaction, Then<Result<client::Committed>> then,
               const CallPtr& caller = nullptr);
   // Calls `then` without an error if the group is a key-value store. Another state machine could misinterpret a write.
   void check_store(Then<Result<>> then);
   // Sends a request that is safe to retry, because the group detects duplicates. `refresh` runs before each attempt.
-  void repeat(net::RequestBody request, Then<client::Repeated> then, Then<net::RequestBody&> refresh = nullptr,
+  void repeat(const net::Requesters& requesters, net::RequestBody request, Then<client::Repeated> then, Then<net::RequestBody&> refresh = nullptr,
               const CallPtr& caller = nullptr);
   void status(Duration timeout, Then<std::vector<client::MemberStatus>> then);
 
@@ -67,16 +68,13 @@ class GroupRequests {
 
 class Groups {
  public:
-  // Checks the roles of the HTTP client, and passes on the request, which may name the client now. Errors: denied, ...
-  using Authorise = std::function<void(const CallPtr& call, net::RequestBody wanted,
-                                       MoveOnlyFunction<void(Result<net::RequestBody>)> then)>;
   using Then = MoveOnlyFunction<void(GroupRequests& group, net::RequestBody& request)>;
 
   // `node`: the settings for the clients of all groups, without the group's name.
-  Groups(node::Loop& loop, node::Network& network, client::Settings node, Random random, Authorise authorise);
+  Groups(node::Loop& loop, node::Network& network, client::Settings node, Random random, roles::Guard& guard);
 
-  // Calls `then` if the client may send `wanted` to this group. Otherwise refuses the call. The group exists at least
-  // as long as the call.
+  // Refuses the call early if the client may not send `wanted` to this group. Otherwise calls `then` with `wanted`,
+  // limited to the client's own sessions. The group exists at least as long as the call.
   void open(const CallPtr& call, const std::string& group, net::RequestBody wanted, Then then);
   // Like open(), for a write to the keys of the group that the request names.
   void open_to_write(const CallPtr& call, const kv::Command& wanted, Then then);
@@ -93,12 +91,13 @@ class Groups {
     std::uint64_t used = 0;  // the value of `uses_` at the last use
   };
   [[nodiscard]] GroupRequests& group(const std::string& name);
+  [[nodiscard]] Result<> check(const Call& call, net::RequestBody wanted);
 
   node::Loop& loop_;
   node::Network& network_;
   const client::Settings node_;
   Random random_;
-  const Authorise authorise_;
+  roles::Guard& guard_;
   std::map<std::string, Open> groups_;
   std::uint64_t uses_ = 0;
   roles::RoleFollowers followers_;

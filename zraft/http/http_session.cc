@@ -39,12 +39,12 @@ std::uint64_t WriteNumbers::begin(Duration ahead) {
 }
 
 void HttpSession::keep_alive(GroupRequests::Then<Result<>> then) const {
-  group_->repeat(session_,
+  group_->repeat(requesters_, session_,
                  [then = std::move(then)](const client::Repeated& answer) mutable { then(result_of(answer)); });
 }
 
 void HttpSession::close(GroupRequests::Then<Result<>> then) const {
-  group_->repeat(net::CloseSession{session_.group, session_.session, session_.client},
+  group_->repeat(requesters_, net::CloseSession{session_.group, session_.session, session_.client},
                  [then = std::move(then)](const client::Repeated& answer) mutable { then(result_of(answer)); });
 }
 
@@ -77,7 +77,7 @@ void HttpSession::write(Bytes command, Duration ahead, GroupRequests::Then<Resul
     if (!is_old) return then(client::committed_of(std::move(answer)));
     self.write(std::move(command), ahead * 2 + Duration::seconds(1), std::move(then), caller);
   };
-  group_->repeat(
+  group_->repeat(requesters_, 
       std::move(request), std::move(end),
       [numbers = numbers_](net::RequestBody& body) {
         std::get<net::SessionWrite>(body).acknowledged = numbers->acknowledged();

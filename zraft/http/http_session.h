@@ -32,8 +32,8 @@ class WriteNumbers {
 class HttpSession {
  public:
   // Requires: `numbers` outlives it. `session`: with its group and its owner.
-  HttpSession(GroupRequests& group, net::KeepAlive session, WriteNumbers& numbers)
-      : group_(&group), session_(std::move(session)), numbers_(&numbers) {}
+  HttpSession(GroupRequests& group, net::Requesters requesters, net::KeepAlive session, WriteNumbers& numbers)
+      : group_(&group), requesters_(std::move(requesters)), session_(std::move(session)), numbers_(&numbers) {}
 
   [[nodiscard]] GroupRequests& group() const { return *group_; }
   [[nodiscard]] node::SessionId id() const { return session_.session; }
@@ -52,6 +52,7 @@ class HttpSession {
              const CallPtr& caller) const;
 
   GroupRequests* group_;
+  net::Requesters requesters_;
   net::KeepAlive session_;
   WriteNumbers* numbers_;
 };

@@ -147,7 +147,7 @@ void KeyValueApi::watch(const CallPtr& call) {
       if (event.what == client::KeyEvent::What::ended) call->end_events();
     };
     *number = group.watches().watch({.is_persistent = true, .query = wanted.data}, group.deadline(),
-                                    client::on_event_of(tell));
+                                    client::on_event_of(tell), call->requesters());
   });
 }
 

@@ -16,10 +16,10 @@ constexpr Duration keep_alive_interval = Duration::milliseconds(300);  // a thir
 
 }  // namespace
 
-void read_candidates(GroupRequests& group, const std::string& name,
+void read_candidates(GroupRequests& group, const net::Requesters& requesters, const std::string& name,
                      GroupRequests::Then<Result<client::Candidates>> then) {
-  const auto ask = [&group](Bytes query, client::Done done) {
-    group.client().query(std::move(query), {}, group.deadline(), std::move(done));
+  const auto ask = [&group, requesters](Bytes query, client::Done done) {
+    group.client().query(std::move(query), {}, group.deadline(), std::move(done), requesters);
   };
   client::Candidates::read(client::Candidates(name), ask, std::move(then));
 }
@@ -55,7 +55,7 @@ void LockRequest::begin() {
   };
   watch_ =
       session_.group().watches().watch({.is_persistent = true, .query = kv::encode(kv::Query(kv::Count{name_ + "/"}))},
-                                       session_.group().deadline(), on_event);
+                                       session_.group().deadline(), on_event, call_->requesters());
   keep_alive_later();
   enter();
 }
@@ -87,7 +87,7 @@ void LockRequest::enter() {
 
 void LockRequest::look() {
   has_changed_ = false;
-  read_candidates(session_.group(), name_, [self = shared_from_this()](const Result<client::Candidates>& queue) {
+  read_candidates(session_.group(), call_->requesters(), name_, [self = shared_from_this()](const Result<client::Candidates>& queue) {
     queue ? self->decide(*queue) : self->end(refusal_of(queue.error()));
   });
 }
@@ -108,6 +108,7 @@ void LockRequest::decide(const client::Candidates& queue) {
 // Leaves the queue only if the holder is unchanged. Otherwise another request of the session may have got the lock.
 void LockRequest::leave(const kv::KeyValue& holder, Response refusal) {
   session_.group().commit(
+      call_->requesters(),
       kv::Transaction().if_version(holder.key, holder.version).if_version(key_, made_).remove(key_),
       [self = shared_from_this(), refusal = std::move(refusal)](const Result<client::Committed>& left) mutable {
         if (!left) return self->end(refusal_of(left.error()));

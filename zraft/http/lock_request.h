@@ -13,7 +13,7 @@
 
 namespace zraft::http {
 
-void read_candidates(GroupRequests& group, const std::string& name,
+void read_candidates(GroupRequests& group, const net::Requesters& requesters, const std::string& name,
                      GroupRequests::Then<Result<client::Candidates>> then);
 // Describes the holder of the lock. Returns JSON null if nobody holds the lock.
 [[nodiscard]] client::Json holder_json(const client::Candidates& queue);

@@ -84,7 +84,7 @@ void MemberApi::change(const CallPtr& call, GroupRequests& group, const Json& wa
   client::change_members(group.loop(), group.client(), std::move(change), group.loop().now() + change_timeout,
                          group.fork_random(), nullptr, [call](const Result<>& changed) {
                            changed ? call->answer(Json{{"done", true}}) : call->refuse(changed.error());
-                         });
+                         }, call->requesters());
 }
 
 void MemberApi::transfer(const CallPtr& call, GroupRequests& group, const Json& wanted) {
@@ -96,7 +96,7 @@ void MemberApi::transfer(const CallPtr& call, GroupRequests& group, const Json& 
   client::transfer_leadership(group.loop(), group.client(), call->request().name, std::move(to), group.deadline(),
                               [call](const Result<std::string>& leader) {
                                 leader ? call->answer(Json{{"leader", *leader}}) : call->refuse(leader.error());
-                              });
+                              }, call->requesters());
 }
 
 }  // namespace zraft::http

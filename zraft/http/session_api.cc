@@ -52,8 +52,8 @@ void SessionApi::open(const CallPtr& call, const std::string& id, MoveOnlyFuncti
   }
   const std::string group = group_in(call->request());
   groups_.open(call, group, net::KeepAlive{.group = group, .session = {*number}},
-               [this, then = std::move(then)](GroupRequests& found, net::RequestBody& request) mutable {
-                 then(HttpSession(found, std::get<net::KeepAlive>(std::move(request)), numbers_));
+               [this, call, then = std::move(then)](GroupRequests& found, net::RequestBody& request) mutable {
+                 then(HttpSession(found, call->requesters(), std::get<net::KeepAlive>(std::move(request)), numbers_));
                });
 }
 
@@ -64,7 +64,7 @@ void SessionApi::commit(const CallPtr& call, const kv::Command& wanted, kv::Tran
   groups_.open_to_write(
       call, wanted,
       [this, call, answer, transaction = std::move(transaction)](GroupRequests& group, net::RequestBody&) {
-        if (!call->request().has_param("session")) return group.commit(transaction, answer, call);
+        if (!call->request().has_param("session")) return group.commit(call->requesters(), transaction, answer, call);
         open(call, call->request().get_param_value("session"),
              [answer, transaction, call](const HttpSession& session) { session.commit(transaction, answer, call); });
       });
@@ -103,7 +103,7 @@ void SessionApi::create(const CallPtr& call) {
                           .nonce = {net::seed_of_the_system(), net::seed_of_the_system()},
                           .session_timeout_ms = static_cast<std::uint32_t>(*seconds * 1000)};
   groups_.open(call, group, std::move(wanted), [call, seconds](GroupRequests& found, net::RequestBody& opening) {
-    found.repeat(std::move(opening), [call, seconds](const client::Repeated& answer) {
+    found.repeat(call->requesters(), std::move(opening), [call, seconds](const client::Repeated& answer) {
       if (answer.reply.error.code != Code::ok) return call->refuse(answer.reply.error);
       const auto* opened = std::get_if<net::SessionOpened>(&answer.reply.body);
       if (opened != nullptr) return call->answer(Json{{"session", opened->session.value}, {"timeout", *seconds}});
@@ -130,7 +130,7 @@ void SessionApi::show(const CallPtr& call) {
   const kv::Query wanted = kv::Scan{.prefix = name + "/", .start_after = {}};
   groups_.open(call, group, net::Query{.group = group, .data = kv::encode(wanted)},
                [call, name](GroupRequests& found, net::RequestBody&) {
-                 read_candidates(found, name, [call](const Result<client::Candidates>& queue) {
+                 read_candidates(found, call->requesters(), name, [call](const Result<client::Candidates>& queue) {
                    if (!queue) return call->refuse(queue.error());
                    const std::size_t waiting = queue->all().empty() ? 0 : queue->all().size() - 1;
                    call->answer(Json{{"holder", holder_json(*queue)}, {"waiting", waiting}});
@@ -159,7 +159,7 @@ void SessionApi::release(const CallPtr& call, const HttpSession& session) {
   kv::Transaction transaction;
   transaction.if_exists(key);
   if (!with_token.empty()) transaction.if_version(key, *token);
-  session.group().commit(transaction.remove(key), [call, with_token](const Result<client::Committed>& removed) {
+  session.group().commit(call->requesters(), transaction.remove(key), [call, with_token](const Result<client::Committed>& removed) {
     if (!removed) return call->refuse(removed.error());
     if (removed->is_applied) return call->answer(Json{{"done", true}});
     call->refuse({Code::not_found, "the session does not hold the lock " + call->request().name + with_token});

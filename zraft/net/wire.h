@@ -308,9 +308,6 @@ struct Request {
   std::uint64_t id = 0;          // unique for the link; repeated in the reply
   std::uint32_t timeout_ms = 0;  // remaining time of the caller
   RequestBody body;
-  // Not on the wire: the host notes here who has sent the request. Null: this process, or a node without a name in a
-  // certificate. `may_be_host`: it also speaks as a node.
-  std::shared_ptr<const node::Principal> outsider = {};
   // Of a client inside the node, since version 12: a member that does not lead forwards the request to its leader.
   bool is_for_leader = false;
   // Of a host that forwards, since version 12: the client there does not speak as a node, like that of the HTTP API.

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "zraft/kv/messages.h"
+#include "zraft/kv/revisions.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/node/guarded.h"
 
@@ -60,6 +61,13 @@ bool needs_admin(const net::RequestBody& request, const Result<KeyFinder>& keys)
   if (const auto* write = std::get_if<net::SessionWrite>(&request)) return holds(write->data.bytes);
   const auto* writes = std::get_if<net::SessionWrites>(&request);
   return writes != nullptr && std::ranges::any_of(writes->commands, holds);
+}
+
+Need need_of(const net::RequestBody& request, const Result<KeyFinder>& keys) {
+  if (needs_admin(request, keys)) return Need::admin;
+  const auto* query = std::get_if<net::Query>(&request);
+  const bool renews = query != nullptr && is_of_store(keys) && kv::is_renewing_query(kv::split_signed(query->data).message);
+  return renews ? Need::write_keys : right_of(request).need;
 }
 
 Result<Parts> parts_of_message(BytesView message, bool is_command, const Result<KeyFinder>& keys) {
@@ -218,6 +226,8 @@ const std::string& group_of(const net::RequestBody& request) {
       static_cast<const net::AnyRequest&>(request));
 }
 
+bool is_of_store(const Result<KeyFinder>& keys) { return keys && keys->needs_admin == kv::key_finder().needs_admin; }
+
 const Right& right_of(const net::RequestBody& request) { return rights_of_messages.at(request.index()); }
 
 const raft::Membership& membership_in(const net::RequestBody& request) {
@@ -242,7 +252,7 @@ Result<Roles> roles_in_command(BytesView bytes) {
 Result<> check_access(const Rights& rights, const node::Principal* client, const net::RequestBody& request,
                       const Result<KeyFinder>& keys) {
   if (rights.kind == Rights::Kind::everything) return {};
-  const Need need = needs_admin(request, keys) ? Need::admin : right_of(request).need;
+  const Need need = need_of(request, keys);
   const std::string& group = group_of(request);
   const Result<bool> is_allowed = has_whole(rights, client, need, group);
   if (!is_allowed) return fail(is_allowed);
@@ -323,6 +333,15 @@ void limit_to_own_sessions(const node::Principal& client, net::RequestBody& requ
   std::visit(
       [&client](auto& body) {
         if constexpr (requires { body.client; }) body.client = owner_name_of(client);
+      },
+      static_cast<net::AnyRequest&>(request));
+}
+
+void open_sessions_to_admin(const Rights& rights, net::RequestBody& request) {
+  if (!is_admin(rights) || std::holds_alternative<net::OpenSession>(request)) return;
+  std::visit(
+      [](auto& body) {
+        if constexpr (requires { body.client; }) body.client.clear();
       },
       static_cast<net::AnyRequest&>(request));
 }

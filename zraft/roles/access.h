@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Decides whether a client may send a request. All requests of clients pass these checks, over connections and over
-// HTTP. rights_table.h says what each needs. Changes of the group `_roles` and of etcd's users need the role `admin`.
+// The rules by which the guard (guard.h) decides whether a client may send a request. rights_table.h says what each
+// needs. Changes of the group `_roles` and of etcd's users need the role `admin`.
 //
 // The group's state machine names the keys. If it does not, a request needs the role for the whole group.
 #pragma once
@@ -26,6 +26,7 @@ namespace zraft::roles {
 [[nodiscard]] Result<> check_right(const Rights& rights, const node::Principal* client, const Right& right,
                                    const std::string& group);
 [[nodiscard]] const Right& right_of(const net::RequestBody& request);
+[[nodiscard]] bool is_of_store(const Result<KeyFinder>& keys);  // the built-in one
 
 // Checks that apply to everyone:
 // - A write to the group `_roles` must be valid roles. The client that writes them must remain an admin. So there is
@@ -49,6 +50,8 @@ namespace zraft::roles {
 void sign(const Rights& rights, const node::Principal* client, net::RequestBody& request);
 // The same whatever the roles are.
 void limit_to_own_sessions(const node::Principal& client, net::RequestBody& request);
+// Lifts that limit for an admin. Opened sessions still belong to the client.
+void open_sessions_to_admin(const Rights& rights, net::RequestBody& request);
 
 // The name of the group that the request is about; empty: none.
 [[nodiscard]] const std::string& group_of(const net::RequestBody& request);

@@ -67,6 +67,7 @@ struct KnownRoles {
   std::string self = {};       // the name of this host
   bool has_left = false;       // the group has roles, and its leader lists no member of this host
   bool has_no_leader = false;  // this host has asked the others, so it may need a repair
+  bool is_starting = false;    // this host has loaded its groups, and is asking the others for the first time
   friend bool operator==(const KnownRoles&, const KnownRoles&) = default;
 };
 

@@ -84,7 +84,7 @@ void Proposer::send_waiting(Instant now, Ended& ended) {
 
 bool Proposer::may_share(const Write& write) const {
   return write.shared == nullptr && write.command.size() <= batched_command_max && !write.goes_alone &&
-         !writes_singly_ && client_.group_version() >= versions::v11;
+         !write.traits.is_single && !writes_singly_ && client_.group_version() >= versions::v11;
 }
 
 // Makes the next attempt from the write `first`, and from those before `end` that can share its request.
@@ -117,6 +117,7 @@ void Proposer::send(const Attempt& attempt, std::size_t bytes) {
   const std::uint64_t number = last_attempt_;
   const std::shared_ptr<const Failures>& failures = writes_.find(attempt.first)->failures;
   net::RequestBody body = request_for(attempt, bytes);
+  net::Requesters requesters = requesters_of(attempt);
   RequestNumber& request = attempts_.insert(number, attempt).request;
   sent_at_ = attempt.sent;
   LocalNode* const node = client_.node_with_member();
@@ -126,14 +127,25 @@ void Proposer::send(const Attempt& attempt, std::size_t bytes) {
                                   if (life.is_over()) return;
                                   if (!attempts_.contains(number)) return on_late_success(attempt, answer.reply);
                                   on_reply(number, std::move(answer));
-                                });
+                                }, std::move(requesters));
     return;
   }
   const std::uint32_t timeout_ms = milliseconds_until(attempt.deadline, attempt.sent);
-  node->serve({.timeout_ms = timeout_ms, .body = std::move(body), .is_for_leader = true},
+  node->serve({.timeout_ms = timeout_ms, .body = std::move(body), .is_for_leader = true}, std::move(requesters),
               [this, number, failures, life = lifetime_.watch()](net::Reply&& reply) {
                 if (!life.is_over()) on_reply(number, client_.take_local_reply(std::move(reply), failures.get()));
               });
+}
+
+net::Requesters Proposer::requesters_of(const Attempt& attempt) const {
+  net::Requesters all;
+  if (!has_requesters_) return all;
+  for (auto next = writes_.from(attempt.first); next != writes_.end() && (*next).first < attempt.first + attempt.count;
+       ++next) {
+    const net::Requesters& own = (*next).second.traits.requesters;
+    all.insert(all.end(), own.begin(), own.end());
+  }
+  return all;
 }
 
 net::RequestBody Proposer::request_for(const Attempt& attempt, std::size_t bytes) {

@@ -64,7 +64,8 @@ std::uint64_t Proposer::write(Bytes&& command, Instant deadline, Done&& done, Wr
     return refuse({Code::busy, std::to_string(writes_max_) + " writes are in flight: wait for answers first"},
                   std::move(done));
   }
-  writes_.insert(++last_sequence_, std::move(command), deadline, std::move(done), traits);
+  has_requesters_ |= !traits.requesters.empty();
+  writes_.insert(++last_sequence_, std::move(command), deadline, std::move(done), std::move(traits));
   begin(last_sequence_, 1, deadline);
   return last_sequence_;
 }

@@ -38,7 +38,9 @@ struct ProposerOptions {
 
 struct WriteTraits {
   bool is_ephemeral = false;
-  bool is_vital = false;  // it is not refused in an overload
+  bool is_vital = false;   // it is not refused in an overload
+  bool is_single = false;  // it shares no request with other writes
+  net::Requesters requesters = {};
 };
 
 class Proposer final : private SessionLease::Owner {
@@ -156,6 +158,7 @@ class Proposer final : private SessionLease::Owner {
   [[nodiscard]] bool may_share(const Write& write) const;
   [[nodiscard]] Attempt gather(std::uint64_t first, std::uint64_t end, Instant now, std::size_t& bytes);
   void send(const Attempt& attempt, std::size_t bytes);
+  [[nodiscard]] net::Requesters requesters_of(const Attempt& attempt) const;
   [[nodiscard]] net::RequestBody request_for(const Attempt& attempt, std::size_t bytes);
   [[nodiscard]] std::uint16_t ended_before(std::uint64_t sequence) const;  // see session::Write::skipped
   void on_reply(std::uint64_t number, Repeated&& answer);
@@ -195,6 +198,7 @@ class Proposer final : private SessionLease::Owner {
   std::uint64_t unknown_ = 0;   // the last write with an unknown outcome, until a later one has succeeded
   bool is_ordered_ = false;     // the group keeps the order
   bool writes_singly_ = false;  // a host has refused a batch
+  bool has_requesters_ = false;  // any write has had some
   bool is_send_posted_ = false;
   bool is_session_void_ = false;  // see forget_session()
   Backoff backoff_;

@@ -111,7 +111,7 @@ void Credentials::check_password_of_jwt(const Answers& call, bool asks_leader, T
     if (claims.password == claim_of_password(now.users.front().hash.value_or(""))) return then({});
     then(std::unexpected(status_of(kv::Denial::old_revision)));
   };
-  group_.read_allowed(nullptr, kv::ReadAccounts{kv::ReadAccounts::Part::password, claims.user}, std::move(judge),
+  group_.read(nullptr, kv::ReadAccounts{kv::ReadAccounts::Part::password, claims.user}, std::move(judge),
                       asks_leader ? &MemberReads::ask_newest : &MemberReads::ask_local);
 }
 
@@ -139,7 +139,7 @@ void Credentials::note_use(const Bytes& digest) {
     group_.loop().wake_at(group_.loop().now() + renewal_interval(), [this, life = lifetime_.watch()] {
       if (life.is_over()) return;
       const std::set<Bytes> used = std::exchange(used_, {});
-      group_.write_at_least_once(kv::RenewTokens{{used.begin(), used.end()}, lifetime()},
+      group_.write_at_least_once(Sender::this_node(), kv::RenewTokens{{used.begin(), used.end()}, lifetime()},
                                  [](const auto& /*outcome*/) {});
     });
   }

@@ -195,7 +195,8 @@ void role_list(const Desk& desk, const pb::AuthRoleListRequest& /*request*/,
 void auth_status(const Desk& desk, const pb::AuthStatusRequest& /*request*/,
                  const Reply<pb::AuthStatusResponse>& reply) {
   GroupClient& group = desk.group;
-  group.read_allowed(reply.caller(), kv::Needs{}, [&group, reply](const auto& read) {
+  const Sender without_role{.user = group.callers().identify(reply.caller()).user, .requesters = {}};
+  group.read_as(without_role, kv::Needs{}, [&group, reply](const auto& read) {
     if (!read && !group.callers().lacks_accounts(read.error())) return reply.refuse(read.error());
     const auto* found = read ? std::get_if<kv::Admitted>(&*read) : nullptr;
     const kv::Admitted state = found == nullptr ? kv::Admitted{.revision = group.reads().told()} : *found;

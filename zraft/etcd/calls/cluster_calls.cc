@@ -141,18 +141,15 @@ void move_leader(GroupClient& group, const pb::MoveLeaderRequest& request, const
   const raft::Member* target = find_by_public_id(group.status().member().membership, request.targetid());
   if (target == nullptr) return reply.refuse(statuses::bad_target);
   const std::string& name = group.options().name;
-  group.callers().check(reply.caller(), net::TransferLeadership{.group = name, .target = target->id},
-                        [&group, reply, name, peer = target->peer](Result<Audited> may) {
-                          if (!may) return reply.refuse(status_of(may.error()));
-                          client::transfer_leadership(
-                              group.loop(), group.client(), name, peer,
-                              group.loop().now() + group.options().patience() * timeouts_for_transfer,
-                              [reply, audited = std::move(*may)](const auto& moved) mutable {
-                                if (audited) audited(moved ? Error() : moved.error());
-                                if (!moved) return reply.refuse(status_of(moved.error()));
-                                reply({});
-                              });
-                        });
+  const Sender sender = group.callers().identify(reply.caller());
+  auto may = group.callers().refuse_early(sender, net::TransferLeadership{.group = name, .target = target->id});
+  if (!may) return reply.refuse(status_of(may.error()));
+  auto tell = [reply, audited = std::move(*may)](const auto& moved) mutable {
+    if (audited) audited(moved ? Error() : moved.error());
+    moved ? reply({}) : reply.refuse(status_of(moved.error()));
+  };
+  const Instant deadline = group.loop().now() + group.options().patience() * timeouts_for_transfer;
+  client::transfer_leadership(group.loop(), group.client(), name, target->peer, deadline, std::move(tell), sender.requesters);
 }
 
 // Has this node's member write snapshots without the waste. On a nearly full disk, each frees room for the next.
@@ -180,7 +177,7 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
                         [self = shared_from_this(), has_entry](const net::Reply& saved) {
                           if (saved.error.code != Code::ok) return self->reply_.refuse(status_of(saved.error));
                           has_entry ? self->group_.status().learn([self] { self->judge(); }) : self->reply_({});
-                        });
+                        }, group_.callers().identify(reply_.caller()).requesters);
   }
 
   void judge() {

@@ -22,6 +22,9 @@ bool needs_store_first(const roles::Right& right) {
          right.name == "Auth/UserChangePassword" || right.name == "Auth/AuthDisable";
 }
 
+// The store lets root use any lease, even with an outdated JWT. For keys, it demands a current one.
+bool names_lease(const roles::Right& right) { return right.name == "Lease/LeaseRevoke" || right.name == "Lease/LeaseTimeToLive"; }
+
 bool lists_alarms(const google::protobuf::Message& request) {
   return request.GetDescriptor() == etcdserverpb::AlarmRequest::descriptor() &&
          static_cast<const etcdserverpb::AlarmRequest&>(request).action() == etcdserverpb::AlarmRequest::GET;
@@ -98,7 +101,7 @@ class LastingCall final : public Call {
 void add_gates(Methods& methods, ServedGroups groups) {
   for (auto& [name, method] : methods) {
     const roles::Right right = roles::right_of(roles::Port::etcd, std::string_view(name).substr(name.rfind('.') + 1));
-    const bool has_gate = roles::is_checked_by_port(right.need) || needs_store_first(right);
+    const bool has_gate = roles::is_checked_by_port(right.need) || needs_store_first(right) || names_lease(right);
     const bool lasts = method.is_stream && right.need != roles::Need::nothing;
     if (!has_gate && !lasts) continue;
     method.begin = [=, begin = std::move(method.begin)](const std::shared_ptr<Answers>& answers) {

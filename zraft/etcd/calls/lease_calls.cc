@@ -3,9 +3,7 @@
 // See lease_calls.h.
 #include "zraft/etcd/calls/lease_calls.h"
 
-#include <deque>
 #include <memory>
-#include <ranges>
 #include <set>
 #include <string>
 #include <utility>
@@ -16,7 +14,6 @@
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/rpc.pb.h"
-#include "zraft/kv/needs.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/allowance.h"
 
@@ -26,7 +23,6 @@ namespace {
 namespace pb = ::etcdserverpb;
 
 constexpr std::int64_t seconds_max = 9'000'000'000;
-constexpr std::ptrdiff_t checked_at_once = 10'000;  // renewals in one permission check
 const Status reserved_id{Status::Code::invalid_argument,
                          "the lease ids from 0xda40000000000000 to 0xda5fffffffffffff are reserved: choose another "
                          "one, or 0 to let the server choose"};
@@ -55,43 +51,17 @@ std::shared_ptr<std::vector<Bytes>> keys_or_end(Answers& answers, std::expected<
   return found == nullptr ? nullptr : std::make_shared<std::vector<Bytes>>(std::move(found->keys));
 }
 
-void revoke_allowed(GroupClient& group, std::int64_t lease, Audited audited,
-                    const Reply<pb::LeaseRevokeResponse>& reply) {
-  group.write_allowed(reply.caller(), kv::RevokeLease{lease}, std::move(audited), [&group, reply](auto outcome) {
+void revoke(GroupClient& group, const pb::LeaseRevokeRequest& request, const Reply<pb::LeaseRevokeResponse>& reply) {
+  group.write(reply.caller(), kv::RevokeLease{request.id()}, [&group, reply](auto outcome) {
     const auto* applied = result_or_end<kv::Applied>(*reply.answers(), outcome);
     if (applied != nullptr) reply(answer_at<pb::LeaseRevokeResponse>(group, applied->revision));
   });
 }
 
-// The client must be allowed to delete the keys of the lease. A key that is attached after the check is deleted too:
-// its writer has accepted that the owner of the lease may end it.
-void revoke(ServedGroup& served, const pb::LeaseRevokeRequest& request, const Reply<pb::LeaseRevokeResponse>& reply) {
-  GroupClient& group = served.client;
-  const std::int64_t id = request.id();
-  if (!group.callers().needs_check(reply.caller())) return revoke_allowed(group, id, nullptr, reply);
-  // Only the check takes its turn among the lists, and not the write.
-  served.whole_lists.run(1, request, reply, [&group, id, reply](const auto& /*asked*/, const auto& turn) {
-    group.read(nullptr, kv::ReadLease{.lease = id, .wants_keys = true}, [&group, id, reply, turn](auto read) {
-      const auto keys = keys_or_end(*reply.answers(), read);
-      if (keys == nullptr) return;
-      group.callers().check_keys(
-          *turn.answers(), *keys, /*deletes=*/true, [&group, id, keys, reply, turn](Result<Audited> may) {
-            may ? revoke_allowed(group, id, std::move(*may), reply) : reply.refuse(status_of(may.error()));
-          });
-    });
-  });
-}
-
-// The client must be allowed to read the keys in the answer.
-void tell_time_to_live(GroupClient& group, pb::LeaseTimeToLiveResponse answer,
-                       const std::shared_ptr<std::vector<Bytes>>& keys,
+void tell_time_to_live(pb::LeaseTimeToLiveResponse answer, std::vector<Bytes>& keys,
                        const Reply<pb::LeaseTimeToLiveResponse>& reply) {
-  group.callers().check_keys(*reply.answers(), *keys, /*deletes=*/false,
-                             [answer = std::move(answer), keys, reply](const Result<Audited>& may) mutable {
-                               if (!may) return reply.refuse(status_of(may.error()));
-                               for (Bytes& key : std::exchange(*keys, {})) answer.add_keys(std::move(key));
-                               reply(answer);
-                             });
+  for (Bytes& key : std::exchange(keys, {})) answer.add_keys(std::move(key));
+  reply(answer);
 }
 
 // The lease and its time are read together. If only the first read finds the lease, it has begun or ended in between.
@@ -109,7 +79,7 @@ void time_to_live(ServedGroup& served, const pb::LeaseTimeToLiveRequest& request
     if (time->then) time->then(passed);
   });
   const kv::ReadLease query{.lease = id, .wants_keys = request.keys()};
-  served.client.read_allowed(
+  served.client.read(
       reply.caller(), query,
       [&group = served.client, &leases = served.leases, id, time, reply](auto read) {
         const auto keys = keys_or_end(*reply.answers(), read);
@@ -119,12 +89,12 @@ void time_to_live(ServedGroup& served, const pb::LeaseTimeToLiveRequest& request
         answer.set_id(id);
         answer.set_ttl(-1);
         const auto* found = std::get_if<kv::Leases>(&*read);
-        if (found == nullptr) return tell_time_to_live(group, std::move(answer), keys, reply);
+        if (found == nullptr) return tell_time_to_live(std::move(answer), *keys, reply);
         answer.set_grantedttl(found->leases.at(0).seconds);
-        auto tell = [&group, answer, lease = found->leases.at(0), keys, reply](const Passed& passed) mutable {
+        auto tell = [answer, lease = found->leases.at(0), keys, reply](const Passed& passed) mutable {
           if (!passed) return reply.refuse(passed.error());
           answer.set_ttl(LeaseRenewals::seconds_left(lease, *passed));
-          tell_time_to_live(group, std::move(answer), keys, reply);
+          tell_time_to_live(std::move(answer), *keys, reply);
         };
         time->then = [&leases, id, tell](const Passed& passed) mutable {
           passed && !*passed ? leases.ask_passed(id, tell) : tell(passed);
@@ -155,10 +125,12 @@ void list(GroupClient& group, std::shared_ptr<LeaseList> all, kv::Renewal after,
   });
 }
 
+// Clients that need no user, and may write all keys, share their requests. A refusal of such a request says nothing
+// about this client, which then sends its own.
 class KeepAliveCall final : public Call {
  public:
-  KeepAliveCall(GroupClient& group, LeaseRenewals& leases, node::Allowance renewals, std::shared_ptr<Answers> answers)
-      : group_(group), leases_(leases), renewals_(std::move(renewals)), answers_(std::move(answers)) {}
+  KeepAliveCall(ServedGroup& group, node::Allowance renewals, std::shared_ptr<Answers> answers)
+      : group_(group), renewals_(std::move(renewals)), answers_(std::move(answers)) {}
 
   void on_message(const google::protobuf::Message& request) override {
     const std::int64_t id = static_cast<const pb::LeaseKeepAliveRequest&>(request).id();
@@ -166,10 +138,14 @@ class KeepAliveCall final : public Call {
     if (share == nullptr) {
       return answers_->finish(status_of(Error{Code::busy, "too many renewals wait at this node; try again later"}));
     }
+    if (callers_.may_refuse_early(sender_)) {
+      const Bytes command = encode(kv::RevisionCommand(kv::RenewLeases{{id}}));
+      const auto may = callers_.refuse_early(sender_, net::Propose{group_.client.options().name, command});
+      if (!may) return answers_->finish(status_of(may.error()));
+    }
     ++under_way_;
-    if (is_open_ && !group_.reads().may_have_authentication() && unchecked_.empty()) return renew(id, share);
-    unchecked_.push_back({id, share});
-    if (unchecked_.size() == 1) check_waiting();
+    is_alone_ = is_alone_ || group_.client.reads().may_have_authentication();
+    is_alone_ ? renew_alone(id, share) : renew(group_.leases, id, share);
   }
   void on_last_message() override {
     is_last_ = true;
@@ -177,50 +153,23 @@ class KeepAliveCall final : public Call {
   }
 
  private:
-  struct Renewal {
-    std::int64_t lease = 0;
-    node::Allowance::Share share;
-  };
-  using Renewals = std::vector<Renewal>;
-
-  static kv::RevisionCommand command_of(const Renewals& renewals) {
-    kv::RenewLeases command;
-    for (const Renewal& one : renewals) command.leases.push_back(one.lease);
-    return command;
+  // NOLINTBEGIN(misc-no-recursion): through callbacks
+  void renew_alone(std::int64_t id, const node::Allowance::Share& share) {
+    is_alone_ = true;
+    group_.credentials.check_password_of_jwt(
+        *answers_, /*asks_leader=*/false, [this, life = lifetime_.watch(), id, share](const auto& is_current) {
+          if (!life.is_over()) is_current ? renew(own_, id, share) : answers_->finish(is_current.error());
+        });
   }
-  // The node renews the leases of all clients in one request under its own name, so it checks each client's rights
-  // first. Neither check waits for entries that this node's member lacks.
-  void check_waiting() {
-    const auto next = unchecked_ | std::views::take(checked_at_once);
-    const Renewals renewals(next.begin(), next.end());
-    group_.callers().check(
-        answers_.get(), net::Propose{group_.options().name, encode(command_of(renewals))},
-        [this, life = lifetime_.watch(), renewals](const Result<Audited>& may) {
-          if (life.is_over()) return;
-          may ? admit(renewals) : answers_->finish(status_of(may.error()));
-        },
-        &MemberReads::ask_even_if_lagging);
-  }
-  void admit(const Renewals& renewals) {
-    group_.callers().admit(
-        *answers_, kv::needs_of(command_of(renewals)),
-        [this, life = lifetime_.watch(), renewals](const auto& admitted) {
-          if (life.is_over()) return;
-          if (!admitted) return answers_->finish(admitted.error());
-          is_open_ = !admitted->is_on && answers_->client() == nullptr;
-          for (const Renewal& one : renewals) renew(one.lease, one.share);
-          unchecked_.erase(unchecked_.begin(), unchecked_.begin() + std::ssize(renewals));
-          if (!unchecked_.empty()) check_waiting();
-        },
-        &MemberReads::ask_here_keyless);
-  }
-  void renew(std::int64_t id, const node::Allowance::Share& share) {
-    leases_.renew(id, [this, life = lifetime_.watch(), id, share](auto seconds) {
+  void renew(LeaseRenewals& leases, std::int64_t id, const node::Allowance::Share& share) {
+    leases.renew(id, sender_.requesters, [this, life = lifetime_.watch(), &leases, id, share](auto seconds) {
       if (life.is_over()) return;
+      const bool is_refused = !seconds && (seconds.error().denial || seconds.error().code == Status::Code::permission_denied);
+      if (is_refused && &leases != &own_) return renew_alone(id, share);
       --under_way_;
       if (!seconds) return answers_->finish(seconds.error());
       pb::LeaseKeepAliveResponse answer;
-      group_.complete(*answer.mutable_header());
+      group_.client.complete(*answer.mutable_header());
       answer.mutable_header()->set_revision(seconds->revision.value);
       answer.set_id(id);
       answer.set_ttl(seconds->seconds);
@@ -228,14 +177,16 @@ class KeepAliveCall final : public Call {
       if (is_last_ && under_way_ == 0) answers_->finish({});
     });
   }
+  // NOLINTEND(misc-no-recursion)
 
-  GroupClient& group_;
-  LeaseRenewals& leases_;
+  ServedGroup& group_;
+  Callers& callers_ = group_.client.callers();
   const node::Allowance renewals_;
   const std::shared_ptr<Answers> answers_;
+  const Sender sender_ = callers_.identify(answers_.get());
+  LeaseRenewals own_{group_.client, [this] { return callers_.identify(answers_.get()).user; }};
   std::size_t under_way_ = 0;
-  std::deque<Renewal> unchecked_;  // the renewals at the front are being checked
-  bool is_open_ = false;           // the last check found neither authentication nor a certificate
+  bool is_alone_ = sender_.is_limited;
   bool is_last_ = false;
   node::Lifetime lifetime_;
 };
@@ -245,9 +196,7 @@ class KeepAliveCall final : public Call {
 void add_lease_calls(Methods& methods, ServedGroups groups, const node::Allowance& renewals) {
   add<pb::LeaseGrantRequest, pb::LeaseGrantResponse>(methods, "/etcdserverpb.Lease/LeaseGrant",
                                                      groups.with_client(grant));
-  add<pb::LeaseRevokeRequest, pb::LeaseRevokeResponse>(
-      methods, "/etcdserverpb.Lease/LeaseRevoke",
-      [groups](const auto& request, const auto& reply) { revoke(groups.of(*reply.caller()), request, reply); });
+  add<pb::LeaseRevokeRequest, pb::LeaseRevokeResponse>(methods, "/etcdserverpb.Lease/LeaseRevoke", groups.with_client(revoke));
   add<pb::LeaseTimeToLiveRequest, pb::LeaseTimeToLiveResponse>(
       methods, "/etcdserverpb.Lease/LeaseTimeToLive", [groups](const auto& request, const auto& reply) {
         ServedGroup& group = groups.of(*reply.caller());
@@ -264,7 +213,7 @@ void add_lease_calls(Methods& methods, ServedGroups groups, const node::Allowanc
   add_stream<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse>(
       methods, "/etcdserverpb.Lease/LeaseKeepAlive", [groups, renewals](auto answers) {
         ServedGroup& group = groups.of(*answers);
-        return std::make_unique<KeepAliveCall>(group.client, group.leases, renewals, std::move(answers));
+        return std::make_unique<KeepAliveCall>(group, renewals, std::move(answers));
       });
 }
 

@@ -68,10 +68,9 @@ class QueueCall final : public Call {
  private:
   // Clients do not repeat this call, so the loss of another right must not end it.
   void check_right() {
-    group_.callers().check_keys(*answers_, std::span(&prefix_, 1), /*deletes=*/true,
-                                [this, life = lifetime_.watch()](const Result<Audited>& may) {
-                                  if (!life.is_over() && !may) answers_->finish(status_of(may.error()));
-                                });
+    const kv::RevisionCommand leaving = only(kv::DeleteOperation{.keys = {.key = prefix_}});
+    const Result<> may = group_.callers().decide(*answers_, net::Propose{group_.options().name, encode(leaving)});
+    if (!may) answers_->finish(status_of(may.error()));
   }
   void queue(const Request& request) {
     prefix_ = keys_of_candidates(request.name()).key;

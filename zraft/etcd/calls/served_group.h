@@ -56,7 +56,7 @@ struct ServedGroup {
   CostlyCalls transactions;
   CostlyCalls whole_lists;  // of leases, their keys, and accounts; each costs 1
   WatchHub watches;
-  LeaseRenewals leases{client};
+  LeaseRenewals leases{client, [] { return kv::Caller(); }};  // for all clients, while no user is needed
   ClientUrls urls;
   NodeHealth health{client};
 

@@ -175,7 +175,6 @@ class WatchCall final : public Call, private AccountCopy::Reader, private WatchS
   struct QueuedRequest {
     pb::WatchRequest request;
     node::Allowance::Share share;
-    Result<> may = {};
   };
 
   [[nodiscard]] std::size_t memory() const override {
@@ -209,14 +208,14 @@ class WatchCall final : public Call, private AccountCopy::Reader, private WatchS
   [[nodiscard]] bool may_watch(const kv::KeyRange& keys) const;
   void on_accounts_changed() override;
   void serve_batch_at(kv::Revision revision);
-  void serve(const QueuedRequest& waiting, kv::Revision revision);
+  void serve(const pb::WatchRequest& request, kv::Revision revision);
+  [[nodiscard]] Result<> check_roles(const kv::KeyRange& keys) const;
   void create(const pb::WatchCreateRequest& request, kv::Revision revision);
   void refuse(const std::string& why, kv::Revision revision);
   void cancel(std::int64_t id, kv::Revision revision);
   void ask_progress(kv::Revision revision);
   void tell_progress(kv::Revision revision);
   void arm_progress();
-  void check(const kv::KeyRange& keys, MoveOnlyFunction<void(const Result<>&)> then);
 
   GroupClient& group_;
   WatchHub& hub_;
@@ -227,7 +226,6 @@ class WatchCall final : public Call, private AccountCopy::Reader, private WatchS
   WatchHub::Charge order_charge_{hub_};
   std::vector<QueuedRequest> waiting_;
   std::vector<QueuedRequest> batch_;   // the requests that are served now
-  std::size_t unchecked_ = 0;          // requests of `batch_` whose rights are not checked yet
   bool was_full_ = false;              // the outbox was full, so watches may have paused
   std::optional<kv::Revision> asked_;  // the revision of the newest unanswered progress request
   node::TimerId progress_timer_;
@@ -242,22 +240,13 @@ class WatchCall final : public Call, private AccountCopy::Reader, private WatchS
 
 // --- requests ---
 
-// The rights for all requests are checked first, so that no request overtakes another. Requests stay queued while the
-// outbox is full, so the memory limit for requests also covers a client that does not read.
+// Requests stay queued while the outbox is full, so the memory limit for requests also covers a client that does not
+// read.
 void WatchCall::serve_waiting() {
   batch_.clear();
   if (outbox_.waiting_bytes() >= unread_bytes_max()) return;
   batch_ = std::exchange(waiting_, {});
-  if (batch_.empty()) return;
-  unchecked_ = batch_.size();
-  for (std::size_t at = 0, count = batch_.size(); at < count; ++at) {
-    const auto on_checked = [this, at](const Result<>& may) {
-      batch_[at].may = may;
-      if (--unchecked_ == 0) serve_batch();
-    };
-    const pb::WatchRequest& request = batch_[at].request;
-    request.has_create_request() ? check(keys_of(request.create_request()), on_checked) : on_checked({});
-  }
+  if (!batch_.empty()) serve_batch();
 }
 
 bool WatchCall::only_cancels() const {
@@ -295,7 +284,8 @@ void WatchCall::identify(kv::Revision revision) {
   const kv::Needs needs{.rank = kv::Needs::Rank::current_user};
   group_.callers().admit(*answers_, needs, [this, life = lifetime_.watch(), revision](const auto& admitted) {
     if (life.is_over()) return;
-    if (!admitted && !admitted.error().denial) return answers_->finish(admitted.error());
+    const bool is_refused = !admitted && (admitted.error().denial || admitted.error().code == Status::Code::permission_denied);
+    if (!admitted && !is_refused) return answers_->finish(admitted.error());
     denial_ = admitted ? std::nullopt : std::optional(admitted.error());
     if (denial_) return serve_batch_at(revision);
     const bool is_needed = admitted->is_on || hub_.accounts().table().accounts().is_on;
@@ -321,31 +311,26 @@ void WatchCall::on_accounts_changed() {
 
 void WatchCall::serve_batch_at(kv::Revision revision) {
   for (const QueuedRequest& waiting : batch_) {
+    const pb::WatchRequest& request = waiting.request;
+    const Result<> may = request.has_create_request() ? check_roles(keys_of(request.create_request())) : Result<>();
     // Ends the stream, because clients retry a stream, here or at another node, but take the end of a watch as final.
-    if (!waiting.may && waiting.may.error().code != Code::denied) {
-      return answers_->finish(status_of(waiting.may.error()));
-    }
-    serve(waiting, revision);
+    if (!may && may.error().code != Code::denied) return answers_->finish(status_of(may.error()));
+    may ? serve(request, revision) : refuse(status_of(may.error()).text, revision);
   }
   serve_waiting();
 }
 
-void WatchCall::serve(const QueuedRequest& waiting, kv::Revision revision) {
-  const pb::WatchRequest& request = waiting.request;
-  if (!waiting.may) return refuse(status_of(waiting.may.error()).text, revision);
+void WatchCall::serve(const pb::WatchRequest& request, kv::Revision revision) {
   if (request.has_cancel_request()) return cancel(request.cancel_request().watch_id(), revision);
   if (request.has_progress_request()) return ask_progress(revision);
   if (request.has_create_request()) create(request.create_request(), revision);
 }
 
-// Whether the client may watch these keys.
-void WatchCall::check(const kv::KeyRange& keys, MoveOnlyFunction<void(const Result<>&)> then) {
-  if (answers_->client() == nullptr) return then({});
+// The hub reads the changes for all clients, so a watch takes effect here.
+Result<> WatchCall::check_roles(const kv::KeyRange& keys) const {
+  if (answers_->client() == nullptr) return {};
   const kv::RevisionQuery reads = kv::ReadChanges{.keys = keys};
-  group_.callers().check(answers_.get(), net::Query{.group = group_.options().name, .data = encode(reads)},
-                         [life = lifetime_.watch(), then = std::move(then)](const Result<Audited>& may) mutable {
-                           if (!life.is_over()) then(may ? Result<>() : fail(may));
-                         });
+  return group_.callers().decide(*answers_, net::Query{.group = group_.options().name, .data = encode(reads)});
 }
 
 void WatchCall::create(const pb::WatchCreateRequest& request, kv::Revision revision) {

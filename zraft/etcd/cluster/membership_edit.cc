@@ -60,7 +60,7 @@ class Editing : public std::enable_shared_from_this<Editing> {
       self->look_later();
     };
     const net::ChangeMembers request{client_.group(), leader.membership_index, *wanted};
-    client_.ask_for_leader(address, request, edit_.deadline, on_reply);
+    client_.ask_for_leader(address, request, edit_.deadline, on_reply, edit_.requesters);
   }
 
   void look_later() {

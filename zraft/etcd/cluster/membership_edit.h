@@ -20,6 +20,7 @@ struct MembershipEdit {
   std::function<Changed(const net::PeerStatus& leader, bool was_sent)> change = {};
   // Asked once, before a change that may succeed is sent. An error ends the edit. Null: everybody may.
   std::function<void(MoveOnlyFunction<void(const Status&)>)> admit = {};
+  net::Requesters requesters = {};
 };
 
 // `done` gets the committed membership. Requires: the client outlives the loop's tasks, or the loop has stopped.

@@ -39,7 +39,7 @@ void AccountCopy::read(bool asks_leader) {
       has_failed ? all[at].then(std::unexpected(statuses::timed_out)) : await(all[at].changes, std::move(all[at].then));
     }
   };
-  group_.read_allowed(nullptr, kv::ReadAccounts{}, std::move(take),
+  group_.read(nullptr, kv::ReadAccounts{}, std::move(take),
                       asks_leader ? &MemberReads::ask_newest : &MemberReads::ask_local);
 }
 

@@ -1,18 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Who sends a request, and what they may do. With TLS, the host checks each request against the roles of its sender.
-// While etcd's authentication is on, the node signs each request with the name of its user, the store checks it, and a
-// denial becomes the status of the request. A null caller is this node itself.
+// Who sends a request. Each read and write names its Sender. The guard of the node (roles/guard.h) decides by the
+// roles. While etcd's authentication is on, the node signs each request with the name of its user, the store checks it,
+// and a denial becomes the status of the request. A null caller is this node itself.
 #pragma once
 
-#include <deque>
-#include <map>
-#include <span>
 #include <utility>
-#include <vector>
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/etcd/group/member_reads.h"
+#include "zraft/etcd/group/statuses.h"
 #include "zraft/roles/role_followers.h"
 
 namespace zraft::etcd {
@@ -23,23 +20,27 @@ class Callers {
   Callers(node::Loop& loop, const GroupOptions& options, const MemberStatus& status, MemberReads& reads)
       : loop_(loop), options_(options), status_(status), reads_(reads) {}
 
+  [[nodiscard]] Sender identify(const Answers* caller) const;
+
   // --- roles ---
 
-  using Checked = MoveOnlyFunction<void(Result<Audited>)>;
-  // Checks whether the client may send this request. As in etcd, a write that names a lease needs the right for the
-  // keys of the lease. `ask` reads them.
-  void check(const Answers* caller, net::RequestBody request, Checked then,
-             MemberReads::Ask ask = &MemberReads::ask_here);
-  // Checks whether the client may read or delete all these keys, which must outlive the check.
-  void check_keys(const Answers& caller, std::span<const Bytes> keys, bool deletes, Checked then) const;
+  // Refuses early what the guard refuses now. Passes while the node starts, because the request can wait for that.
+  [[nodiscard]] Result<Audited> refuse_early(const Sender& sender, net::RequestBody request) const;
+  [[nodiscard]] bool may_refuse_early(const Sender& sender) const;  // false: not a read or write of keys
+  // Callers expect no answer within their call.
+  template <class Value>
+  void refuse_later(const Error& why, Then<Value>&& then) const {
+    loop_.post([life = lifetime_.watch(), why = status_of(why), then = std::move(then)]() mutable {
+      if (!life.is_over()) then(std::unexpected(std::move(why)));
+    });
+  }
+  // Decides what the port serves itself, such as a watch.
+  [[nodiscard]] Result<> decide(const Answers& caller, net::RequestBody request) const;
   void permit(const Answers& caller, const roles::Right& right, Then<void> then) const;
-  [[nodiscard]] bool needs_check(const Answers* caller) const;  // for a read or write of keys
   [[nodiscard]] roles::RoleFollowers& followers() { return followers_; }
-  void on_roles_changed(const roles::HasLost& has_lost);
 
   // --- etcd's users ---
 
-  [[nodiscard]] kv::Caller identify(const Answers* caller) const;
   // Asks the store, at this node, whether the caller has the rights in `needs`.
   void admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admitted> then,
              MemberReads::Ask ask = &MemberReads::ask_local);
@@ -61,19 +62,11 @@ class Callers {
       send(kv::signed_by(who, message), std::move(then));
     });
   }
-  void ask_as(const kv::Caller& who, Bytes&& query, Instant deadline, MemberReads::Ask ask,
+  void ask_as(const Sender& who, Bytes&& query, Instant deadline, MemberReads::Ask ask,
               Then<kv::RevisionAnswer> then);
 
  private:
-  struct Sender {
-    node::Principal client;
-    std::string from;
-    MemberReads::Ask ask = nullptr;  // for the keys of its leases
-  };
-  void check_portions(const Sender& sender, std::span<const Bytes> keys, bool deletes, Checked then) const;
-  void check_leases(const Sender& sender, std::vector<std::int64_t> leases, Checked then);
-  void check_in_turn(const Sender& sender, std::vector<std::int64_t> leases, Checked then);
-  void begin_turns();
+  [[nodiscard]] static net::Requesters requesters_of(const Answers& caller);
   [[nodiscard]] bool has_accounts() const;
 
   node::Loop& loop_;
@@ -81,10 +74,6 @@ class Callers {
   const MemberStatus& status_;
   MemberReads& reads_;
   roles::RoleFollowers followers_;
-  // Whether a client may use a lease with many keys, and until when that holds. Otherwise each put would list them all.
-  std::map<std::pair<std::string, std::int64_t>, std::pair<Result<>, Instant>> large_leases_;
-  std::deque<node::Task> turns_;  // checks of leases that wait
-  std::size_t in_turn_ = 0;
   node::Lifetime lifetime_;
 };
 

@@ -72,7 +72,7 @@ Candidate::Candidate(GroupClient& group, WatchHub& hub, std::shared_ptr<Answers>
     : group_(group), hub_(hub), caller_(std::move(caller)), wanted_(std::move(wanted)), done_(std::move(done)) {
   place_.lease = wanted_.lease;
   if (place_.lease != 0) {
-    check_rights();
+    join();
     return;
   }
   group_.write(caller_.get(), kv::GrantLease{.lease = group_.draw_lease(), .seconds = seconds_of_new_lease},
@@ -83,7 +83,7 @@ Candidate::Candidate(GroupClient& group, WatchHub& hub, std::shared_ptr<Answers>
                    return end(std::unexpected(refusal_of(*refusal)));
                  }
                  place_.lease = std::get<kv::Granted>(*outcome).lease;
-                 check_rights();
+                 join();
                });
 }
 
@@ -94,19 +94,9 @@ Candidate::~Candidate() {
 
 kv::PutOperation Candidate::put() const { return {.key = place_.key, .value = wanted_.value, .lease = place_.lease}; }
 
-void Candidate::check_rights() {
-  place_.key = wanted_.name + "/" + in_hexadecimal(place_.lease);
-  kv::Txn wanted = if_created(place_.key, 0, put());
-  group_.callers().check(caller_.get(),
-                         net::Propose{group_.options().name, encode(kv::RevisionCommand(std::move(wanted)))},
-                         [this, life = lifetime_.watch()](Result<Audited> may) {
-                           if (life.is_over()) return;
-                           may ? join(std::move(*may)) : end(std::unexpected(status_of(may.error())));
-                         });
-}
-
 // The write continues after the call has ended, because only its outcome tells whether there is a key to delete.
-void Candidate::join(Audited audited) {
+void Candidate::join() {
+  place_.key = wanted_.name + "/" + in_hexadecimal(place_.lease);
   const auto is_answered = std::make_shared<bool>(false);
   group_.loop().wake_at(group_.loop().now() + group_.options().request_time(),
                         [this, life = lifetime_.watch(), is_answered] {
@@ -115,10 +105,8 @@ void Candidate::join(Audited audited) {
   kv::Txn joining = if_created(place_.key, 0, put());
   joining.otherwise.emplace_back().what.emplace<kv::RangeOperation>().keys.key = place_.key;
   group_.write_patiently(caller_.get(), std::move(joining),
-                         [this, life = lifetime_.watch(), &group = group_, place = place_, is_answered,
-                          audited = std::move(audited)](const auto& outcome) mutable {
+                         [this, life = lifetime_.watch(), &group = group_, place = place_, is_answered](const auto& outcome) mutable {
                            *is_answered = true;
-                           if (audited) audited(outcome ? Error() : Error{Code::all_failed, outcome.error().text});
                            const auto* joined = outcome ? std::get_if<kv::TxnResult>(&*outcome) : nullptr;
                            if (joined != nullptr) place.create_revision = created_in(*joined);
                            if (life.is_over() || !done_) {
@@ -135,14 +123,14 @@ void Candidate::join(Audited audited) {
 }
 
 void Candidate::take_over() {
-  group_.write_allowed(caller_.get(), if_created(place_.key, place_.create_revision, put()), nullptr,
+  group_.write(caller_.get(), if_created(place_.key, place_.create_revision, put()),
                        [this, life = lifetime_.watch()](const auto& outcome) {
                          if (life.is_over()) return;
                          if (!outcome) return end(std::unexpected(outcome.error()));
                          const auto* taken = std::get_if<kv::TxnResult>(&*outcome);
                          if (taken == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
                          // If the comparison failed, the call that created the key has deleted it meanwhile.
-                         taken->has_held ? look(&MemberReads::ask_here) : join(nullptr);
+                         taken->has_held ? look(&MemberReads::ask_here) : join();
                        });
 }
 
@@ -160,7 +148,7 @@ void Candidate::look(MemberReads::Ask ask) {
     if (const auto* refusal = std::get_if<kv::Refusal>(&*answer)) return end(std::unexpected(refusal_of(*refusal)));
     on_seen(std::get<kv::RangeResult>(std::get<kv::TxnResult>(*answer).results.at(0).what));
   };
-  group_.read_allowed(caller_.get(), reading, std::move(on_read), ask);
+  group_.read(caller_.get(), reading, std::move(on_read), ask);
 }
 
 void Candidate::on_seen(const kv::RangeResult& found) {

@@ -71,8 +71,7 @@ class Candidate {
   Candidate& operator=(const Candidate&) = delete;
 
  private:
-  void check_rights();
-  void join(Audited audited);
+  void join();
   void take_over();
   [[nodiscard]] kv::PutOperation put() const;
   void look(MemberReads::Ask ask);

@@ -62,7 +62,7 @@ GroupClient::GroupClient(node::Loop& loop, node::Network& network, GroupOptions 
 void GroupClient::begin(Instant deadline, Then<void> then) {
   if (history_ == History::begun) return then({});
   if (history_ == History::unwanted) history_ = History::wanted;
-  reads_.ask_here(encode(kv::RevisionQuery(kv::ReadOverview{})), deadline,
+  reads_.ask_here({encode(kv::RevisionQuery(kv::ReadOverview{})), {}}, deadline,
                   [this, deadline, then = std::move(then)](StoreAnswer answer) mutable {
                     const bool is_of_store = answer || answer.error().code == Status::Code::invalid_argument ||
                                              answer.error().code == Status::Code::unimplemented;
@@ -107,8 +107,8 @@ void GroupClient::probe(MoveOnlyFunction<void(bool)> then) {
   if (!status_.has_member()) return then(status_.is_current());
   // If the store denies this query, this node learns that authentication is on.
   Bytes query = encode(query_of_alarms());
-  if (reads_.may_have_authentication()) query = kv::signed_by(callers_.identify(nullptr), query);
-  reads_.ask_member(std::move(query), net::Consistency::bounded, loop_.now() + options_.patience(),
+  if (reads_.may_have_authentication()) query = kv::signed_by(Sender::this_node().user, query);
+  reads_.ask_member({std::move(query), {}}, net::Consistency::bounded, loop_.now() + options_.patience(),
                     [this, then = std::move(then)](const std::optional<StoreAnswer>& answer) mutable {
                       if (answer && !*answer && answer->error().denial)
                         status_.suspect();  // the alarms are still unread
@@ -141,40 +141,21 @@ void GroupClient::write(const Answers* caller, const kv::RevisionCommand& comman
 }
 
 void GroupClient::write_encoded(const Answers* caller, Bytes command, Then<kv::RevisionOutcome> then) {
-  if (!callers_.needs_check(caller)) {
-    return send(caller, callers_.identify(caller), std::move(command), options_.deadline_of(caller, loop_.now()),
-                nullptr, std::move(then));
-  }
-  net::Propose wanted{.group = options_.name, .data = command};
-  const auto has_left = std::make_shared<bool>(false);
-  caller->set_cancel([has_left] { *has_left = true; });
-  callers_.check(
-      caller, std::move(wanted),
-      [this, caller, has_left, data = std::move(command), then = std::move(then)](Result<Audited> may) mutable {
-        if (!may) return then(std::unexpected(status_of(may.error())));
-        if (!*has_left) {
-          return send(caller, callers_.identify(caller), std::move(data), options_.deadline_of(caller, loop_.now()),
-                      std::move(*may), std::move(then));
-        }
-        if (*may) (*may)(caller_has_left());
-        then(std::unexpected(status_of(caller_has_left())));
-      });
+  send(caller, callers_.identify(caller), std::move(command), options_.deadline_of(caller, loop_.now()), std::move(then));
 }
 
-void GroupClient::write_allowed(const Answers* caller, const kv::RevisionCommand& command, Audited audited,
-                                Then<kv::RevisionOutcome> then) {
-  send(caller, callers_.identify(caller), encode(command), options_.deadline_of(caller, loop_.now()),
-       std::move(audited), std::move(then));
+void GroupClient::write_as(Sender sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then) {
+  send(nullptr, std::move(sender), encode(command), loop_.now() + options_.request_time(), std::move(then));
 }
 
 void GroupClient::write_patiently(const Answers* caller, const kv::RevisionCommand& command,
                                   Then<kv::RevisionOutcome> then) {
-  send(nullptr, callers_.identify(caller), encode(command), loop_.now() + patient_time, nullptr, std::move(then));
+  send(nullptr, callers_.identify(caller), encode(command), loop_.now() + patient_time, std::move(then));
 }
 
-void GroupClient::write_at_least_once(const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then) {
+void GroupClient::write_at_least_once(const Sender& sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then) {
   const Instant deadline = loop_.now() + options_.request_time();
-  const auto attempt = [this, deadline](Bytes&& message, Then<kv::RevisionOutcome>&& done) {
+  const auto attempt = [this, deadline, requesters = sender.requesters](Bytes&& message, Then<kv::RevisionOutcome>&& done) {
     auto take = [this, done = std::move(done)](const client::Repeated& told) mutable {
       const auto* data = std::get_if<net::Data>(&told.reply.body);
       auto result = decode({.error = told.reply.error, .data = data == nullptr ? Bytes() : data->data});
@@ -184,32 +165,37 @@ void GroupClient::write_at_least_once(const kv::RevisionCommand& command, Then<k
     client_.repeat({.body = net::Propose{options_.name, std::move(message)},
                     .deadline = deadline,
                     .refresh = nullptr,
-                    .done = std::move(take)});
+                    .done = std::move(take),
+ .requesters = requesters});
   };
-  callers_.send_as<kv::RevisionOutcome>(callers_.identify(nullptr), encode(command), attempt, std::move(then));
+  callers_.send_as<kv::RevisionOutcome>(sender.user, encode(command), attempt, std::move(then));
 }
 
-void GroupClient::send(const Answers* caller, const kv::Caller& who, Bytes&& command, Instant deadline, Audited audited,
+void GroupClient::send(const Answers* caller, Sender&& who, Bytes&& command, Instant deadline,
                        Then<kv::RevisionOutcome>&& then) {
+  Result<Audited> audited = nullptr;
+  if (callers_.may_refuse_early(who)) audited = callers_.refuse_early(who, net::Propose{options_.name, command});
+  if (!audited) return callers_.refuse_later(audited.error(), std::move(then));
   const bool has_left = caller != nullptr && caller->has_call_ended();
-  const auto write = std::make_shared<WriteInProgress>(deadline, std::move(audited), has_left, caller == nullptr);
+  const auto write =
+      std::make_shared<WriteInProgress>(deadline, std::move(who), std::move(*audited), has_left, caller == nullptr);
   if (caller != nullptr) {
     caller->set_cancel([this, write, life = lifetime_.watch()] {
       write->has_left = true;
       if (!life.is_over()) writes_.cancel(write->number);
     });
   }
-  if (history_ == History::begun && !has_left) return send_now(write, who, std::move(command), std::move(then));
-  begin(deadline, [this, write, who, command = std::move(command), then = std::move(then)](auto begun) mutable {
+  if (history_ == History::begun && !has_left) return send_now(write, std::move(command), std::move(then));
+  begin(deadline, [this, write, command = std::move(command), then = std::move(then)](auto begun) mutable {
     if (write->has_left) begun = std::unexpected(status_of(caller_has_left()));
-    if (begun) return send_now(write, who, std::move(command), std::move(then));
+    if (begun) return send_now(write, std::move(command), std::move(then));
     ++failed_writes_;
     if (write->audited) write->audited({Code::all_failed, begun.error().text});
     then(std::unexpected(std::move(begun.error())));
   });
 }
 
-void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, const kv::Caller& who, Bytes&& command,
+void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, Bytes&& command,
                            Then<kv::RevisionOutcome>&& then) {
   const auto attempt = [this, write](Bytes&& message, Then<kv::RevisionOutcome>&& done) {
     if (write->has_left) return done(std::unexpected(status_of(caller_has_left())));
@@ -223,9 +209,9 @@ void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, const 
       if (write->audited) write->audited(error_in(outcome));
       take_outcome(outcome, write->deadline, done);
     };
-    write->number = writes_.write(std::move(message), write->deadline, std::move(take), {.is_vital = write->is_own});
+    write->number = writes_.write(std::move(message), write->deadline, std::move(take), {.is_vital = write->is_own, .is_single = write->sender.is_limited, .requesters = write->sender.requesters});
   };
-  callers_.send_as<kv::RevisionOutcome>(who, std::move(command), attempt, std::move(then));
+  callers_.send_as<kv::RevisionOutcome>(write->sender.user, std::move(command), attempt, std::move(then));
 }
 
 std::expected<kv::RevisionOutcome, Status> GroupClient::decode(const client::Outcome& outcome) {
@@ -250,7 +236,7 @@ void GroupClient::take_outcome(const client::Outcome& outcome, Instant deadline,
   const bool needs_alarm = options_.raises_alarm && refusal != nullptr && refusal->why == kv::Refusal::Why::no_space;
   if (!needs_alarm) return then(std::move(*result));
   const kv::SetAlarm alarm{.member = status_.member_id(), .is_raised = true};
-  send(nullptr, callers_.identify(nullptr), encode(kv::RevisionCommand(alarm)), deadline, nullptr,
+  send(nullptr, Sender::this_node(), encode(kv::RevisionCommand(alarm)), deadline,
        [this, alarm, result = std::move(*result), then = std::move(then)](const auto& raised) mutable {
          if (raised) reads_.note_alarm(alarm.member);
          then(std::move(result));
@@ -259,18 +245,24 @@ void GroupClient::take_outcome(const client::Outcome& outcome, Instant deadline,
 
 // --- reads ---
 
-void GroupClient::read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
-  check_and_ask(caller, query, &MemberReads::ask_newest, std::move(then));
+void GroupClient::read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
+                       MemberReads::Ask ask) {
+  const Sender sender = callers_.identify(caller);
+  Bytes data = encode(query);
+  if (callers_.may_refuse_early(sender)) {
+    const auto may = callers_.refuse_early(sender, net::Query{.group = options_.name, .data = data});
+    if (!may) return callers_.refuse_later(may.error(), std::move(then));
+  }
+  begin_and_ask(sender, std::move(data), options_.deadline_of(caller, loop_.now()), ask, std::move(then));
 }
 
-void GroupClient::read_allowed(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
-                               MemberReads::Ask ask) {
-  begin_and_ask(callers_.identify(caller), encode(query), options_.deadline_of(caller, loop_.now()), ask,
-                std::move(then));
+void GroupClient::read_as(const Sender& sender, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
+                          MemberReads::Ask ask) {
+  begin_and_ask(sender, encode(query), loop_.now() + options_.request_time(), ask, std::move(then));
 }
 
 void GroupClient::read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
-  check_and_ask(caller, query, &MemberReads::ask_local, std::move(then));
+  read(caller, query, std::move(then), &MemberReads::ask_local);
 }
 
 // A watch from now on must not get a write that was answered here, even if this member lacks it and is cut off.
@@ -289,7 +281,7 @@ void GroupClient::read_start_of_watch(Then<kv::RevisionAnswer> then) {
 
 void GroupClient::ask_hold(const kv::Hold& hold, Then<kv::RevisionAnswer> then) {
   const Instant deadline = loop_.now() + (status_.is_current() ? options_.request_time() : options_.patience());
-  callers_.ask_as(callers_.identify(nullptr), encode(kv::RevisionQuery(hold)), deadline, &MemberReads::ask_stale,
+  callers_.ask_as(Sender::this_node(), encode(kv::RevisionQuery(hold)), deadline, &MemberReads::ask_stale,
                   std::move(then));
 }
 
@@ -303,14 +295,14 @@ void GroupClient::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> t
                     if (!life.is_over()) then(std::move(answer));
                   });
   };
-  callers_.ask_as(callers_.identify(nullptr), encode_for_any_build(std::move(query)),
+  callers_.ask_as(Sender::this_node(), encode_for_any_build(std::move(query)),
                   loop_.now() + options_.request_time(), &MemberReads::ask_local, std::move(pace));
 }
 
 // Reads a known revision without waiting: a restarted member knows no entry with a change, and would wait in vain.
 void GroupClient::await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
   if (query.from <= reads_.answered()) return read_changes(std::move(query), std::move(then));
-  callers_.ask_as(callers_.identify(nullptr), encode_for_any_build(std::move(query)), loop_.now() + time_for_change,
+  callers_.ask_as(Sender::this_node(), encode_for_any_build(std::move(query)), loop_.now() + time_for_change,
                   &MemberReads::ask_after_change, std::move(then));
 }
 
@@ -326,24 +318,8 @@ Bytes GroupClient::encode_for_any_build(kv::ReadChanges query) const {
   return encode(kv::RevisionQuery(std::move(query)));
 }
 
-void GroupClient::check_and_ask(const Answers* caller, const kv::RevisionQuery& query, MemberReads::Ask ask,
-                                Then<kv::RevisionAnswer> then) {
-  Bytes data = encode(query);
-  const Instant deadline = options_.deadline_of(caller, loop_.now());
-  if (!callers_.needs_check(caller)) {
-    return begin_and_ask(callers_.identify(caller), std::move(data), deadline, ask, std::move(then));
-  }
-  net::Query wanted{.group = options_.name, .data = data};
-  callers_.check(caller, std::move(wanted),
-                 [this, who = callers_.identify(caller), deadline, data = std::move(data), ask,
-                  then = std::move(then)](const Result<Audited>& may) mutable {
-                   if (!may) return then(std::unexpected(status_of(may.error())));
-                   begin_and_ask(who, std::move(data), deadline, ask, std::move(then));
-                 });
-}
-
 // A local read does not begin the history, because that needs a leader.
-void GroupClient::begin_and_ask(const kv::Caller& who, Bytes&& query, Instant deadline, MemberReads::Ask ask,
+void GroupClient::begin_and_ask(const Sender& who, Bytes&& query, Instant deadline, MemberReads::Ask ask,
                                 Then<kv::RevisionAnswer> then) {
   if (history_ == History::begun || ask == &MemberReads::ask_here || ask == &MemberReads::ask_local) {
     return callers_.ask_as(who, std::move(query), deadline, ask, std::move(then));

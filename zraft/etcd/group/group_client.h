@@ -27,20 +27,20 @@ class GroupClient {
   // not as a Status. The write is not retried after the call has ended.
   void write(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
   void write_encoded(const Answers* caller, Bytes command, Then<kv::RevisionOutcome> then);
-  // Like write(), for a command that Callers::check() has already allowed. `audited` may be null.
-  void write_allowed(const Answers* caller, const kv::RevisionCommand& command, Audited audited,
-                     Then<kv::RevisionOutcome> then);
+  // Like write(), without a call. It is not refused in an overload.
+  void write_as(Sender sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
   // Like write(), but retries after the call has ended and through a loss of quorum. `caller` only names the writer.
   void write_patiently(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
-  // For a command of this node that may be applied twice, and whose outcome has no keys. It needs no session, and so
-  // does not wait behind this node's other writes.
-  void write_at_least_once(const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
+  // For a command that may be applied twice, and whose outcome has no keys. It needs no session, and so does not wait
+  // behind this node's other writes.
+  void write_at_least_once(const Sender& sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
 
   // Linearizable read: sees every write that was acknowledged before.
-  void read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
-  // Like read(), or in another way, but skips Callers::check().
-  void read_allowed(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
-                    MemberReads::Ask ask = &MemberReads::ask_newest);
+  void read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
+            MemberReads::Ask ask = &MemberReads::ask_newest);
+  // Like read(), without a call. Nothing is refused early.
+  void read_as(const Sender& sender, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
+               MemberReads::Ask ask = &MemberReads::ask_newest);
   // Local read, which needs no leader: see MemberReads::ask_local().
   void read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
   // Begins the history, and reads a kv::Overview here.
@@ -86,6 +86,7 @@ class GroupClient {
   };
   struct WriteInProgress {
     Instant deadline;
+    Sender sender;
     Audited audited;
     bool has_left = false;     // the caller has gone
     bool is_own = false;       // of this node, like the renewals of leases, and so not refused in an overload
@@ -97,16 +98,13 @@ class GroupClient {
   void begin_history(Instant deadline, Then<void> then);
   void probe(MoveOnlyFunction<void(bool is_current)> then);
 
-  void send(const Answers* caller, const kv::Caller& who, Bytes&& command, Instant deadline, Audited audited,
-            Then<kv::RevisionOutcome>&& then);
-  void send_now(const std::shared_ptr<WriteInProgress>& write, const kv::Caller& who, Bytes&& command,
-                Then<kv::RevisionOutcome>&& then);
+  // `caller`: null if the write does not end with its call.
+  void send(const Answers* caller, Sender&& who, Bytes&& command, Instant deadline, Then<kv::RevisionOutcome>&& then);
+  void send_now(const std::shared_ptr<WriteInProgress>& write, Bytes&& command, Then<kv::RevisionOutcome>&& then);
   [[nodiscard]] std::expected<kv::RevisionOutcome, Status> decode(const client::Outcome& outcome);
   void take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome>& then);
 
-  void check_and_ask(const Answers* caller, const kv::RevisionQuery& query, MemberReads::Ask ask,
-                     Then<kv::RevisionAnswer> then);
-  void begin_and_ask(const kv::Caller& who, Bytes&& query, Instant deadline, MemberReads::Ask ask,
+  void begin_and_ask(const Sender& who, Bytes&& query, Instant deadline, MemberReads::Ask ask,
                      Then<kv::RevisionAnswer> then);
   [[nodiscard]] Bytes encode_for_any_build(kv::ReadChanges query) const;
 

@@ -13,7 +13,7 @@
 #include "zraft/etcd/group/answers.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/net/wire.h"
-#include "zraft/roles/rights_table.h"
+#include "zraft/roles/guard.h"
 
 namespace zraft::etcd {
 
@@ -21,8 +21,16 @@ template <class Value>
 using Then = MoveOnlyFunction<void(std::expected<Value, Status>)>;
 using StoreAnswer = std::expected<kv::RevisionAnswer, Status>;
 
-// Records the outcome of a request in the audit log. Null: the request is not audited.
-using Audited = MoveOnlyFunction<void(const Error& outcome)>;
+using roles::Audited;
+
+// Who wants a read or a write: for the store, and for the guard of the node.
+struct Sender {
+  kv::Caller user;
+  net::Requesters requesters;
+  bool is_limited = false;  // its roles cover only some keys, so that it cannot share a request with others
+
+  [[nodiscard]] static Sender this_node() { return {.user = {.kind = kv::Caller::Kind::node}, .requesters = {}}; }
+};
 
 struct GroupOptions {
   std::string own_address = {};  // this node's "host:port"
@@ -33,16 +41,7 @@ struct GroupOptions {
   bool raises_alarm = false;  // raise NOSPACE when the store refuses a write because of its quota
   // If true, only this node's member is asked for the leader, because other nodes may have started another group.
   bool needs_own_member = false;
-  // Checks the roles of a client, and calls `then` on the loop of the group's client. Null: there are no roles.
-  std::function<void(const node::Principal& client, std::string from, net::RequestBody request,
-                     MoveOnlyFunction<void(Result<Audited>)> then)>
-      authorise = {};
-  // The same for a row of the table, and the whole group. With an empty `from`, a refusal is not logged.
-  std::function<void(const node::Principal& client, std::string from, const roles::Right& right,
-                     MoveOnlyFunction<void(Result<>)> then)>
-      permit = {};
-  // Returns true while reads and writes may skip `authorise`. Null: they never may.
-  std::function<bool()> allows_all_keys = {};
+  std::shared_ptr<roles::Guard> guard = {};  // of the node. Null: there are no roles
   std::function<kv::Caller(const Answers&)> identify = {};  // null: every client is nobody
 
   // For a step that needs no election, and no disk.

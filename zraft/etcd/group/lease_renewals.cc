@@ -19,6 +19,14 @@ kv::RenewLeases LeaseRenewals::request_for(const Renewals& all) {
   return request;
 }
 
+Sender LeaseRenewals::sender_of(const Renewals& all) const {
+  Sender sender{.user = user_(), .requesters = {}};
+  for (const QueuedRenewal& one : all) std::ranges::copy(one.requesters, std::back_inserter(sender.requesters));
+  std::ranges::sort(sender.requesters);
+  sender.requesters.erase(std::ranges::unique(sender.requesters).begin(), sender.requesters.end());
+  return sender;
+}
+
 template <class Message>
 LeaseRenewals::Renewals LeaseRenewals::tell(Renewals all, const std::expected<Message, Status>& result) {
   const auto* renewed = result ? std::get_if<kv::Renewed>(&*result) : nullptr;
@@ -35,8 +43,8 @@ LeaseRenewals::Renewals LeaseRenewals::tell(Renewals all, const std::expected<Me
   return late;
 }
 
-void LeaseRenewals::renew(std::int64_t lease, Then<Renewed> then) {
-  waiting_.push_back({.lease = lease, .then = std::move(then)});
+void LeaseRenewals::renew(std::int64_t lease, const net::Requesters& requesters, Then<Renewed> then) {
+  waiting_.push_back({.lease = lease, .requesters = requesters, .then = std::move(then)});
   if (is_renewing_) return;
   is_renewing_ = true;
   group_.loop().post([this, life = lifetime_.watch()] {
@@ -52,6 +60,7 @@ void LeaseRenewals::renew_waiting() {
                std::make_move_iterator(waiting_.begin() + static_cast<std::ptrdiff_t>(count)));
   waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(count));
   kv::RenewLeases request = request_for(all);
+  const Sender sender = sender_of(all);
   auto then = [this, life = lifetime_.watch(), all = std::move(all)](auto result) mutable {
     if (life.is_over()) return;
     // Fails the waiting renewals too. They would otherwise fail only after a second timeout.
@@ -59,14 +68,15 @@ void LeaseRenewals::renew_waiting() {
     write_late(tell(std::move(all), result));
     renew_waiting();
   };
-  if (!group_.status().store_has(versions::v12)) return group_.write(nullptr, std::move(request), std::move(then));
-  group_.read_allowed(nullptr, std::move(request), std::move(then), &MemberReads::ask_leader_keyless);
+  if (!group_.status().store_has(versions::v12)) return group_.write_as(sender, std::move(request), std::move(then));
+  group_.read_as(sender, std::move(request), std::move(then), &MemberReads::ask_leader_keyless);
 }
 
 void LeaseRenewals::write_late(Renewals late) {
   if (late.empty()) return;
   kv::RenewLeases request = request_for(late);
-  group_.write_at_least_once(std::move(request),
+  const Sender sender = sender_of(late);
+  group_.write_at_least_once(sender, std::move(request),
                              [life = lifetime_.watch(), late = std::move(late)](const auto& outcome) mutable {
                                if (!life.is_over()) tell(std::move(late), outcome);
                              });

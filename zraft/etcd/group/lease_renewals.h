@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <optional>
 #include <vector>
 
@@ -17,13 +18,14 @@ namespace zraft::etcd {
 
 class LeaseRenewals {
  public:
-  explicit LeaseRenewals(GroupClient& group) : group_(group) {}
+  // `user` names the user of each request. If the group refuses a request, all its renewals fail.
+  LeaseRenewals(GroupClient& group, std::function<kv::Caller()> user) : group_(group), user_(std::move(user)) {}
 
   struct Renewed {
     kv::Revision revision = 0;  // the store's current revision
     std::int64_t seconds = 0;   // the time to live; 0: there is no such lease
   };
-  void renew(std::int64_t lease, Then<Renewed> then);
+  void renew(std::int64_t lease, const net::Requesters& requesters, Then<Renewed> then);
   // Asks the leader for the time since the last renewal. Empty: there is no such lease. 0 from a leader of a build
   // before version 10, which cannot tell.
   using Passed = std::optional<Duration>;
@@ -34,12 +36,14 @@ class LeaseRenewals {
  private:
   struct QueuedRenewal {
     std::int64_t lease = 0;
+    net::Requesters requesters;
     Then<Renewed> then;
   };
 
   using Renewals = std::vector<QueuedRenewal>;
 
   [[nodiscard]] static kv::RenewLeases request_for(const Renewals& all);
+  [[nodiscard]] Sender sender_of(const Renewals& all) const;
   // Ends the renewals, and returns those that need the command instead.
   template <class Message>
   static Renewals tell(Renewals all, const std::expected<Message, Status>& result);
@@ -47,6 +51,7 @@ class LeaseRenewals {
   void write_late(Renewals late);
 
   GroupClient& group_;
+  const std::function<kv::Caller()> user_;
   Renewals waiting_;
   bool is_renewing_ = false;
   node::Lifetime lifetime_;

@@ -40,51 +40,42 @@ Instant MemberReads::end_of_try(Instant deadline) const {
   return now + std::min(time, (deadline - now) / 2);
 }
 
-void MemberReads::ask_newest(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+void MemberReads::ask_newest(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   if (!status_.has_member() || status_.leads()) return ask_leader(std::move(query), deadline, std::move(then));
-  ask_member(Bytes(query), net::Consistency::follower, end_of_try(deadline),
+  ask_member(Question(query), net::Consistency::follower, end_of_try(deadline),
              [this, deadline, query, then = std::move(then)](std::optional<StoreAnswer> answer) mutable {
                answer ? then(std::move(*answer)) : ask_leader(std::move(query), deadline, std::move(then));
              });
 }
 
-void MemberReads::ask_leader(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
-  client_.query(std::move(query), net::Consistency::linearizable, deadline,
+void MemberReads::ask_leader(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  client_.query(std::move(query.query), net::Consistency::linearizable, deadline,
                 [this, then = std::move(then)](const client::Outcome& outcome) mutable {
                   if (outcome.error.code != Code::ok) status_.suspect();
                   then(take_answer(outcome.error, outcome.data));
-                });
+                }, std::move(query.requesters));
 }
 
 // A bounded read with the longest bound contacts the leader only once after the member starts. An unknown token is
 // retried at the leader, because the member may lag.
-void MemberReads::ask_member_or(Ask other, Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then,
-                                bool may_lag) {
+void MemberReads::ask_member_or(Ask other, Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   auto take = [this, other, deadline, query, then = std::move(then)](std::optional<StoreAnswer> answer) mutable {
     const bool is_final = answer && (*answer || answer->error().denial != kv::Denial::invalid_token);
     is_final ? then(std::move(*answer)) : (this->*other)(std::move(query), deadline, std::move(then));
   };
-  ask_member(std::move(query), net::Consistency::bounded, end_of_try(deadline), std::move(take), may_lag);
+  ask_member(std::move(query), net::Consistency::bounded, end_of_try(deadline), std::move(take));
 }
 
-void MemberReads::ask_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+void MemberReads::ask_here(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   ask_member_or(&MemberReads::ask_leader, std::move(query), deadline, std::move(then));
 }
 
-void MemberReads::ask_local(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+void MemberReads::ask_local(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   ask_member_or(&MemberReads::forward_local, std::move(query), deadline, std::move(then));
 }
 
-void MemberReads::ask_even_if_lagging(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
-  ask_member_or(&MemberReads::ask_leader, std::move(query), deadline, std::move(then), /*may_lag=*/true);
-}
-
-void MemberReads::ask_here_keyless(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
-  ask_member_or(&MemberReads::ask_leader_keyless, std::move(query), deadline, std::move(then));
-}
-
 // This node's member usually has the leader's revision when the answer arrives. Otherwise it gets a moment for it.
-void MemberReads::ask_leader_keyless(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+void MemberReads::ask_leader_keyless(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   if (!status_.has_member() || status_.leads()) return ask_leader(std::move(query), deadline, std::move(then));
   auto take = [this, then = std::move(then)](const client::Outcome& outcome) mutable {
     if (outcome.error.code != Code::ok) status_.suspect();
@@ -97,24 +88,24 @@ void MemberReads::ask_leader_keyless(Bytes&& query, Instant deadline, Then<kv::R
       std::visit([this](auto& any) { any.revision = told(); }, *answer);
       then(std::move(answer));
     };
-    ask_member(Bytes(overview), net::Consistency::bounded, until,
+    ask_member({overview, {}}, net::Consistency::bounded, until,
                [this, until, overview, wanted, tell = std::move(tell)](const auto& here) mutable {
                  if (!here || wanted <= told()) return tell(here);
-                 ask_member(Bytes(overview), net::Consistency::follower, until, std::move(tell));
+                 ask_member({overview, {}}, net::Consistency::follower, until, std::move(tell));
                });
   };
-  client_.query(std::move(query), net::Consistency::linearizable, deadline, std::move(take));
+  client_.query(std::move(query.query), net::Consistency::linearizable, deadline, std::move(take), std::move(query.requesters));
 }
 
-void MemberReads::forward_local(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+void MemberReads::forward_local(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   const std::uint64_t number = ++last_forwarded_;
   Forwarded& read = forwarded_.try_emplace(number, query, std::move(then)).first->second;
-  read.request = client_.query(std::move(query), net::Consistency::linearizable, deadline,
+  read.request = client_.query(std::move(query.query), net::Consistency::linearizable, deadline,
                                [this, number](const client::Outcome& outcome) {
                                  auto ended = forwarded_.extract(number);
                                  if (outcome.error.code != Code::ok) status_.suspect();
                                  if (ended) ended.mapped().then(take_answer(outcome.error, outcome.data));
-                               });
+                               }, std::move(query.requesters));
   if (status_.is_cut_off()) take_back(number, read);
 }
 
@@ -132,40 +123,41 @@ void MemberReads::take_back(std::uint64_t number, Forwarded& read) {
              /*may_lag=*/true);
 }
 
-void MemberReads::ask_stale(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
-  net::Query request{.group = options_.name, .consistency = net::Consistency::stale, .data = std::move(query)};
+void MemberReads::ask_stale(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  net::Query request{.group = options_.name, .consistency = net::Consistency::stale, .data = std::move(query.query)};
   client_.ask(
       options_.own_address, std::move(request), deadline,
-      [this, then = std::move(then)](const net::Reply& reply) mutable { then(decode(reply.error, data_of(reply))); });
+      [this, then = std::move(then)](const net::Reply& reply) mutable { then(decode(reply.error, data_of(reply))); }, std::move(query.requesters));
 }
 
 // A member waits for an entry of the log, and a watch for a revision. The two are different numbers, so only an earlier
 // answer tells which entry to wait after. A member that applies nothing looks like a quiet store, hence the doubt.
-void MemberReads::ask_after_change(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
-  const net::QueryChanges request{.group = options_.name, .after = shown_.answered_index, .data = std::move(query)};
+void MemberReads::ask_after_change(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  const net::QueryChanges request{.group = options_.name, .after = shown_.answered_index, .data = std::move(query.query)};
   const bool cannot_follow = status_.has_member() && !status_.follows();
   const bool asks_leader = cannot_follow && !status_.member().leader.empty();
   status_.suspect();
   (client_.*(asks_leader ? &client::AsyncClient::ask_for_leader : &client::AsyncClient::ask))(
       options_.own_address, request, deadline,
-      [this, request, deadline, then = std::move(then)](const net::Reply& reply) mutable {
+      [this, request, deadline, requesters = query.requesters, then = std::move(then)](const net::Reply& reply) mutable {
         const std::string leader = client_.leader();
         const bool is_elsewhere = is_of_this_node(reply.error.code) && !leader.empty() &&
                                   leader != options_.own_address && loop_.now() < deadline;
         if (!is_elsewhere) return then(take_answer(reply));
         client_.ask(leader, request, deadline,
-                    [this, then = std::move(then)](const net::Reply& other) mutable { then(take_answer(other)); });
-      });
+                    [this, then = std::move(then)](const net::Reply& other) mutable { then(take_answer(other)); }, std::move(requesters));
+      }, query.requesters);
 }
 
-void MemberReads::ask_member(Bytes&& query, net::Consistency consistency, Instant deadline,
+void MemberReads::ask_member(Question&& query, net::Consistency consistency, Instant deadline,
                              MoveOnlyFunction<void(std::optional<StoreAnswer>)> then, bool may_lag) {
   net::Query request{.group = options_.name,
                      .consistency = consistency,
-                     .data = std::move(query),
+                     .data = std::move(query.query),
                      .staleness_max_ms = consistency == net::Consistency::bounded ? UINT32_MAX : 0};
   client_.ask(options_.own_address, std::move(request), deadline,
               [this, may_lag, least = shown_.told, then = std::move(then)](const net::Reply& reply) mutable {
+                if (reply.error.code == Code::denied) return then(take_answer(reply));
                 // An error of the state machine has Data too, and counts as an answer: every member would agree.
                 std::optional<StoreAnswer> answer;
                 if (std::holds_alternative<net::Data>(reply.body)) answer = take_answer(reply);
@@ -175,7 +167,7 @@ void MemberReads::ask_member(Bytes&& query, net::Consistency consistency, Instan
                 answer && !lags ? status_.note_current() : status_.suspect();
                 if (lags && !may_lag) answer.reset();
                 then(std::move(answer));
-              });
+              }, std::move(query.requesters));
 }
 
 // --- answers ---

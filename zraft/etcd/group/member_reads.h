@@ -31,6 +31,11 @@ template <class Message>
   return std::visit([](const auto& any) { return any.revision; }, message);
 }
 
+struct Question {
+  Bytes query;
+  net::Requesters requesters;
+};
+
 class MemberReads {
  public:
   // Requires: the references outlive this object, and no callback of `client` runs after it.
@@ -38,24 +43,21 @@ class MemberReads {
 
   // --- the ways of a query ---
 
-  using Ask = void (MemberReads::*)(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  void ask_newest(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);  // linearizable
-  void ask_leader(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  using Ask = void (MemberReads::*)(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_newest(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);  // linearizable
+  void ask_leader(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Sees what this node has applied, and told(). If this node has no member, or its member lags, the leader answers.
-  void ask_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_here(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Like ask_here(), but a member that is cut off answers even if it lags.
-  void ask_local(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  // Like ask_here(), but a member that lags answers too.
-  void ask_even_if_lagging(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  // Like ask_leader() and ask_here(), for an answer without keys: rule 4 above.
-  void ask_leader_keyless(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  void ask_here_keyless(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_local(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  // Like ask_leader(), for an answer without keys: rule 4 above.
+  void ask_leader_keyless(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Asks this node's member, whatever its state, and nobody else. The revision of the answer does not count as told.
-  void ask_stale(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_stale(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Waits until halfway to the deadline for a change after answered(). If this node's member lags, waits at the leader.
-  void ask_after_change(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_after_change(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // `then` gets nothing if this node's member times out, or answers with a revision that is too old and not `may_lag`.
-  void ask_member(Bytes&& query, net::Consistency consistency, Instant deadline,
+  void ask_member(Question&& query, net::Consistency consistency, Instant deadline,
                   MoveOnlyFunction<void(std::optional<StoreAnswer>)> then, bool may_lag = false);
 
   // --- what the answers have shown ---
@@ -86,14 +88,14 @@ class MemberReads {
 
   // A local read that the leader is asked for.
   struct Forwarded {
-    Bytes query;
+    Question query;
     Then<kv::RevisionAnswer> then;
     client::RequestNumber request = {};
     bool asks_member = false;
   };
 
-  void ask_member_or(Ask other, Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then, bool may_lag = false);
-  void forward_local(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_member_or(Ask other, Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void forward_local(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   void take_back(std::uint64_t number, Forwarded& read);
   [[nodiscard]] StoreAnswer decode(const Error& error, BytesView data);
   [[nodiscard]] StoreAnswer take_answer(const Error& error, BytesView data);

@@ -70,7 +70,8 @@ Result<> RoleKeeper::open() {
 void RoleKeeper::on_loaded() {
   if (!is_starting_) return;
   is_looking_ = true;
-  around_.services.serve({.body = net::GetStatus{}}, [this, life = lifetime_.watch()](const net::Reply& reply) {
+  publish();
+  around_.services.serve({.body = net::GetStatus{}}, roles::Caller::this_node(), [this, life = lifetime_.watch()](const net::Reply& reply) {
     if (life.is_over()) return;
     meet(net::address_in(reply.leader));
     for (const net::PeerStatus& row : std::get<net::Status>(reply.body).peers) {
@@ -301,7 +302,7 @@ void RoleKeeper::join(const std::vector<net::PeerStatus>& copies) {
   } else if (const auto* joining = std::get_if<Join>(&step)) {
     publish();
     own_id_ = {};
-    around_.services.serve({.body = joining->start}, [](const net::Reply& /*reply*/) {});
+    around_.services.serve({.body = joining->start}, roles::Caller::this_node(), [](const net::Reply& /*reply*/) {});
   }
 }
 
@@ -345,6 +346,7 @@ void RoleKeeper::publish() {
     if (is_starting_ || !keepers_.empty()) now.state = State::unknown;
     if (!told_.hosts.empty()) now.hosts = told_.hosts;
     now.has_no_leader = told_.has_no_leader;
+    now.is_starting = is_starting();
   }
   if (now.state == State::off) now = {};
   if (rival_) now = *rival_;

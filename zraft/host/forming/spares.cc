@@ -210,7 +210,7 @@ void Spares::change(const net::PeerStatus& leader, const net::ChangeMembers& wan
     end_change(leader.group_id);
     tell(leader, reply.error.code == Code::ok ? news : "a spare cannot take over yet: " + reply.error.text);
   };
-  around_.services.serve({.body = wanted}, then);
+  around_.services.serve({.body = wanted}, roles::Caller::this_node(), then);
 }
 
 void Spares::tell(const net::PeerStatus& leader, const std::string& text) {

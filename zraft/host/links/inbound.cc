@@ -34,7 +34,7 @@ bool is_of_node(const net::Hello& hello) {
 }  // namespace
 
 Inbound::Inbound(Links& links, std::uint64_t id, std::unique_ptr<node::Link> link)
-    : ServedLink(links, 0, nullptr, {.link = id, .address = link->remote(), .caller = nullptr}) {
+    : ServedLink(links, 0, nullptr, {.link = id, .address = link->remote(), .caller = {std::make_shared<node::Principal>(), {}}}) {
   link_ = std::move(link);
   link_->set_handler(this);
   link_->set_frame_bytes_max(hello_bytes_max);
@@ -74,7 +74,7 @@ void Inbound::close() {
   link_.reset();
   // The client that requested a restore cannot learn the result any more, so the restore is undone.
   if (restoring_)
-    services_.serve({.body = *std::exchange(restoring_, {}), .outsider = remote_.caller}, [](const net::Reply&) {});
+    services_.serve({.body = *std::exchange(restoring_, {})}, {remote_.caller.sender(), {}}, [](const net::Reply&) {});
   links_.drop(remote_.link);
 }
 
@@ -164,8 +164,8 @@ Result<> Inbound::greet(const SharedBytes& body) {
   // The front ends of nodes limit the requests of their clients themselves.
   remote_.is_in_budget =
       (host_.options.request_memory != nullptr || host_.options.memory != nullptr) && !is_of_node(*theirs);
-  remote_.rights = present_rights();
   remote_.caller = caller_of(*theirs);
+  rights_ = present_rights();
   if (remote_.sender.address.empty()) return {};
   access_.keeper().on_stranger();
   shards_.at_each([sender = remote_.sender](Shard& shard) {
@@ -174,7 +174,7 @@ Result<> Inbound::greet(const SharedBytes& body) {
   return {};
 }
 
-void Inbound::serve(net::Request&& request, bool may_wait) {
+void Inbound::serve(net::Request&& request) {
   const std::uint64_t id = request.id;
   if (has_too_many_requests()) {
     const std::string limit = "requests_per_link_max is " + std::to_string(host_.options.requests_per_link_max);
@@ -182,12 +182,15 @@ void Inbound::serve(net::Request&& request, bool may_wait) {
     return send_answer({.id = id, .error = {Code::busy, why}});
   }
   if (const auto* cancel = std::get_if<net::CancelWatch>(&request.body)) return cancel_watch(cancel->watch, id);
-  if (may_wait && access_.needs_look(remote_.rights, request.body)) return serve_after_look(std::move(request));
-  request.outsider = remote_.caller;
-  Result<> allowed = access_.admit(remote_.rights, link_->principal(), remote_.address, request);
   const bool is_logged = is_audited(request.body);
-  if (allowed && is_logged && std::holds_alternative<net::SessionWrites>(request.body)) {
-    allowed = std::unexpected(roles::only_single_writes());
+  Result<> allowed;
+  // The audit log has a refusal only once, and each write alone.
+  if (is_logged) {
+    const auto early = host_.guard->admit(remote_.caller, request.body, host_.loop().now(), shards_.keys_of(request.body));
+    if (!early && early.error().code == Code::denied) allowed = fail(early);
+    if (allowed && std::holds_alternative<net::SessionWrites>(request.body)) {
+      allowed = std::unexpected(roles::only_single_writes());
+    }
   }
   auto memory = allowed ? begin_request(request) : fail(allowed);
   if (!memory) return send_answer({.id = id, .error = memory.error()});
@@ -197,49 +200,48 @@ void Inbound::serve(net::Request&& request, bool may_wait) {
   Answer done = answer_of(request, std::move(*memory));
   if (is_logged) {
     done = [answer = std::move(done),
-            audited = access_.audited(*link_->principal(), remote_.address, request.body)](net::Reply reply) mutable {
+            audited = host_.guard->audited(*remote_.caller.requesters().front(), request.body, shards_.keys_of(request.body))](net::Reply reply) mutable {
       audited(reply.error);
       answer(std::move(reply));
     };
   }
-  if (auto* peer = std::get_if<net::RestorePeer>(&request.body)) return restore(*peer, std::move(done));
-  services_.serve(std::move(request), std::move(done));
-}
-
-void Inbound::serve_after_look(net::Request request) {
-  auto memory = begin_request(request);
-  if (!memory) return send_answer({.id = request.id, .error = memory.error()});
-  access_.keeper().after_look(
-      [this, life = lifetime_.watch(), request = std::move(request), memory = std::move(*memory)]() mutable {
-        if (life.is_over() || link_ == nullptr) return;
-        memory.reset();
-        --remote_.load->requests;
-        serve(std::move(request), /*may_wait=*/false);
-      });
+  if (!std::holds_alternative<net::RestorePeer>(request.body)) {
+    return services_.serve(std::move(request), remote_.caller, std::move(done));
+  }
+  access_.admit(std::move(request), remote_.caller,
+                while_alive(lifetime_, [this, done = std::move(done)](const Result<net::Request>& admitted) mutable {
+                  if (!admitted) return done(reply_of(admitted.error()));
+                  if (is_open()) restore(std::get<net::RestorePeer>(admitted->body), std::move(done));
+                }));
 }
 
 // Without names in certificates, whoever reaches the port can send Raft messages, and so has all keys anyway. A front
 // end has the certificate of its node, which says nothing about its clients.
-std::shared_ptr<const node::Principal> Inbound::caller_of(const net::Hello& theirs) const {
+roles::Caller Inbound::caller_of(const net::Hello& theirs) const {
   const bool speaks_as_node = remote_.is_host || theirs.origin == net::Origin::node;
-  if (link_->principal() == nullptr) return speaks_as_node ? nullptr : std::make_shared<node::Principal>();
-  node::Principal client = *link_->principal();
-  if (remote_.is_front_end) client.common_name.clear();
-  client.may_be_host = client.may_be_host && speaks_as_node;
-  return std::make_shared<node::Principal>(std::move(client));
+  if (link_->principal() == nullptr) return {speaks_as_node ? nullptr : std::make_shared<node::Principal>(), {}};
+  node::Principal sender = *link_->principal();
+  if (remote_.is_front_end) sender.common_name.clear();
+  sender.may_be_host = sender.may_be_host && speaks_as_node;
+  using Way = net::Requester::Way;
+  const Way way = remote_.is_host || remote_.is_front_end ? Way::link_of_node : Way::link;
+  return {std::make_shared<node::Principal>(std::move(sender)),
+          {std::make_shared<net::Requester>(*link_->principal(), remote_.address, way)}};
 }
 
 roles::Rights Inbound::present_rights() const {
-  return roles::rights_of(access_.keeper().roles(), link_->principal(), remote_.is_host || remote_.is_front_end);
+  const net::Requesters& client = remote_.caller.requesters();
+  return client.empty() ? roles::Rights() : roles::rights_of(access_.keeper().roles(), *client.front());
 }
 
 void Inbound::update_rights() {
   if (!has_greeted_ || link_ == nullptr) return;
   roles::Rights now = present_rights();
-  if (now == remote_.rights) return;
-  const bool were_known = std::exchange(remote_.rights, std::move(now)).kind != roles::Rights::Kind::unknown;
-  const auto pass_on = [rights = remote_.rights](MovedLink& link) { link.set_rights(rights); };
-  if (shard_ != 0) MovedLink::at_shard(links_, shard_, remote_.link, pass_on);
+  if (now == rights_) return;
+  const bool were_known = std::exchange(rights_, std::move(now)).kind != roles::Rights::Kind::unknown;
+  if (restoring_ && rights_.kind == roles::Rights::Kind::by_rules && !roles::is_admin(rights_)) {
+    return refuse(roles_have_changed);
+  }
   if (!were_known) return;
   if (snapshots_ != nullptr) return refuse(roles_have_changed);
   with_watches([](LinkWatches* watches) {
@@ -282,7 +284,7 @@ void Inbound::restore(const net::RestorePeer& body, Answer answer) {
     if (!life.is_over() && is_open()) return fetch(std::move(wanted), std::move(done));
     done(fail(Code::stopped, "the connection that supplies the snapshot was closed"));
   };
-  shards_.restore(body, remote_.caller, fetch_here,
+  shards_.restore(body, remote_.caller.sender(), fetch_here,
                   [this, life = lifetime_.watch(), answer = std::move(answer)](net::Reply reply) mutable {
                     if (!life.is_over()) restoring_.reset();
                     answer(std::move(reply));
@@ -304,12 +306,9 @@ Result<> Inbound::serve_bulk(const SharedBytes& body) {
   if (fetch_ != nullptr) return fetch_->on_message(body);
   if (snapshots_ == nullptr) {
     const auto lookup = [this](const net::FetchSnapshot& asked, snapshots::SnapshotSender::Found found) {
-      const Result<> allowed = access_.admit_to_snapshot(remote_.rights, link_->principal(), remote_.address,
-                                                         remote_.caller.get(), remote_.is_host);
-      if (!allowed) return found(fail(allowed));
       const std::size_t number = shards_.shard_of(asked.group);
       shards_.at(number, [asked, caller = remote_.caller, found = shards_.to_host(number, std::move(found))](
-                             Shard& shard) mutable { shard.open_snapshot(asked, caller.get(), std::move(found)); });
+                             Shard& shard) mutable { shard.open_snapshot(asked, caller, std::move(found)); });
     };
     snapshots_ = std::make_unique<snapshots::SnapshotSender>(host_.loop(), *link_, links_.bulk_rate(), lookup);
   }

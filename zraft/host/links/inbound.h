@@ -32,7 +32,8 @@ class Inbound final : public ServedLink {
   // Null: the connection is closed, has moved, or is about to.
   [[nodiscard]] LinkWatches* watches_here() { return is_open() && shard_ == 0 && !after_move_ ? &watches_ : nullptr; }
   // The roles have changed. Closes the connection of a client that lost or gained rights if it has watches or is
-  // receiving a snapshot, because these were allowed by its previous roles. The client requests them again.
+  // receiving a snapshot, because these were allowed by its previous roles. The client requests them again. A restore
+  // is undone if its client may no longer restore.
   void update_rights();
   // The progress of the snapshot that is being sent over this connection.
   [[nodiscard]] std::optional<snapshots::SnapshotSender::Progress> sending() const;
@@ -41,13 +42,12 @@ class Inbound final : public ServedLink {
   [[nodiscard]] Result<> take(node::FrameKind kind, const SharedBytes& body);
   [[nodiscard]] Result<> route(Result<net::PeerFrame> frame);
   [[nodiscard]] Result<> greet(const SharedBytes& body);
-  void serve(net::Request&& request, bool may_wait = true);
-  void serve_after_look(net::Request request);
+  void serve(net::Request&& request);
   [[nodiscard]] Result<> serve_bulk(const SharedBytes& body);
-  [[nodiscard]] std::shared_ptr<const node::Principal> caller_of(const net::Hello& theirs) const;
+  [[nodiscard]] roles::Caller caller_of(const net::Hello& theirs) const;
   [[nodiscard]] roles::Rights present_rights() const;
   void place(std::size_t shard);
-  void restore(const net::RestorePeer& body, Answer answer);
+  void restore(const net::RestorePeer& body, Answer answer);  // Requires: it is allowed
   // Receives a snapshot over this connection, for a member that is being restored.
   void fetch(snapshots::SnapshotFetcher::Wanted wanted, snapshots::SnapshotFetcher::Done done);
   void watch(net::Request request, std::shared_ptr<const void> memory);
@@ -58,6 +58,7 @@ class Inbound final : public ServedLink {
   HostServices& services_ = links_.around().services;
   node::TimerId hello_timer_;  // running until the hello arrives
   bool has_greeted_ = false;
+  roles::Rights rights_;  // by which its watches and transfers were allowed
   std::unique_ptr<snapshots::SnapshotSender> snapshots_;  // null: no snapshot was requested
   std::optional<net::UndoPeer> restoring_;  // how to undo the restore if the connection closes before the answer
   std::unique_ptr<snapshots::InboundFetch> fetch_;  // null: not started

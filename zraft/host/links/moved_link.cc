@@ -120,19 +120,15 @@ bool MovedLink::serve(net::Request& request) {
   if (!may_serve(request.body)) return false;
   auto memory = begin_request(request);
   if (!memory) return false;
-  roles::sign(remote_.rights, link_->principal(), request.body);
   Answer done = answer_of(request, std::move(*memory));
-  shard_.serve(std::move(request), std::move(done));
+  shard_.serve(std::move(request), remote_.caller, std::move(done));
   return true;
 }
 
-// False for requests that must go to the host's loop, such as audited requests and those for the group of the roles.
+// False for requests that must go to the host's loop, such as audited requests.
 bool MovedLink::may_serve(const net::RequestBody& request) {
-  if (!is_for_member(request) || has_too_many_requests()) return false;
-  const std::string& group = roles::group_of(request);
-  if (group == roles::roles_group || is_audited(request)) return false;
-  const Group* const member = shard_.members().running(group);
-  return member != nullptr && roles::check_access(remote_.rights, link_->principal(), request, member->keys());
+  return is_for_member(request) && !has_too_many_requests() && !is_audited(request) &&
+         shard_.members().running(roles::group_of(request)) != nullptr;
 }
 
 // The socket is read while the host is busy, so the frames that wait for the host need a limit.

@@ -31,7 +31,6 @@ class MovedLink final : private ServedLink {
   MovedLink(Links& links, std::size_t shard, std::unique_ptr<node::Link> link, Remote remote);
   ~MovedLink() override;
 
-  void set_rights(roles::Rights rights) { remote_.rights = std::move(rights); }
   [[nodiscard]] LinkWatches& watches() { return watches_; }
 
  private:

@@ -21,14 +21,13 @@ ServedLink::ServedLink(Links& links, std::size_t shard, std::unique_ptr<node::Li
 bool ServedLink::has_too_many_requests() const { return remote_.load->requests >= host_.options.requests_per_link_max; }
 
 bool ServedLink::is_audited(const net::RequestBody& request) const {
-  return !remote_.is_front_end && links_.access().is_audited(link_->principal(), request);
+  return !remote_.is_front_end && !remote_.caller.requesters().empty() && host_.guard->is_audited(request);
 }
 
 // A query learns that its connection has closed.
 Result<std::shared_ptr<const void>> ServedLink::begin_request(net::Request& request) {
   auto memory = remote_.is_in_budget ? take_memory(host_.options, request.body, remote_.load->requests) : nullptr;
   if (!memory) return memory;
-  request.outsider = remote_.caller;
   if (auto* query = std::get_if<net::Query>(&request.body))
     query->is_abandoned = {remote_.load, &remote_.load->is_closed};
   ++remote_.load->requests;

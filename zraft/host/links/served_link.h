@@ -26,8 +26,7 @@ class ServedLink : protected node::LinkHandler {
     bool is_front_end = false;                      // it runs in a node, and logs the requests of its clients itself
     bool is_in_budget = false;                      // its requests take Options::request_memory
     std::uint16_t version = net::wire_version;      // that both sides use
-    roles::Rights rights = {};                      // of a client
-    std::shared_ptr<const node::Principal> caller;  // see net::Request::outsider
+    roles::Caller caller;  // valid after its hello
     Shard::Sender sender = {};                      // of a host
     std::shared_ptr<LinkLoad> load = std::make_shared<LinkLoad>();
   };

@@ -47,13 +47,13 @@ bool LocalPort::post(std::size_t shard, Call call) {
 void LocalPort::submit(net::Request request, Answer answer) {
   const std::size_t shard = shard_for(request.body);
   post(shard, [shard, request = std::move(request), answer = std::move(answer)](Host& host) mutable {
-    serve(host, shard, std::move(request), std::move(answer));
+    serve(host, shard, std::move(request), roles::Caller::this_node(), std::move(answer));
   });
 }
 
-void LocalPort::serve(Host& host, std::size_t shard, net::Request&& request, Answer answer) {
-  if (shard == 0) return host.serve(std::move(request), std::move(answer));
-  host.shard(shard).serve(std::move(request), std::move(answer));
+void LocalPort::serve(Host& host, std::size_t shard, net::Request&& request, const roles::Caller& caller, Answer answer) {
+  if (shard == 0) return host.serve(std::move(request), caller, std::move(answer));
+  host.shard(shard).serve(std::move(request), caller, std::move(answer));
 }
 
 }  // namespace zraft::host

@@ -16,6 +16,7 @@
 #include "zraft/net/wire.h"
 #include "zraft/node/loop.h"
 #include "zraft/node/network.h"
+#include "zraft/roles/guard.h"
 
 namespace zraft::host {
 
@@ -35,7 +36,7 @@ class LocalPort : public std::enable_shared_from_this<LocalPort> {
     std::string address;  // on which it listens
     Duration election_timeout;
     std::size_t query_queue_bytes_max = 0;  // see Options
-    bool serves_only_peers = false;         // see Options
+    std::shared_ptr<roles::Guard> guard;
     bool names_nodes = false;               // see ShardSeams
     // Of the requests of one LocalRoute that wait for one shard. Their callers may have given up long ago.
     std::size_t posted_bytes_max = std::size_t{64} << 20;
@@ -58,8 +59,8 @@ class LocalPort : public std::enable_shared_from_this<LocalPort> {
   bool post(std::size_t shard, Call call);
   // Serves a request of the node itself. `answer` runs on the loop of any shard.
   void submit(net::Request request, Answer answer);
-  // The same at once. Requires: this is the loop of shard_for().
-  static void serve(Host& host, std::size_t shard, net::Request&& request, Answer answer);
+  // Serves a request at once. Requires: this is the loop of shard_for().
+  static void serve(Host& host, std::size_t shard, net::Request&& request, const roles::Caller& caller, Answer answer);
   [[nodiscard]] Host* host() const { return host_; }  // Null: it has ended. Requires: this is a loop of the host
 
  private:

@@ -20,7 +20,7 @@ net::Reply too_many_waiting() {
 }
 
 // A front end has the certificate of its node, if certificates name nodes.
-std::shared_ptr<const node::Principal> outsider_for(const LocalPort::Facts& node, std::optional<net::Origin> origin) {
+std::shared_ptr<const node::Principal> sender_for(const LocalPort::Facts& node, std::optional<net::Origin> origin) {
   if (!origin || (origin == net::Origin::node && !node.names_nodes)) return nullptr;
   if (!node.names_nodes) return std::make_shared<node::Principal>();
   return std::make_shared<node::Principal>(std::vector{node.hello.name}, origin == net::Origin::node);
@@ -66,7 +66,7 @@ LocalRoute::LocalRoute(std::shared_ptr<LocalPort> port, node::Loop& loop, std::o
     : port_(std::move(port)),
       loop_(loop),
       front_end_(front_end),
-      outsider_(outsider_for(port_->facts(), front_end)),
+      sender_(sender_for(port_->facts(), front_end)),
       mailbox_(new Mailbox{front_end.has_value(), port_->facts().query_queue_bytes_max, hello().version, &loop,
                            std::vector<std::atomic<std::size_t>>(port_->facts().shards.size())}),
       at_host_(port_->facts().posted_bytes_max) {}
@@ -117,32 +117,34 @@ void LocalRoute::call(std::size_t shard, MoveOnlyFunction<void(Host&, Answer)> c
   run_at(shard, memory_of(net::GetStatus{}), std::move(call), way_back(shard, std::move(answer), /*is_query=*/false));
 }
 
-// A front end checks its own clients, and has the rights of its node. So the host has no reason to refuse its reads and
-// writes, and they pass it by. The host may post other requests to any shard, so these count until their answer.
-void LocalRoute::serve(net::Request&& request, Answer answer) {
+// The host may post other requests than reads and writes to any shard, so these count until their answer.
+void LocalRoute::serve(net::Request&& request, net::Requesters requesters, Answer answer) {
   const LocalPort::Facts& node = port_->facts();
   const bool is_query = std::holds_alternative<net::Query>(request.body);
-  const bool may_be_refused =
-      front_end_ && (!is_for_member(request.body) || roles::group_of(request.body) == roles::roles_group ||
-                     (node.serves_only_peers && front_end_ != net::Origin::node));
   const std::size_t bytes = memory_of(request.body);
-  request.outsider = outsider_;
-  if (may_be_refused) {
-    auto check = [request = std::move(request), share = at_host_.take(bytes)](Host& host, Answer back) mutable {
-      if (share == nullptr) return back(too_many_waiting());
-      host.access().serve_front_end(std::move(request), [share = std::move(share), back = std::move(back)](
-                                                            net::Reply reply) mutable { back(std::move(reply)); });
-    };
-    return run_at(0, bytes, std::move(check), way_back(0, std::move(answer), is_query));
+  const std::size_t shard = port_->shard_for(request.body);
+  Answer back = way_back(shard, std::move(answer), is_query);
+  if (front_end_ && !is_for_member(request.body)) {
+    auto share = at_host_.take(bytes);
+    if (share == nullptr) return run_at(shard, bytes, [](Host&, Answer told) { told(too_many_waiting()); }, std::move(back));
+    back = [share = std::move(share), back = std::move(back)](net::Reply reply) mutable { back(std::move(reply)); };
   }
   if (auto* open = std::get_if<net::OpenSession>(&request.body); open && front_end_ && node.names_nodes) {
     if (open->client.empty()) open->client = node.hello.name;  // as roles::sign() would
   }
-  const std::size_t shard = port_->shard_for(request.body);
-  auto serve = [shard, request = std::move(request)](Host& host, Answer back) mutable {
-    LocalPort::serve(host, shard, std::move(request), std::move(back));
+  roles::Caller caller = front_end_ ? roles::Caller(sender_, std::move(requesters)) : roles::Caller::this_node();
+  auto serve = [shard, request = std::move(request), caller = std::move(caller)](Host& host, Answer told) mutable {
+    LocalPort::serve(host, shard, std::move(request), caller, std::move(told));
   };
-  run_at(shard, bytes, std::move(serve), way_back(shard, std::move(answer), is_query));
+  run_at(shard, bytes, std::move(serve), std::move(back));
+}
+
+// Only a member can give its store the limit for leases.
+Result<> LocalRoute::admit(const net::Requesters& requesters, net::RequestBody& request) {
+  const auto verdict = port_->facts().guard->admit({nullptr, requesters}, request, loop_.now());
+  if (!verdict) return fail(verdict);
+  if (verdict->lease_keys.empty()) return {};
+  return fail(Code::loading, "a client with roles for only some keys can use leases only at a node with a running member");
 }
 
 }  // namespace zraft::host

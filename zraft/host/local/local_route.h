@@ -29,7 +29,8 @@ class LocalRoute final : public client::LocalNode {
   LocalRoute(const LocalRoute&) = delete;
   LocalRoute& operator=(const LocalRoute&) = delete;
 
-  void serve(net::Request&& request, Answer answer) override;
+  void serve(net::Request&& request, net::Requesters requesters, Answer answer) override;
+  [[nodiscard]] Result<> admit(const net::Requesters& requesters, net::RequestBody& request) override;
   [[nodiscard]] bool has_address(const std::string& address) const override;
   [[nodiscard]] const net::Hello& hello() const override { return port_->facts().hello; }
 
@@ -50,9 +51,9 @@ class LocalRoute final : public client::LocalNode {
   const std::shared_ptr<LocalPort> port_;
   node::Loop& loop_;
   const std::optional<net::Origin> front_end_;
-  const std::shared_ptr<const node::Principal> outsider_;  // see net::Request
+  const std::shared_ptr<const node::Principal> sender_;  // see roles::Caller
   const std::shared_ptr<Mailbox> mailbox_;
-  const node::Allowance at_host_;  // for the requests that the host checks first
+  const node::Allowance at_host_;  // for the requests of a front end that no member serves
   std::function<bool(const std::string& address)> is_own_;
 };
 

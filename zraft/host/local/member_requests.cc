@@ -125,7 +125,7 @@ void MemberRequests::status(Done<net::PeerStatus> done) {
     if (reply.error.code != Code::ok) return done(std::unexpected(std::move(reply.error)));
     done(std::move(monitoring::best_first(std::move(std::get<net::Status>(reply.body).peers)).front()));
   };
-  route_->serve({.body = net::GetStatus{client_->group()}}, std::move(on_reply));
+  route_->serve({.body = net::GetStatus{client_->group()}}, {}, std::move(on_reply));
 }
 
 void MemberRequests::metrics(Done<std::string> done) {
@@ -194,7 +194,7 @@ void MemberRequests::destroy_member(bool is_forced, Instant deadline, Done<void>
                                 .self = member->self,
                                 .is_remembered = false,
                                 .is_checked = !is_forced};
-    route_->serve({.timeout_ms = static_cast<std::uint32_t>(timeout_ms), .body = body},
+    route_->serve({.timeout_ms = static_cast<std::uint32_t>(timeout_ms), .body = body}, {},
                   [this, told, timer](net::Reply reply) {
                     loop_.cancel(timer);
                     (*told)(without_body(std::move(reply)));

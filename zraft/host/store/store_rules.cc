@@ -60,6 +60,11 @@ class StoreRules final : public MachineRules {
     if (member_.node.core().is_leader()) status.too_small = keeper_.too_small();
   }
 
+  Result<Check> limit_leases(const std::vector<kv::KeyPrefix>& prefixes, raft::Version version,
+                             net::RequestBody& request) override {
+    if (!usage_.has_revisions) return MachineRules::limit_leases(prefixes, version, request);
+    return users_.limit_leases(prefixes, version, request);
+  }
   Result<Check> admit(const node::Principal* outsider, net::RequestBody& request) override {
     return users_.admit(outsider, request);
   }

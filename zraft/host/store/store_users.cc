@@ -7,8 +7,10 @@
 #include <utility>
 #include <variant>
 
+#include "zraft/base/versions.h"
 #include "zraft/host/links/link_rules.h"
 #include "zraft/host/logged_rights.h"
+#include "zraft/kv/needs.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/roles/access.h"
 
@@ -22,14 +24,28 @@ kv::Caller caller_of(const node::Principal& client) {
   return {.kind = kv::Caller::Kind::user, .name = client.common_name};
 }
 
-// Returns the command or query in the request, or null if there is none. The caller handles a SessionWrite.
-Bytes* message_in(net::RequestBody& request) {
-  if (auto* propose = std::get_if<net::Propose>(&request)) return &propose->data;
-  if (auto* query = std::get_if<net::Query>(&request)) return &query->data;
-  if (auto* query = std::get_if<net::QueryChanges>(&request)) return &query->data;
-  auto* watch = std::get_if<net::Watch>(&request);
-  return watch == nullptr || watch->after ? nullptr : &watch->query;
-}
+// The command or query in a request.
+class Message {
+ public:
+  explicit Message(net::RequestBody& request) : write_(std::get_if<net::SessionWrite>(&request)) {
+    if (auto* propose = std::get_if<net::Propose>(&request)) plain_ = &propose->data;
+    if (auto* query = std::get_if<net::Query>(&request)) plain_ = &query->data;
+    if (auto* query = std::get_if<net::QueryChanges>(&request)) plain_ = &query->data;
+    if (auto* watch = std::get_if<net::Watch>(&request); watch != nullptr && !watch->after) plain_ = &watch->query;
+  }
+
+  [[nodiscard]] bool exists() const { return write_ != nullptr || plain_ != nullptr; }
+  // These two require that it exists.
+  [[nodiscard]] BytesView bytes() const { return write_ != nullptr ? write_->data.bytes : BytesView(*plain_); }
+  void replace(Bytes other) const {
+    if (write_ == nullptr) return plain_->swap(other);
+    write_->data = piece_of(std::move(other));
+  }
+
+ private:
+  net::SessionWrite* const write_;
+  Bytes* plain_ = nullptr;
+};
 
 std::optional<kv::Needs> needs_without_message(const net::RequestBody& request) {
   if (is_open_to_all(request)) return std::nullopt;
@@ -56,39 +72,33 @@ Result<std::optional<kv::Needs>> sign_for_store(const kv::StoreUsage& store, con
     const bool is_plain = store.account_changes == 0 && std::ranges::none_of(writes->commands, kv::is_signed);
     if (!is_plain) return std::unexpected(roles::only_single_writes());
   }
-  auto* const write = std::get_if<net::SessionWrite>(&request);
-  Bytes* const plain = message_in(request);
-  const auto message = [&] { return write != nullptr ? write->data.bytes : BytesView(*plain); };
-  const auto replace = [&](Bytes other) {
-    if (write != nullptr) {
-      write->data = piece_of(std::move(other));
-    } else {
-      *plain = std::move(other);
-    }
-  };
-  const bool has_message = write != nullptr || plain != nullptr;
-  if (has_message && kv::is_signed(message())) {
-    replace(Bytes(kv::split_signed(message()).message));
-    if (kv::is_signed(message())) return fail(Code::denied, "only a node may send a request in the name of a user");
-  }
+  const Message message(request);
+  const kv::Signed sent = message.exists() ? kv::split_signed(message.bytes()) : kv::Signed();
+  if (kv::is_signed(sent.message)) return fail(Code::denied, "only a node may send a request in the name of a user");
   // Whoever may read could otherwise keep any lock.
-  if (has_message && !client.may_be_host && !roles::is_write(request) && kv::is_renewing_query(message())) {
+  if (!client.may_be_host && !roles::is_write(request) && kv::is_renewing_query(sent.message)) {
     return fail(Code::denied, "only a node may renew leases by a query: send the command instead");
   }
-  if (store.account_changes == 0) return std::nullopt;
-  const kv::Caller caller = caller_of(client);
-  if (caller.kind == kv::Caller::Kind::nobody && roles::is_write(request)) {
+  const bool has_users = store.account_changes != 0;
+  kv::Caller caller = has_users ? caller_of(client) : kv::Caller();
+  if (has_users && caller.kind == kv::Caller::Kind::nobody && roles::is_write(request)) {
     return std::unexpected(kv::error_of(kv::Denial::no_user));
   }
-  roles::limit_to_own_sessions(client, request);
-  if (!has_message) return needs_without_message(request);
-  replace(kv::signed_by(caller, message()));
+  if (has_users) roles::limit_to_own_sessions(client, request);
+  if (!message.exists()) return has_users ? needs_without_message(request) : std::nullopt;
+  caller.lease_keys = sent.caller.lease_keys;  // they only take rights away
+  if (has_users || !caller.lease_keys.empty()) {
+    message.replace(kv::signed_by(caller, sent.message));
+  } else if (kv::is_signed(message.bytes())) {
+    message.replace(Bytes(sent.message));
+  }
   return std::nullopt;
 }
 
-// It uses the state of this member, so no leader is needed.
-MachineRules::Check check_of(node::Node& member, const node::Principal& client, const kv::Needs& needs) {
-  return [&member, query = kv::signed_by(caller_of(client), encode(kv::RevisionQuery(needs)))](
+// A stale read needs no leader.
+MachineRules::Check check_of(node::Node& member, const kv::Caller& caller, const kv::Needs& needs,
+                             node::ReadMode mode = node::ReadMode::stale) {
+  return [&member, mode, query = kv::signed_by(caller, encode(kv::RevisionQuery(needs)))](
              Instant deadline, MachineRules::Checked then) mutable {
     auto judge = [then = std::move(then)](const node::Reply& reply) mutable {
       if (reply.error.code != Code::ok) return then(std::unexpected(reply.error));
@@ -97,7 +107,7 @@ MachineRules::Check check_of(node::Node& member, const node::Principal& client, 
       const auto* denied = std::get_if<kv::Denied>(&*answer);
       then(denied == nullptr ? Result<>() : std::unexpected(kv::error_of(denied->why)));
     };
-    member.query(std::move(query), node::ReadMode::stale, deadline, std::move(judge));
+    member.query(std::move(query), mode, deadline, std::move(judge));
   };
 }
 
@@ -188,6 +198,25 @@ Result<> StoreUsers::check_restrictions() const {
   return {};
 }
 
+// Other members of a group before version 14 may not know the limit. There, this member is asked first.
+Result<MachineRules::Check> StoreUsers::limit_leases(const std::vector<kv::KeyPrefix>& prefixes, raft::Version version,
+                                                     net::RequestBody& request) {
+  const Message message(request);
+  kv::Signed parts = kv::split_signed(message.bytes());
+  if (version >= versions::v14) {
+    parts.caller.lease_keys = prefixes;
+    message.replace(kv::signed_by(parts.caller, parts.message));
+    return nullptr;
+  }
+  const auto needs_in = [](const auto& decoded) { return decoded ? Result<kv::Needs>(kv::needs_of(*decoded)) : fail(decoded); };
+  const Result<kv::Needs> needs = roles::is_write(request)
+                                      ? needs_in(kv::decode_revision_command_without_values(parts.message))
+                                      : needs_in(kv::decode_revision_query(parts.message));
+  if (!needs) return fail(needs);
+  return check_of(member_, {.kind = kv::Caller::Kind::node, .lease_keys = prefixes}, {.leases = needs->leases},
+                  node::ReadMode::follower);
+}
+
 // The store checks the reads that a node sends for its clients too. While authentication is on, root always exists.
 Result<MachineRules::Check> StoreUsers::admit(const node::Principal* outsider, net::RequestBody& request) {
   const bool is_trusted = outsider == nullptr || trusts(*outsider);
@@ -204,14 +233,14 @@ Result<MachineRules::Check> StoreUsers::admit(const node::Principal* outsider, n
   if (is_trusted) return nullptr;
   const auto needs = sign_for_store(usage_, *outsider, request);
   if (!needs) return fail(needs);
-  return *needs ? check_of(member_, *outsider, **needs) : nullptr;
+  return *needs ? check_of(member_, caller_of(*outsider), **needs) : nullptr;
 }
 
 Result<MachineRules::Check> StoreUsers::admit_root(const node::Principal& outsider) {
   if (trusts(outsider)) return nullptr;
   const bool can_judge = are_known() && check_restrictions();
   if (!can_judge && outsider.common_name != kv::root_name) return std::unexpected(unknown_users());
-  return usage_.account_changes == 0 ? nullptr : check_of(member_, outsider, {.rank = Rank::root});
+  return usage_.account_changes == 0 ? nullptr : check_of(member_, caller_of(outsider), {.rank = Rank::root});
 }
 
 }  // namespace zraft::host

@@ -26,6 +26,8 @@ class StoreUsers {
   StoreUsers(node::Node& member, const kv::StoreUsage& usage, std::string host_name);
 
   // See MachineRules.
+  [[nodiscard]] Result<MachineRules::Check> limit_leases(const std::vector<kv::KeyPrefix>& prefixes,
+                                                         raft::Version version, net::RequestBody& request);
   [[nodiscard]] Result<MachineRules::Check> admit(const node::Principal* outsider, net::RequestBody& request);
   [[nodiscard]] Result<MachineRules::Check> admit_root(const node::Principal& outsider);
   // False until the store has applied the changes of the users that were in the log at the start.

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The steps of a request before it takes effect on a shard:
+//   1. The guard decides by the roles (roles/guard.h).
+//   2. If the roles cover only some keys, the store gets them, to decide about leases.
+//   3. A member that does not lead forwards the request of a client inside this node.
+//   4. Otherwise the rules of the state machine decide by etcd's users.
+// After each wait, the guard confirms its verdict.
+#include <algorithm>
+#include <utility>
+
+#include "zraft/host/links/link_rules.h"
+#include "zraft/host/shard.h"
+
+namespace zraft::host {
+namespace {
+
+constexpr std::uint32_t call_timeout_ms_max = 3'600'000;  // an hour
+
+// Only a host may say that a write is admitted. A request that it forwards for a client does not get its rights.
+std::shared_ptr<const node::Principal> take_marks_of_forwarder(net::Request& request, const roles::Caller& caller) {
+  const auto& sender = caller.sender();
+  if (auto* write = std::get_if<net::SessionWrite>(&request.body); write != nullptr && sender != nullptr) {
+    write->is_admitted = write->is_admitted && sender->may_be_host;
+  }
+  if (!std::exchange(request.is_of_outsider, false)) return sender;
+  node::Principal client = sender == nullptr ? node::Principal() : *sender;
+  client.may_be_host = false;
+  return std::make_shared<node::Principal>(std::move(client));
+}
+
+bool is_query(const net::RequestBody& request) {
+  return std::holds_alternative<net::Query>(request) || std::holds_alternative<net::QueryChanges>(request);
+}
+
+}  // namespace
+
+void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer answer, std::uint64_t link) {
+  const std::string& name = roles::group_of(request.body);
+  Group* const group = caller.requesters().empty() ? nullptr : members_.running(name);
+  Result<KeyFinder> keys = group == nullptr ? KeyFinder() : group->keys();
+  const bool concerns_keys = is_for_member(request.body) || std::holds_alternative<net::Watch>(request.body);
+  if (group == nullptr && !caller.requesters().empty() && concerns_keys) keys = std::unexpected(not_here(name));
+  const Instant now = loop_.now();
+  auto verdict = context_.host.guard->admit(caller, request.body, now, keys);
+  if (!verdict) return answer(reply_of(verdict.error()));
+  // A read takes effect when it is answered.
+  if (!caller.requesters().empty() && is_query(request.body)) {
+    answer = [guard = context_.host.guard, allowed = *verdict, clients = caller.requesters(),
+              answer = std::move(answer)](net::Reply reply) mutable {
+      const Result<> holds = guard->confirm(allowed, clients);
+      answer(holds ? std::move(reply) : reply_of(holds));
+    };
+  }
+  const std::uint32_t timeout_ms = std::min(request.timeout_ms, call_timeout_ms_max);
+  const Instant deadline = now + (timeout_ms == 0 ? options_.request_timeout : Duration::milliseconds(timeout_ms));
+  Admitted call{std::move(request), std::move(*verdict), deadline, std::move(answer), link};
+  if (call.verdict.lease_keys.empty()) return dispatch(std::move(call), caller);
+  auto check = group->rules().limit_leases(call.verdict.lease_keys, group->shared_machine()->version(), call.request.body);
+  pass_check(std::move(check), &Shard::dispatch, std::move(call), caller);
+}
+
+void Shard::dispatch(Admitted&& call, const roles::Caller& caller) {
+  net::Request& request = call.request;
+  const std::shared_ptr<const node::Principal> sender = take_marks_of_forwarder(request, caller);
+  const bool is_outsider = sender != nullptr && !sender->may_be_host;
+  if (may_forward(request, sender.get())) {
+    Group* const own = members_.running(roles::group_of(request.body));
+    if (own != nullptr && !own->node().core().is_leader() && !own->node().stopped()) {
+      request.is_of_outsider = is_outsider;
+      return forward(*own, std::move(request), call.deadline, std::move(call.answer));
+    }
+  }
+  if (auto* asked = std::get_if<net::GetStatus>(&request.body); asked != nullptr && is_outsider) asked->doomed = {};
+  Group* const group = sender == nullptr && !is_local_read(request.body) ? nullptr : member_for(request.body);
+  if (group == nullptr) return execute(std::move(call), caller);
+  auto check = group->rules().admit(sender.get(), request.body);
+  pass_check(std::move(check), &Shard::execute, std::move(call), caller);
+}
+
+// The member answers within its turn, which it must outlive. Other requests go on at once, so that no change of the
+// rights comes between the check and a watch.
+void Shard::pass_check(Result<MachineRules::Check> check, Step next, Admitted&& call, const roles::Caller& caller) {
+  if (!check) return call.answer(reply_of(check.error()));
+  if (*check == nullptr) return (this->*next)(std::move(call), caller);
+  const Instant deadline = call.deadline;
+  const bool ends_member = std::holds_alternative<net::DestroyPeer>(call.request.body) ||
+                           std::holds_alternative<net::UndoPeer>(call.request.body);
+  auto go_on = [this, life = watch(), next, call = std::move(call), caller](Result<> may) mutable {
+    if (life.is_over()) return;
+    if (may) may = context_.host.guard->confirm(call.verdict, caller.requesters());
+    may ? (this->*next)(std::move(call), caller) : call.answer(reply_of(may));
+  };
+  if (!ends_member) return (*check)(deadline, std::move(go_on));
+  (*check)(deadline, [&loop = loop_, go_on = std::move(go_on)](Result<> may) mutable {
+    loop.post([go_on = std::move(go_on), may = std::move(may)]() mutable { go_on(may); });
+  });
+}
+
+// The ids in a request count, whichever name it has.
+Group* Shard::member_for(const net::RequestBody& request) {
+  const auto by_id = [this](const auto& body) -> Group* {
+    if constexpr (requires { body.group_id; }) {
+      const auto next = std::ranges::lower_bound(peers(), body.group_id, {}, [](auto& one) { return one.first.first; });
+      if (next != peers().end() && next->first.first == body.group_id) return next->second;
+    }
+    return nullptr;
+  };
+  Group* const group = std::visit(by_id, static_cast<const net::AnyRequest&>(request));
+  return group != nullptr ? group : members_.running(roles::group_of(request));
+}
+
+// --- snapshots ---
+
+void Shard::await_admin(Group* group, const node::Principal* sender, MoveOnlyFunction<void(Result<>)> then) {
+  auto check = group == nullptr || sender == nullptr ? nullptr : group->rules().admit_admin(*sender);
+  if (!check || *check == nullptr) return then(check ? Result<>() : fail(check));
+  (*check)(loop_.now() + options_.request_timeout, while_alive(context_.lifetime, std::move(then)));
+}
+
+void Shard::restore(const net::RestorePeer& body, const node::Principal* caller, Creations::Fetch fetch,
+                    Answer answer) {
+  await_admin(member_for(body), caller,
+              [this, body, fetch = std::move(fetch), answer = std::move(answer)](const Result<>& may) mutable {
+                may ? creations_.restore(body, std::move(fetch), std::move(answer)) : answer(reply_of(may.error()));
+              });
+}
+
+// The node of a member gets all data through the log anyway, so it needs no role.
+void Shard::open_snapshot(const net::FetchSnapshot& asked, const roles::Caller& caller,
+                          snapshots::SnapshotSender::Found found) {
+  Group* const group = members_.running({asked.group, asked.from});
+  const node::Principal* const sender = caller.sender().get();
+  const auto is_its = [sender](const raft::Member& member) { return is_node_of(member, *sender); };
+  if (group == nullptr || sender == nullptr || std::ranges::none_of(group->node().core().membership().members, is_its)) {
+    if (const Result<> may = context_.host.guard->admit_to_snapshot(caller, loop_.now()); !may) return found(fail(may));
+  }
+  await_admin(group, sender, [this, asked, caller, found = std::move(found)](const Result<>& may) mutable {
+    may ? open_allowed(asked, caller.sender().get(), std::move(found)) : found(fail(may));
+  });
+}
+
+}  // namespace zraft::host

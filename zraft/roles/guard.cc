@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See guard.h.
+#include "zraft/roles/guard.h"
+
+#include <algorithm>
+#include <variant>
+
+namespace zraft::roles {
+namespace {
+
+constexpr std::uint64_t refusals_per_second = 10;  // in the log, so that a client cannot fill it
+constexpr Duration start_pause = Duration::milliseconds(10);
+constexpr Right of_all_keys = right_of(Port::listen, "SessionWrites");
+
+using Way = net::Requester::Way;
+
+// A front end sends each write or renewal alone after this refusal, and so each client gets its own verdict.
+Result<> check_shared(const KnownRoles& known, const net::Requesters& clients, const net::RequestBody& request) {
+  for (const auto& client : clients) {
+    const Rights rights = rights_of(known, *client);
+    Result<> allowed = check_right(rights, &client->certificate, of_all_keys, group_of(request));
+    if (allowed) allowed = check_access(rights, &client->certificate, request);
+    if (!allowed) return allowed;
+  }
+  return {};
+}
+
+// Returns the prefixes that the keys of its leases must have, if the request depends on them.
+Result<std::vector<kv::KeyPrefix>> check_alone(const Rights& rights, const node::Principal& client,
+                                               const net::RequestBody& request, const Result<KeyFinder>& keys) {
+  const Result<> whole = check_access(rights, &client, request, keys);
+  if (whole) return {};
+  const bool may_name_leases = std::holds_alternative<net::Propose>(request) ||
+                               std::holds_alternative<net::SessionWrite>(request) ||
+                               std::holds_alternative<net::Query>(request);
+  if (whole.error().code != Code::denied || !may_name_leases || !is_of_store(keys)) return fail(whole);
+  if (const Result<> rest = check_access(rights, &client, request, kv::key_finder_without_leases()); !rest) {
+    return fail(rest);
+  }
+  std::vector<kv::KeyPrefix> prefixes;
+  for (const Rule& rule : rights.rules) {
+    const bool applies = rule.role >= Role::read && (rule.group.empty() || rule.group == group_of(request));
+    if (applies) prefixes.push_back({.start = rule.prefix, .may_write = rule.role >= Role::write});
+  }
+  if (prefixes.empty()) return fail(whole);
+  return prefixes;
+}
+
+}  // namespace
+
+// A node that has left `_roles` hears of changes too late for its clients.
+Rights rights_of(const KnownRoles& known, const net::Requester& client) {
+  if (known.has_left && client.way == Way::front_end) return {.kind = Rights::Kind::unknown};
+  return rights_of(known, &client.certificate, client.way == Way::link_of_node);
+}
+
+void Guard::set_roles(KnownRoles roles) {
+  const std::lock_guard lock(mutex_);
+  is_open_ = roles.state == KnownRoles::State::off && !settings_.logs_writes;
+  roles_ = std::make_shared<const KnownRoles>(std::move(roles));
+}
+
+std::shared_ptr<const KnownRoles> Guard::roles() const {
+  const std::lock_guard lock(mutex_);
+  return roles_;
+}
+
+Result<Verdict> Guard::admit(const Caller& caller, net::RequestBody& request, Instant now,
+                             const Result<KeyFinder>& keys) {
+  if (caller.is_this_node()) return {};
+  if (const Result<> open = check_peers_only(caller); !open && right_of(request).user != User::nobody) return fail(open);
+  const net::Requesters& clients = caller.requesters();
+  if (clients.empty() && group_of(request) != roles_group && membership_in(request).members.empty()) return {};
+  Verdict verdict{.roles = roles()};
+  const KnownRoles& known = *verdict.roles;
+  const net::Requester* const client = clients.empty() ? nullptr : clients.front().get();
+  const bool is_of_front_end = client != nullptr && client->way == Way::front_end;
+  if (clients.size() > 1 || (is_of_front_end && std::holds_alternative<net::SessionWrites>(request))) {
+    if (const Result<> allowed = check_shared(known, clients, request); !allowed) return fail(allowed);
+  } else if (client != nullptr) {
+    const Rights rights = rights_of(known, *client);
+    auto lease_keys = check_alone(rights, client->certificate, request, keys);
+    if (!lease_keys) return refuse(caller, lease_keys.error(), now);
+    verdict.lease_keys = std::move(*lease_keys);
+    is_of_front_end ? open_sessions_to_admin(rights, request) : sign(rights, &client->certificate, request);
+    // The client may have been an admin only in the past. The roles then end when all their members are destroyed.
+    auto* const destruction = std::get_if<net::DestroyPeer>(&request);
+    if (destruction != nullptr && rights.kind == Rights::Kind::repairs) destruction->ends_group = false;
+  }
+  const Result<> harmless = check_effect_on_roles(known, client == nullptr ? nullptr : &client->certificate, request);
+  if (!harmless) return fail(harmless);
+  return verdict;
+}
+
+Result<> Guard::admit(const net::Requester& client, const Right& right, const std::string& group, Instant now) {
+  Result<> allowed = check_right(rights_of(*roles(), client), &client.certificate, right, group);
+  if (!allowed) log_refusal(client, allowed.error(), now);
+  return allowed;
+}
+
+Result<> Guard::admit_to_snapshot(const Caller& caller, Instant now) {
+  if (const Result<> open = check_peers_only(caller); !open) return refuse(caller, open.error(), now);
+  for (const auto& client : caller.requesters()) {
+    KnownRoles known = *roles();
+    // A group must repair itself while the roles are unknown. For that, the newest ones on the disk count, if any.
+    if (client->way == Way::link_of_node && !known.roles.empty()) known.state = KnownRoles::State::known;
+    const Result<> allowed = check_snapshot_access(rights_of(known, *client), &client->certificate);
+    if (!allowed) return refuse(caller, allowed.error(), now);
+  }
+  return {};
+}
+
+Result<> Guard::confirm(const Verdict& verdict, const net::Requesters& clients) const {
+  if (verdict.roles == nullptr) return {};
+  const std::shared_ptr<const KnownRoles> known = roles();
+  const auto keeps_rights = [&](const auto& client) {
+    const Rights now = rights_of(*known, *client);
+    return is_admin(now) || now == rights_of(*verdict.roles, *client);
+  };
+  if (known == verdict.roles || std::ranges::all_of(clients, keeps_rights)) return {};
+  return fail(Code::busy, "the roles of this client have changed while its request waited; try again");
+}
+
+Result<> Guard::check_peers_only(const Caller& caller) const {
+  if (!settings_.serves_only_peers || caller.sender() == nullptr || caller.sender()->may_be_host) return {};
+  return fail(Code::denied, "this port of node " + settings_.node +
+                                " serves only other nodes (peers_only); use etcdctl with a client URL");
+}
+
+bool Guard::may_write_all(const net::Requester& client, const std::string& group) const {
+  return check_right(rights_of(*roles(), client), &client.certificate, of_all_keys, group).has_value();
+}
+
+void Guard::after_start(node::Loop& loop, node::Task task) const {  // NOLINT(misc-no-recursion): through a timer
+  if (!roles()->is_starting) return task();
+  loop.wake_at(loop.now() + start_pause,
+               [this, &loop, task = std::move(task)]() mutable { after_start(loop, std::move(task)); });
+}
+
+// --- the audit log ---
+
+bool Guard::is_audited(const net::RequestBody& request) const {
+  return settings_.logs_changes && (is_administrative(request) || (settings_.logs_writes && is_write(request)));
+}
+
+Audited Guard::audited(const net::Requester& client, const net::RequestBody& request,
+                       const Result<KeyFinder>& keys) const {
+  if (!is_audited(request)) return nullptr;
+  const std::string what = describe(request, is_of_store(keys) ? kv::key_finder_without_leases() : keys);
+  return [log = settings_.log, line = "audit: " + text_of(client.certificate) + " at " + client.address + ": " + what](
+             const Error& outcome) {
+    const bool is_done = outcome.code == Code::ok;
+    log(LogLevel::info, line + ": " + (is_done ? "done" : std::string(name_of(outcome.code)) + ", " + outcome.text));
+  };
+}
+
+std::unexpected<Error> Guard::refuse(const Caller& caller, Error why, Instant now) {
+  if (!caller.requesters().empty()) log_refusal(*caller.requesters().front(), why, now);
+  return std::unexpected(std::move(why));
+}
+
+void Guard::log_refusal(const net::Requester& client, const Error& why, Instant now) {
+  if (!settings_.logs_changes || why.code != Code::denied) return;
+  std::string text = "audit: refused a request from " + client.address + ": " + why.text;
+  {
+    const std::lock_guard lock(mutex_);
+    if (second_end_ <= now) {
+      second_end_ = now + Duration::seconds(1);
+      logged_ = 0;
+    }
+    if (++logged_ > refusals_per_second) return void(++unreported_);
+    if (const std::uint64_t others = std::exchange(unreported_, 0); others > 0) {
+      text += " (" + std::to_string(others) + " other refused requests were not logged)";
+    }
+  }
+  settings_.log(LogLevel::warning, text);
+}
+
+}  // namespace zraft::roles

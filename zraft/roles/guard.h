@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The one place that decides what the roles allow, and the audit log. Invariants:
+//   1. A host serves no request without its Caller.
+//   2. Whoever executes a request, or sends it to another node, asks the guard at that moment, and again after a wait.
+//   3. A front end may ask earlier, to refuse. That allows nothing.
+//   4. While the roles are unknown, the answer is `loading`.
+//
+// The audit log says which client requested what, and the outcome. Only clients with a certificate have names, so there
+// is no audit log without TLS. Any thread may call any method.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "zraft/base/log_sink.h"
+#include "zraft/base/move_only_function.h"
+#include "zraft/kv/accounts.h"
+#include "zraft/net/requester.h"
+#include "zraft/node/loop.h"
+#include "zraft/roles/access.h"
+
+namespace zraft::roles {
+
+// Who has sent a request to a host.
+class Caller {
+ public:
+  // This process, for its own work. It may do everything.
+  [[nodiscard]] static Caller this_node() { return {}; }
+  Caller(std::shared_ptr<const node::Principal> sender, net::Requesters requesters)
+      : sender_(std::move(sender)), requesters_(std::move(requesters)), is_this_node_(false) {}
+
+  // The other side of the connection, or the front end. Null: it is a node, and no certificate names it. `may_be_host`:
+  // it also speaks as a node.
+  [[nodiscard]] const std::shared_ptr<const node::Principal>& sender() const { return sender_; }
+  [[nodiscard]] const net::Requesters& requesters() const { return requesters_; }
+  [[nodiscard]] bool is_this_node() const { return is_this_node_; }
+
+ private:
+  Caller() = default;
+
+  std::shared_ptr<const node::Principal> sender_;
+  net::Requesters requesters_;
+  bool is_this_node_ = true;
+};
+
+// A request is allowed.
+struct Verdict {
+  // If there are any, only together with kv::Caller::lease_keys: the store knows the keys of a lease, and decides.
+  std::vector<kv::KeyPrefix> lease_keys = {};
+  std::shared_ptr<const KnownRoles> roles = {};  // that have allowed it. Null: no roles concern it
+};
+
+// Takes the outcome of a request, for the audit log. Null: the log does not include this request.
+using Audited = MoveOnlyFunction<void(const Error& outcome)>;
+
+class Guard {
+ public:
+  struct Settings {
+    std::string node = {};  // its name
+    bool serves_only_peers = false;
+    bool logs_changes = false;  // of groups, members and roles; and refusals
+    bool logs_writes = false;
+    LogSink log = {};
+  };
+  explicit Guard(Settings settings) : settings_(std::move(settings)) {}
+
+  void set_roles(KnownRoles roles);
+  [[nodiscard]] std::shared_ptr<const KnownRoles> roles() const;
+
+  // --- decisions. Errors: denied, loading, and those of access.h ---
+
+  // `keys`: of the group's state machine, or why it is unknown here. Afterwards, a request about a session names the
+  // client to whose sessions it is limited.
+  [[nodiscard]] Result<Verdict> admit(const Caller& caller, net::RequestBody& request, Instant now,
+                                      const Result<KeyFinder>& keys = kv::key_finder());
+  // For a route or a call; see roles::check_right().
+  [[nodiscard]] Result<> admit(const net::Requester& client, const Right& right, const std::string& group, Instant now);
+  // For a FetchSnapshot by somebody who has no member of the group.
+  [[nodiscard]] Result<> admit_to_snapshot(const Caller& caller, Instant now);
+  // Whether a verdict still holds after a wait. Errors: busy, so that the request is sent again.
+  [[nodiscard]] Result<> confirm(const Verdict& verdict, const net::Requesters& clients) const;
+
+  // --- for front ends ---
+
+  // True while all reads and writes outside of the group `_roles` are allowed, and none of them is logged.
+  [[nodiscard]] bool is_open() const { return is_open_; }
+  // True if the client may write every key of the group, so that its requests can be joined with those of others.
+  [[nodiscard]] bool may_write_all(const net::Requester& client, const std::string& group) const;
+  // Runs the task at once, unless the host has just started, and is asking the other nodes whether there are roles.
+  // Requires: this object outlives the tasks of the loop.
+  void after_start(node::Loop& loop, node::Task task) const;
+
+  // --- the audit log ---
+
+  [[nodiscard]] bool is_audited(const net::RequestBody& request) const;
+  [[nodiscard]] Audited audited(const net::Requester& client, const net::RequestBody& request,
+                                const Result<KeyFinder>& keys = kv::key_finder()) const;
+
+ private:
+  [[nodiscard]] Result<> check_peers_only(const Caller& caller) const;
+  [[nodiscard]] std::unexpected<Error> refuse(const Caller& caller, Error why, Instant now);
+  void log_refusal(const net::Requester& client, const Error& why, Instant now);
+
+  const Settings settings_;
+  std::atomic<bool> is_open_ = false;
+  mutable std::mutex mutex_;  // guards the members below
+  std::shared_ptr<const KnownRoles> roles_ = std::make_shared<KnownRoles>(KnownRoles::State::unknown);
+  Instant second_end_;
+  std::uint64_t logged_ = 0;  // refusals in this second
+  std::uint64_t unreported_ = 0;
+};
+
+[[nodiscard]] Rights rights_of(const KnownRoles& known, const net::Requester& client);
+
+}  // namespace zraft::roles
