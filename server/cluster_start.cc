@@ -267,6 +267,11 @@ Result<etcd::Candidacy> prepare_cluster(const Settings& settings, const LogSink&
   return own;
 }
 
+std::vector<std::string> other_nodes_of(const etcd::Candidacy& own) {
+  const auto wish = etcd::wish_of(own, etcd_group);
+  return wish ? wish->addresses : std::vector<std::string>();
+}
+
 void announce_candidacy(const etcd::Candidacy& own, host::EmbeddedHost& host) {
   host.post([wish = etcd::wish_of(own, etcd_group)](host::Host& running) {
     if (wish) running.formations().announce(*wish);

@@ -46,6 +46,7 @@ namespace zraft::server {
 // Makes client requests wait until the node has its member, and lets the port for peers list the members. Call this
 // before the client ports open.
 void announce_candidacy(const etcd::Candidacy& own, host::EmbeddedHost& host);
+[[nodiscard]] std::vector<std::string> other_nodes_of(const etcd::Candidacy& own);  // their addresses
 
 class ClusterThread {
  public:

@@ -207,6 +207,7 @@ int serve(server::Settings& settings, const server::Settings& given, const http:
   if (!etcd_tls) return cannot_start(etcd_tls.error());
   // A member that fails is in the log and the status. The node must keep running, so that it can be repaired.
   settings.host.host.on_member = [](const host::MemberEvent&) {};
+  if (has_cluster) settings.host.host.initial_nodes = server::other_nodes_of(*candidacy);
   auto started = host::EmbeddedHost::start(settings.host, built_in_backends(settings, cache), log);
   if (!started) return cannot_start(started.error());
   host::EmbeddedHost& host = **started;

@@ -213,6 +213,10 @@ struct Options {
   // A leader hands over if its state machine falls behind those of the others, or hangs in a query. A call of the state
   // machine counts for that only when it has run for this time. 0: at once.
   Duration machine_patience{};
+
+  // The "host:port" of the other nodes with which this one is about to form or join groups. If it starts empty, and has
+  // TLS, it refuses clients until a majority of these nodes and itself has told whether there are roles.
+  std::vector<std::string> initial_nodes = {};
 };
 
 // Returns all problems of the options. A host with any of them does not start.

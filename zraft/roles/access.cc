@@ -126,8 +126,8 @@ Error denial(const Rights& rights, const node::Principal* client, const std::str
 
 Error unknown_roles() {
   return {Code::loading, std::string("the roles are not known yet, because the group ") + roles_group +
-                             " does not run on this node, or has no leader; try again, or use the certificate of a "
-                             "node"};
+                             " does not run on this node, or has no leader, or most other nodes do not answer; try "
+                             "again, or use the certificate of a node"};
 }
 
 // Decides what does not depend on keys. False: the client has rules, but none for the whole of this need.

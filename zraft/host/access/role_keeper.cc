@@ -34,7 +34,6 @@ constexpr std::size_t met_max = 1'024;
 constexpr Duration roles_pause = Duration::milliseconds(250);  // between two looks
 constexpr Duration answers_last = Duration::seconds(2);        // so that many new groups share one look
 constexpr Duration save_pause = Duration::seconds(5);          // after a failure
-constexpr std::int64_t attempts_to_enrol = 10;
 
 }  // namespace
 
@@ -60,7 +59,8 @@ Result<> RoleKeeper::open() {
       }
     }
     if (rival_ && own_.state == State::off) keepers_ = std::exchange(rival_, {})->addresses;
-    is_starting_ = !around_.shards.is_empty() || !keepers_.empty();
+    if (around_.shards.is_empty() && keepers_.empty()) awaited_ = host_.options.initial_nodes;
+    is_starting_ = !around_.shards.is_empty() || !keepers_.empty() || !awaited_.empty();
   }
   publish();
   return {};
@@ -149,6 +149,12 @@ void RoleKeeper::meet(const std::string& address) {
   if (net::parse_address(address)) met_.insert(address);
 }
 
+// Such a majority includes a node with roles, if the groups of these nodes have roles and work.
+bool RoleKeeper::has_heard_majority(const std::vector<std::string>& others, bool counts_self) const {
+  const auto heard = std::ranges::count_if(others, [this](const std::string& one) { return heard_.contains(one); });
+  return others.empty() || (2 * heard) + (counts_self ? 1 : 0) > std::ssize(others);
+}
+
 client::AsyncClient& RoleKeeper::client() {
   if (client_ == nullptr) client_ = around_.services.new_client();
   return *client_;
@@ -172,6 +178,7 @@ void RoleKeeper::look() {
   if (rival_) addresses.insert(rival_->addresses.begin(), rival_->addresses.end());
   addresses.insert(own_.addresses.begin(), own_.addresses.end());
   addresses.insert(keepers_.begin(), keepers_.end());
+  addresses.insert(awaited_.begin(), awaited_.end());
   for (std::string& caller : around_.services.callers().hosts) addresses.insert(std::move(caller));
   if (addresses.empty()) return take({});
   client::gather_status(
@@ -179,6 +186,10 @@ void RoleKeeper::look() {
       loop_.now() + client().attempt_timeout(),
       [this, addresses, before = own_.state](const Rows& rows) {
         asked_ = addresses;
+        heard_.clear();
+        for (const client::MemberStatus& row : rows) {
+          if (row.error.code == Code::ok || row.error.code == Code::not_found) heard_.insert(row.address);
+        }
         const bool is_outdated = own_.state == State::off && before != State::off && keepers_.empty();
         is_outdated ? end_look() : take(rows);
       },
@@ -326,6 +337,7 @@ void RoleKeeper::read_at(const client::MemberStatus& leader) {
 void RoleKeeper::end_look() {
   is_starting_ = is_looking_ = false;
   looked_at_ = loop_.now();
+  if (!keepers_.empty() || !around_.shards.is_empty() || has_heard_majority(awaited_, /*counts_self=*/true)) awaited_.clear();
   publish();
   const bool is_settled = (own_.state == State::known && !rival_) || roles_.state == State::off;
   if (is_settled && waiting_.empty()) met_.clear();
@@ -333,7 +345,7 @@ void RoleKeeper::end_look() {
   // Posted, because the client is the caller. A node that has its answer keeps no connections for the question.
   loop_.post([this, life = lifetime_.watch(), served = std::exchange(served_, {})]() mutable {
     if (life.is_over()) return;
-    if (!is_looking_ && timer_ == node::TimerId{} && enrolling_.empty()) client_.reset();
+    if (!is_looking_ && timer_ == node::TimerId{}) client_.reset();
     for (node::Task& task : served) task();
   });
 }
@@ -343,7 +355,7 @@ void RoleKeeper::end_look() {
 void RoleKeeper::publish() {
   roles::KnownRoles now = own_.state != State::known && told_.state == State::known ? told_ : own_;
   if (now.state != State::known) {
-    if (is_starting_ || !keepers_.empty()) now.state = State::unknown;
+    if (is_starting_ || !keepers_.empty() || !awaited_.empty()) now.state = State::unknown;
     if (!told_.hosts.empty()) now.hosts = told_.hosts;
     now.has_no_leader = told_.has_no_leader;
     now.is_starting = is_starting();
@@ -407,6 +419,15 @@ Result<> RoleKeeper::check_start(const net::RequestBody& request) const {
   const std::string& self = host_.options.name;
   if (rival_) return fail(Code::busy, "the node " + self + " " + has_rival);
   if (start == nullptr || members.find(start->self) != nullptr) return {};
+  std::vector<std::string> voters;
+  for (const raft::Member& member : members.members) {
+    if (members.is_voter(member.id) && net::name_in(member.peer) != self) voters.push_back(net::address_in(member.peer));
+  }
+  const bool is_listed = voters.size() < members.voters.size();
+  if (may_ask_ && roles_.state == State::off && around_.shards.is_empty() && !has_heard_majority(voters, is_listed)) {
+    return fail(Code::loading, "the node " + self + " cannot ask most voters of " + start->group +
+                                   " whether there are roles; they must run, and it must reach them");
+  }
   const auto is_elsewhere = [&self](const raft::Member& member) { return net::name_in(member.peer) != self; };
   const auto strangers = std::ranges::count_if(roles::members_without_roles(roles_, members), is_elsewhere);
   if (strangers == 0 || strangers < std::ranges::count_if(members.members, is_elsewhere)) return {};
@@ -418,34 +439,12 @@ std::string RoleKeeper::problem(const std::string& group) const {
   if (rival_) return std::string("its node ") + has_rival;
   if (group == roles::roles_group) return {};
   const bool refuses = roles_.state == State::unknown || roles_.has_left;
-  if (!refuses || is_starting_ || !own_.hosts.empty()) return {};
+  if (!refuses || is_starting_ || !awaited_.empty() || !own_.hosts.empty()) return {};
   if (told_.has_no_leader && told_.hosts.empty()) {
     return "its node finds no copy of the group _roles, and refuses clients. Start the nodes that have one. If all are "
            "lost, restore it or run zraft role set, with the certificate of a node";
   }
   return "its node has no working member of the group _roles, and refuses clients; see zraft health";
-}
-
-// A learner cannot cost the group its majority. The node may still have a member that was removed.
-Error RoleKeeper::enrol(const raft::Member& member) {
-  if (!may_ask_) return roles::has_no_roles(member);
-  const std::string peer = member.peer;
-  if (enrolling_.size() < met_max && enrolling_.insert(peer).second) {
-    client::change_members(loop_, client(),
-                           {.group = roles::roles_group,
-                            .learners = {peer},
-                            .gone = {peer},
-                            .keeps_kinds = true,
-                            .is_only_if_needed = true},
-                           loop_.now() + (client().attempt_timeout() * attempts_to_enrol), host_.random.fork(), nullptr,
-                           [this, peer](const Result<>& added) {
-                             enrolling_.erase(peer);
-                             if (added) host_.say(LogLevel::info, peer + " has joined the group _roles, as a learner");
-                             refused_ = added ? decltype(refused_)() : std::pair(peer, added.error());
-                           });
-  }
-  return {Code::not_stable, peer + " first joins the group _roles, to learn what clients may do" +
-                                (refused_.first == peer ? "; the last attempt: " + refused_.second.text : "")};
 }
 
 }  // namespace zraft::host

@@ -8,7 +8,9 @@
 //   3. A guarded node reads the roles at the group's leader, again and again. Without a leader, they are unknown.
 //   4. If the group lists a member that the node has lost, the node has it replaced by a new one.
 //   5. The node stays guarded until it sees that an operator has destroyed the group.
-//   6. An empty node is open, so a client can give it a `_roles` of its own. If a larger group with this name then
+//   6. An empty node that is to form or join groups knows no roles until a majority of their nodes has answered. No
+//      empty node starts a member before that.
+//   7. Another empty node is open, so a client can give it a `_roles` of its own. If a larger group with this name then
 //      counts on the node, the roles are unknown, and the node starts no member.
 //
 // The file also has etcd's users with the role root, because a member that does not run cannot name them.
@@ -59,8 +61,6 @@ class RoleKeeper {
 
   // Refuses a member of a group whose nodes may have other roles. Errors: busy, loading.
   [[nodiscard]] Result<> check_start(const net::RequestBody& request) const;
-  // Adds a node to the group `_roles`, as a learner. Returns the refusal of a change that needs it there.
-  [[nodiscard]] Error enrol(const raft::Member& member);
   // For the status of this node's members. Empty: it knows the roles, or its member of `_roles` tells why not.
   [[nodiscard]] std::string problem(const std::string& group) const;
 
@@ -69,6 +69,7 @@ class RoleKeeper {
   using State = roles::KnownRoles::State;
 
   void meet(const std::string& address);
+  [[nodiscard]] bool has_heard_majority(const std::vector<std::string>& others, bool counts_self) const;
   void look_soon(Duration pause);
   void look();
   void take(const Rows& rows);
@@ -98,8 +99,10 @@ class RoleKeeper {
   std::set<std::string> keepers_;  // the addresses of the group's members, as in the file; empty: not guarded
   std::set<std::string> met_;      // addresses of other nodes
   std::set<std::string> asked_;    // in the last look
+  std::set<std::string> heard_;    // of these, those that have answered
+  std::vector<std::string> awaited_;  // Options::initial_nodes, until a majority has answered
   std::map<raft::GroupId, std::set<std::string>> roots_;  // no entry: authentication is off
-  std::optional<roles::KnownRoles> rival_;                // see 6
+  std::optional<roles::KnownRoles> rival_;                // see 7
   raft::NodeId own_id_;                                   // see Survey::own_id
   Instant looked_at_;
   bool had_member_ = false;    // as in the file
@@ -109,8 +112,6 @@ class RoleKeeper {
   bool is_due_ = false;                    // another look must follow the present one
   std::vector<node::Task> waiting_;        // for the next look
   std::vector<node::Task> served_;         // for the present one
-  std::set<std::string> enrolling_;        // peers
-  std::pair<std::string, Error> refused_;  // the last peer that could not be enrolled
   std::unique_ptr<client::AsyncClient> client_;
   snapshots::TaskQueue saves_;
   std::uint64_t saves_begun_ = 0;
