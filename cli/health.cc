@@ -398,6 +398,27 @@ void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const GroupH
   }
 }
 
+// Nodes that restart while `_roles` has no majority refuse all clients, even if their own groups work.
+void add_weak_roles(const std::vector<MemberStatus>& rows, const GroupHealth& of_roles, std::vector<HealthProblem>& to) {
+  const raft::Membership& own = of_roles.membership();
+  const auto is_of_roles = [](const HealthProblem& problem) { return problem.group == roles::roles_group; };
+  if (of_roles.led() == nullptr || std::ranges::any_of(to, is_of_roles)) return;
+  const auto failures_of = [](const raft::Membership& group) { return (std::ssize(group.voters) - 1) / 2; };
+  for (const MemberStatus& row : rows) {
+    const raft::Membership& other = row.status.membership;
+    if (!is_present(row) || !other.is_voter(row.status.self) || failures_of(other) <= failures_of(own)) continue;
+    const auto learner = std::ranges::find_if(own.members, [&](const raft::Member& member) {
+      return !own.is_voter(member.id) && net::name_in(member.peer) == net::name_in(row.peer);
+    });
+    if (learner == own.members.end()) continue;
+    const Line arguments{roles::roles_group, learner->peer};
+    return to.push_back({roles::roles_group,
+                         "it survives fewer failures than " + row.status.group + ", whose clients need it; run: " +
+                             client::shell_line(client::command_of({}, "add", arguments)),
+                         {Remedy::run, learner->peer, client::command_of(of_roles.led()->address, "add", arguments)}});
+  }
+}
+
 // Such a member stops as soon as it hears of the recovery, and then counts as removed.
 void add_copies_beyond_recovery(const std::vector<MemberStatus>& rows, std::vector<HealthProblem>& to) {
   std::map<std::string, std::vector<net::PeerStatus>> by_name;
@@ -457,6 +478,7 @@ std::vector<HealthProblem> health_problems(const std::vector<MemberStatus>& rows
     for (const raft::Member& member : group.membership().members) members_of_all.insert(member.peer);
     if (name != roles::roles_group) continue;
     add_nodes_without_roles(rows, group, problems);
+    add_weak_roles(rows, group, problems);
     std::ranges::rotate(problems, problems.begin() + before);  // other advice works only if the roles are known
   }
   for (const auto& [peer, row] : failed) {

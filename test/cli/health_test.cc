@@ -153,6 +153,18 @@ TEST(Health, NeedsAMemberOfTheRolesOnEachNode) {
             "group _roles: n3@h:3: its node does not know what clients may do; run: zraft add _roles n3@h:3\n");
 }
 
+TEST(Health, NeedsRolesThatSurviveAsManyFailuresAsTheOtherGroups) {
+  std::vector<client::MemberStatus> rows{member(1), member(2), member(3)};
+  for (const std::uint64_t id : {1, 2, 3}) {
+    net::PeerStatus& status = rows.emplace_back(member(id)).status;
+    status.group = "_roles";
+    status.membership.voters = {{1}};
+    if (id != 1) status.role = "learner";
+  }
+  EXPECT_EQ(health_text(health_problems(rows)),
+            "group _roles: it survives fewer failures than kv, whose clients need it; run: zraft add _roles n2@h:2\n");
+}
+
 TEST(Health, DoesNotAdviseDeletingTheCopyOfAnotherGroupThatMayBeItsLast) {
   client::MemberStatus last = without_leader(member(3));
   last.status.group_id = {99};

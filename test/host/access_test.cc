@@ -152,20 +152,19 @@ TEST_F(AccessToHost, FollowsTheRolesAtOnceWhereTheirGroupHasAFollower) {
     ASSERT_TRUE(world_.told(change).error.code == Code::ok || second.told(change).error.code == Code::ok);
     world_.run(Duration::milliseconds(5));
     for (HostWorld* one : {&world_, &second}) {
-      net::RequestBody request = put("x");
-      EXPECT_EQ(one->host().access().authorise({.names = {"alice"}}, "test", request).has_value(), may_write);
+      EXPECT_EQ(one->admit({.names = {"alice"}}, put("x")).has_value(), may_write);
     }
   }
 }
 
 TEST_F(AccessToHost, TellsFrontEndsWhileTheyNeedNotAsk) {
-  const auto allows_all_keys = world_.host().access().allows_all_keys();
-  EXPECT_TRUE(*allows_all_keys);
+  const auto is_open = [this] { return world_.host().port()->facts().guard->is_open(); };
+  EXPECT_TRUE(is_open());
   create(roles::roles_group, 78);
   set_roles("ops admin\nalice none\n");
-  EXPECT_FALSE(*allows_all_keys);
+  EXPECT_FALSE(is_open());
   world_.restart();
-  EXPECT_FALSE(*world_.host().access().allows_all_keys()) << "the roles are not read yet";
+  EXPECT_FALSE(is_open()) << "the roles are not read yet";
 }
 
 // A node that moved had a member at its former address.
@@ -320,8 +319,7 @@ TEST_F(AccessToHost, AnAdminCannotLockItselfOutByAnotherProtocol) {
   create(roles::roles_group, 78);
   set_roles("alice admin\n");
   const kv::Command without_alice = kv::Transaction().put(roles::roles_key, "bob admin\n");
-  net::RequestBody request = net::Propose{roles::roles_group, kv::encode(without_alice)};
-  const auto refused = world_.host().access().authorise({.names = {"alice"}}, "the admin port", request);
+  const auto refused = world_.admit({.names = {"alice"}}, net::Propose{roles::roles_group, kv::encode(without_alice)});
   ASSERT_FALSE(refused.has_value());
   EXPECT_TRUE(has(refused.error().text, "this client would not be an admin any more")) << refused.error().text;
 }
@@ -366,8 +364,7 @@ TEST_F(AccessToHost, IsRefusedUntilTheRolesAreKnown) {
   set_roles("ops admin\n");
   world_.end();
   ASSERT_TRUE(world_.begin().has_value());
-  net::RequestBody request = put("x");
-  EXPECT_FALSE(world_.host().access().authorise({.names = {"lost"}, .may_be_host = true}, "the etcd port", request))
+  EXPECT_FALSE(world_.admit({.names = {"lost"}, .may_be_host = true}, put("x")))
       << "also with a certificate that is valid for servers";
   Caller alice(world_);
   alice.greet();

@@ -81,6 +81,13 @@ class HostWorld {
   };
   Mounted mounted{&disk, &disk, &disk};
   std::size_t shards = 1;
+  // What the guard says now to a client of a front end.
+  Result<> admit(node::Principal client, net::RequestBody request) {
+    const roles::Caller caller(nullptr, {std::make_shared<net::Requester>(std::move(client), "a front end")});
+    const auto verdict = host().port()->facts().guard->admit(caller, request, loop().now());
+    return verdict ? Result<>() : fail(verdict);
+  }
+
   bool names_nodes = false;  // see ShardSeams
   Options options;
   Backends backends;

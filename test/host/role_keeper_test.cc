@@ -4,6 +4,7 @@
 #include "test/host/caller.h"
 #include "test/host/five_hosts.h"
 #include "zraft/admin/change_plan.h"
+#include "zraft/host/local/local_route.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/net/wire_bulk.h"
@@ -34,10 +35,34 @@ class GuardedHosts : public FiveHosts {
         hosts_, [&](HostWorld& host) { return host.told(net::Propose{group, command}).error.code == Code::ok; }));
     run_seconds(1);
   }
+  void set_roles(const std::string& text) {
+    write(roles::roles_group, kv::encode(kv::Command(kv::Transaction().put(roles::roles_key, text))));
+  }
   void guard() {
     create(roles::roles_group);
-    write(roles::roles_group, kv::encode(kv::Command(kv::Transaction().put(roles::roles_key, "ops admin\n"))));
+    set_roles("ops admin\n");
   }
+  // A front end inside the node, which checks nothing itself.
+  std::unique_ptr<client::AsyncClient> front_end(std::size_t n) {
+    HostWorld& host = hosts_[n];
+    const client::Settings settings{
+        .hosts = {host.options.listen, "n1:1"},
+        .group = "kv",
+        .origin = net::Origin::node,
+        .local_node = std::make_shared<LocalRoute>(host.host().port(), host.loop(), net::Origin::node)};
+    return std::make_unique<client::AsyncClient>(host.loop(), host.network(), settings, Random(1),
+                                                 client::AsyncClient::Place::inside_first_host);
+  }
+  static std::shared_ptr<net::Reply> send(client::AsyncClient& through, const std::string& name, net::RequestBody request) {
+    auto reply = std::make_shared<net::Reply>(net::Reply{.error = {Code::stopped, "no answer yet"}});
+    through.repeat({.body = std::move(request),
+                    .deadline = Instant::never(),
+                    .refresh = nullptr,
+                    .done = [reply](client::Repeated told) { *reply = std::move(told.reply); },
+                    .requesters = {std::make_shared<net::Requester>(node::Principal{.names = {name}}, "a port")}});
+    return reply;
+  }
+  void expect_leases_within_prefixes();
   void remove_roles(std::size_t n) {
     EXPECT_TRUE(at(0, [&](auto& loop, auto& client, Instant deadline, auto done) {
       client::change_members(loop, client, {.group = roles::roles_group, .gone = {peer(n)}}, deadline, Random(1),
@@ -59,8 +84,7 @@ class GuardedHosts : public FiveHosts {
 
   static net::Query stale_get() { return {"kv", net::Consistency::stale, kv::encode(kv::Query(kv::Get{"x"}))}; }
   Code at_front_end(std::size_t n, const std::string& name) {
-    net::RequestBody request = stale_get();
-    const auto may = hosts_[n].host().access().authorise({.names = {name}}, "test", request);
+    const Result<> may = hosts_[n].admit({.names = {name}}, stale_get());
     return may ? Code::ok : may.error().code;
   }
   Code over_link(std::size_t n, const std::string& name, net::RequestBody request) {
@@ -142,6 +166,129 @@ TEST_F(GuardedHosts, AnEmptyNodeAsksBeforeItStartsAMemberForAClient) {
   wipe(0);
   EXPECT_EQ(over_link(0, "lost", start), Code::denied);
   EXPECT_EQ(over_link(0, "ops", start), Code::ok);
+}
+
+TEST_F(GuardedHosts, ARequestThatHasWaitedIsDecidedByTheRolesOfThen) {
+  guard();
+  set_roles("ops admin\nalice write\n");
+  for (const std::size_t n : {0U, 1U}) hosts_[n].end();
+  const auto through = front_end(2);
+  const auto read = send(*through, "alice", net::Query{.group = "kv", .data = stale_get().data});
+  run_seconds(2);
+  hosts_[2].host().port()->facts().guard->set_roles(
+      {.state = roles::KnownRoles::State::known, .roles = *roles::parse_roles("ops admin\n")});
+  run_seconds(2);
+  EXPECT_EQ(read->error.code, Code::denied) << read->error.text;
+}
+
+TEST_F(GuardedHosts, ANodeThatIsToJoinKnowsNoRolesUntilAMajorityHasAnswered) {
+  guard();
+  for (const std::size_t n : {0U, 1U}) hosts_[n].end();
+  hosts_[2].options.initial_nodes = {"n1:1", "n2:1"};
+  wipe(2);
+  const auto through = front_end(2);
+  const auto of_stranger = send(*through, "lost", net::Query{.group = "kv", .data = stale_get().data});
+  const auto of_admin = send(*through, "ops", net::Query{.group = "kv", .data = stale_get().data});
+  run_seconds(5);
+  EXPECT_EQ(at_front_end(2, "lost"), Code::loading);
+  EXPECT_EQ(over_link(2, "lost", lone_peer("other", 5)), Code::loading);
+  for (const std::size_t n : {0U, 1U}) hosts_[n].must_start();
+  run_seconds(10);
+  EXPECT_EQ(of_stranger->error.code, Code::denied) << of_stranger->error.text;
+  EXPECT_EQ(of_admin->error.code, Code::ok) << of_admin->error.text;
+}
+
+TEST_F(GuardedHosts, ANodeThatIsToJoinIsOpenIfAMajorityHasNoRoles) {
+  hosts_[0].end();
+  hosts_[2].options.initial_nodes = {"n1:1", "n2:1"};
+  wipe(2);
+  run_seconds(3);
+  EXPECT_EQ(at_front_end(2, "anybody"), Code::ok);
+}
+
+TEST_F(GuardedHosts, AnEmptyNodeJoinsNoGroupWhoseVotersItCannotAsk) {
+  guard();
+  const net::StartPeer start{"kv", status(1).group_id, "memory", {99}, peer(3), status(1).membership};
+  for (const std::size_t n : {0U, 1U, 2U}) hosts_[n].end();
+  const net::Reply refused = hosts_[3].told(start);
+  EXPECT_TRUE(refused.error.text.contains("whether there are roles")) << refused.error.text;
+}
+
+void GuardedHosts::expect_leases_within_prefixes() {
+  guard();
+  set_roles("ops admin\nalice write:kv/alice/\nreader read\n");
+  const auto put = [](const Bytes& key, std::int64_t lease) {
+    return kv::RevisionCommand(kv::Txn{.then = {{kv::PutOperation{.key = key, .lease = lease}}}});
+  };
+  for (const kv::RevisionCommand& command : {kv::RevisionCommand(kv::GrantLease{7, 1'000}),
+                                             kv::RevisionCommand(kv::GrantLease{8, 1'000}), put("alice/1", 7),
+                                             put("alice/2", 8), put("bob/1", 8)}) {
+    write("kv", encode(command));
+  }
+  for (std::size_t n = 0; n < 3; ++n) {
+    const auto through = front_end(n);
+    const auto is_denied = [&](const std::string& name, net::RequestBody request) {
+      const bool is_write = std::holds_alternative<net::Propose>(request);
+      const auto reply = send(*through, name, std::move(request));
+      run_seconds(1);
+      EXPECT_TRUE(reply->error.code == Code::ok || reply->error.code == Code::denied) << reply->error.text;
+      if (reply->error.code != Code::ok) return true;
+      const Bytes& data = std::get<net::Data>(reply->body).data;
+      return is_write ? std::holds_alternative<kv::Denied>(kv::decode_revision_outcome(data).value())
+                      : std::holds_alternative<kv::Denied>(kv::decode_revision_answer(data).value());
+    };
+    const auto query = [](const kv::RevisionQuery& asked) { return net::Query{.group = "kv", .data = encode(asked)}; };
+    for (const std::int64_t lease : {7, 8}) {
+      EXPECT_EQ(is_denied("alice", net::Propose{"kv", encode(put("alice/3", lease))}), lease == 8);
+      EXPECT_EQ(is_denied("alice", query(kv::RenewLeases{{lease}})), lease == 8);
+      EXPECT_EQ(is_denied("alice", query(kv::ReadLease{.lease = lease, .wants_keys = true})), lease == 8);
+      EXPECT_TRUE(is_denied("reader", query(kv::RenewLeases{{lease}})));
+    }
+    EXPECT_TRUE(is_denied("alice", net::Propose{"kv", encode(kv::RevisionCommand(kv::RevokeLease{8}))}));
+  }
+}
+
+TEST_F(GuardedHosts, TheStoreDecidesAboutTheLeasesOfAClientWithPrefixes) { expect_leases_within_prefixes(); }
+
+TEST_F(GuardedHosts, BeforeVersion14TheOwnMemberDecidesAboutSuchLeases) {
+  for (std::size_t n = 0; n < 3; ++n) hosts_[n].end();
+  hosts_[0].options.version = versions::v13;
+  for (std::size_t n = 0; n < 3; ++n) wipe(n);
+  create("kv");
+  ASSERT_EQ(status(1).version, versions::v13);
+  expect_leases_within_prefixes();
+}
+
+TEST_F(GuardedHosts, TheRolesGetAsManyVotersAsTheGroupsThatGrow) {
+  guard();
+  ASSERT_TRUE(change({.voters = {peer(3)}, .learners = {peer(4)}}));
+  run_seconds(3);
+  EXPECT_TRUE(member_of_roles(3).is(net::MemberRole::follower));
+  EXPECT_TRUE(member_of_roles(4).is(net::MemberRole::learner));
+}
+
+TEST_F(GuardedHosts, ANodeThatLeavesLosesItsRightsAndCanJoinAgain) {
+  guard();
+  remove_roles(2);
+  const Result<> may = hosts_[0].admit({.names = {"n3"}, .may_be_host = true}, stale_get());
+  EXPECT_TRUE(!may && may.error().code == Code::denied);
+  hosts_[4].fabric.set_principal(hosts_[4].id, {.names = {"ops"}});
+  const Result<> added = at(4, [&](auto& loop, auto& client, Instant deadline, auto done) {
+    client.learn_host("n1:1");
+    client::change_members(loop, client, {.group = roles::roles_group, .voters = {peer(2)}, .gone = {peer(2)}, .is_only_if_needed = true},
+                           deadline, Random(1), nullptr, done);
+  });
+  EXPECT_TRUE(added) << added.error().text;
+}
+
+TEST_F(GuardedHosts, OnlyRootMayAskANodeToFormAGroupThatHasUsers) {
+  for (const auto& what : {kv::ChangeAccounts{kv::AddUser{"root", "r"}}, kv::ChangeAccounts{kv::GrantRole{"root", "root"}},
+                           kv::ChangeAccounts{kv::SetAuthentication{true}}}) {
+    write("kv", encode(kv::RevisionCommand(what)));
+  }
+  const net::EnsureGroup ensure{.group = "kv", .backend = "memory", .peer = peer(0), .first = status(0).membership};
+  EXPECT_EQ(over_link(0, "alice", ensure), Code::denied);
+  EXPECT_EQ(over_link(0, "root", ensure), Code::ok);
 }
 
 TEST_F(GuardedHosts, ANodeThatHasLeftServesNobodyAndIsRefused) {

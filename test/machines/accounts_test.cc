@@ -62,6 +62,22 @@ TEST_F(Guarded, AUserGetsHerKeysAndNoOthers) {
   EXPECT_EQ(member_.machine.size(), 6U);
 }
 
+TEST_F(Guarded, ALeaseStaysWithinThePrefixesOfItsCallerAlsoWithoutUsers) {
+  const Caller writer{.kind = Caller::Kind::node, .lease_keys = {{"app/1", true}, {"app/", true}}};
+  const Caller reader{.kind = Caller::Kind::node, .lease_keys = {{"", false}}};
+  for (const bool is_on : {true, false}) {
+    change(SetAuthentication{is_on});
+    EXPECT_EQ(read(reader, ReadLease{.lease = 8, .wants_keys = true}), std::nullopt);
+    EXPECT_EQ(read(writer, ReadLease{.lease = 8, .wants_keys = true}), Denial::foreign_lease);
+    EXPECT_EQ(read(writer, RenewLeases{{7, 8}}), Denial::foreign_lease);
+    EXPECT_EQ(write(writer, put("app/4", "v", 8)), Denial::foreign_lease);
+    EXPECT_EQ(write(writer, RevokeLease{8}), Denial::foreign_lease);
+    EXPECT_EQ(write(reader, RevokeLease{7}), Denial::foreign_lease);
+    EXPECT_EQ(write(writer, put("app/4", "v", 7)), std::nullopt);
+  }
+  EXPECT_EQ(member_.machine.version_needed(signed_by(writer, encode(RevisionCommand(RevokeLease{7})))), versions::v14);
+}
+
 TEST_F(Guarded, ALeaseNeedsTheRightsToAllItsKeys) {
   for (const std::int64_t lease : {8, 7}) {
     const auto expected = lease == 7 ? std::nullopt : std::optional(Denial::no_permission);

@@ -83,6 +83,9 @@ class InEtcdsPlace(SystemTest):
         told = [post(f"{member.url}/v3/auth/user/{change}", token, name=name, password="new").get("message", "done")
                 for change, name in (("add", "first"), ("changepw", "root"), ("add", "second"))]
         self.assertEqual(told, ["done", "done", "etcdserver: revision of auth store is old"])
+        post(f"{member.url}/v3/lease/grant", token, ID=7, TTL=600)
+        for call in ("revoke", "timetolive", "leases", "keepalive"):
+            self.assertIn("revision of auth store is old", str(post(f"{member.url}/v3/lease/{call}", token, ID=7)), call)
 
 
 class BesideZraftsClients(SystemTest):

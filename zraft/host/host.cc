@@ -273,7 +273,7 @@ void Host::route(net::Request&& request, const roles::Caller& caller, Answer ans
     return answer(reply_of({Code::loading, "node " + options_.name + " waits to join its cluster; its log says why"}));
   }
   if (std::holds_alternative<net::DestroyPeer>(request.body)) return destroy(std::move(request), caller, std::move(answer));
-  if (std::holds_alternative<net::ChangeMembers>(request.body) && group != roles::roles_group) {
+  if (std::holds_alternative<net::ChangeMembers>(request.body)) {
     return change_members(std::move(request), caller, std::move(answer));
   }
   shards_.serve(group, std::move(request), caller, std::move(answer));
@@ -294,14 +294,24 @@ void Host::ensure_group(const net::EnsureGroup& body, const roles::Caller& calle
   });
 }
 
-// The node of a new member first joins the group `_roles`. Only the shard knows which members are new. The group may
-// keep members whose hosts do not know the roles, for example a lost one that is about to be replaced.
+// See role_members.h. Only the shard knows which members are new. The group may keep members whose hosts do not know the
+// roles, for example a lost one that is about to be replaced.
 void Host::change_members(net::Request request, const roles::Caller& caller, Answer answer) {
   const auto& body = std::get<net::ChangeMembers>(request.body);
+  const roles::KnownRoles& known = access_->keeper().roles();
+  if (body.group == roles::roles_group) {
+    const auto leaving = context_.seams.front().names_nodes ? roles::leaving_admin(known, body.wanted) : std::nullopt;
+    if (leaving) return answer(reply_of(access_->members().retire(*leaving)));
+    return shards_.serve(roles::roles_group, std::move(request), caller, std::move(answer));
+  }
   const std::size_t number = shards_.shard_of(body.group);
-  auto without = roles::members_without_roles(access_->keeper().roles(), body.wanted);
+  auto without = roles::members_without_roles(known, body.wanted);
+  Answer told = [this, life = lifetime_.watch(), wanted = body.wanted, answer = std::move(answer)](net::Reply reply) mutable {
+    if (!life.is_over() && reply.error.code == Code::ok) access_->members().on_changed(wanted);
+    answer(std::move(reply));
+  };
   shards_.at(number, [this, number, request = std::move(request), caller, without = std::move(without),
-                      answer = std::move(answer)](Shard& shard) mutable {
+                      answer = std::move(told)](Shard& shard) mutable {
     const Group* const group = shard.members().running(roles::group_of(request.body));
     const auto added = std::ranges::find_if(without, [group](const raft::Member& member) {
       return group != nullptr && group->node().core().is_leader() && !group->node().core().membership().find(member.id);
@@ -309,7 +319,7 @@ void Host::change_members(net::Request request, const roles::Caller& caller, Ans
     if (added == without.end())
       return shard.serve(std::move(request), caller, shards_.answer_at_host(number, std::move(answer)));
     shards_.at_host(number, [this, member = *added, answer = std::move(answer)]() mutable {
-      answer(reply_of(access_->keeper().enrol(member)));
+      answer(reply_of(access_->members().enrol(member)));
     });
   });
 }

@@ -308,6 +308,15 @@ std::vector<raft::Member> members_without_roles(const KnownRoles& known, const r
   return without;
 }
 
+std::optional<std::string> leaving_admin(const KnownRoles& known, const raft::Membership& wanted) {
+  if (known.state != KnownRoles::State::known || known.roles.empty()) return std::nullopt;
+  for (const std::string& host : known.hosts) {
+    const auto is_there = [&host](const raft::Member& member) { return net::name_in(member.peer) == host; };
+    if (std::ranges::none_of(wanted.members, is_there) && !known.roles.contains(host)) return host;
+  }
+  return std::nullopt;
+}
+
 Error has_no_roles(const raft::Member& member) {
   return {Code::bad_request, "the node " + net::name_in(member.peer) +
                                  " does not know the roles of clients; first run: zraft add " + roles_group + " " +

@@ -26,7 +26,7 @@ Result<Roles> roles_in_answer(BytesView answer) {
 }
 
 KnownRoles unknown_roles_of(raft::GroupId group, const raft::Membership& membership) {
-  KnownRoles known{.state = KnownRoles::State::unknown, .group = group};
+  KnownRoles known{.state = KnownRoles::State::unknown, .membership = membership, .group = group};
   for (const raft::Member& member : membership.members) {
     known.hosts.push_back(net::name_in(member.peer));
     known.addresses.insert(net::address_in(member.peer));

@@ -21,7 +21,7 @@
 #include "zraft/base/bytes.h"
 #include "zraft/base/result.h"
 #include "zraft/node/network.h"
-#include "zraft/raft/numbers.h"
+#include "zraft/raft/membership.h"
 
 namespace zraft::roles {
 
@@ -63,6 +63,7 @@ struct KnownRoles {
   Roles roles = {};                      // while they are unknown: the newest ones on this host's disk
   std::vector<std::string> hosts = {};   // names of the hosts that have a member of the group
   std::set<std::string> addresses = {};  // of these hosts
+  raft::Membership membership = {};
   raft::GroupId group = {};
   std::string self = {};       // the name of this host
   bool has_left = false;       // the group has roles, and its leader lists no member of this host

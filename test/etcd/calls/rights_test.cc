@@ -11,7 +11,7 @@
 #include "zraft/etcd/calls/watch_calls.h"
 #include "zraft/etcd/messages/lock.pb.h"
 #include "zraft/etcd/messages/rpc.pb.h"
-#include "zraft/roles/access.h"
+#include "zraft/roles/guard.h"
 
 namespace zraft::etcd {
 namespace {
@@ -21,17 +21,7 @@ namespace pb = ::etcdserverpb;
 class RightsTest : public test::OneNode {
  protected:
   void SetUp() override {
-    const auto authorise = [this](const node::Principal& client, const std::string& from,
-                                  const net::RequestBody& request, auto then) {
-      EXPECT_EQ(from, "192.0.2.1:5000");
-      if (holds_checks_) return held_checks_.push_back(std::move(then));
-      const Result<> may = roles::check_access(roles::rights_of(roles_, &client), &client, request);
-      loop_.post([may, then = std::move(then)]() mutable { may ? then(nullptr) : then(fail(may)); });
-    };
-    const auto permit = [this](const node::Principal& client, const auto& /*from*/, const auto& right, auto then) {
-      then(roles::check_right(roles::rights_of(roles_, &client), &client, right, "kv"));
-    };
-    serve_group({.group = {.authorise = authorise, .permit = permit}, .whole_lists = 1});
+    serve_group({.group = {.guard = guard_}, .whole_lists = 1});
     add_key_value_calls(methods_, *group_);
     add_watch_calls(methods_, *group_);
     add_lease_calls(methods_, *group_);
@@ -40,7 +30,7 @@ class RightsTest : public test::OneNode {
     set_roles("alice write:kv/app/\n");
   }
   void set_roles(const std::string& text) {
-    roles_ = {.state = roles::KnownRoles::State::known, .roles = *roles::parse_roles(text)};
+    guard_->set_roles({.state = roles::KnownRoles::State::known, .roles = *roles::parse_roles(text)});
   }
 
   // Makes a lease that owns this key.
@@ -62,16 +52,9 @@ class RightsTest : public test::OneNode {
     }
     return told;
   }
-  Status::Code revoke(std::int64_t lease) {
-    pb::LeaseRevokeRequest request;
-    request.set_id(lease);
-    return call("/etcdserverpb.Lease/LeaseRevoke", request)->end.value_or(Status{Status::Code::unknown}).code;
-  }
 
   const node::Principal alice_{.names = {"alice"}};
-  roles::KnownRoles roles_;
-  bool holds_checks_ = false;
-  std::vector<MoveOnlyFunction<void(Result<Audited>)>> held_checks_;
+  const std::shared_ptr<roles::Guard> guard_ = std::make_shared<roles::Guard>(roles::Guard::Settings());
   std::vector<std::unique_ptr<Call>> calls_;
 };
 
@@ -86,14 +69,14 @@ TEST_F(RightsTest, AWatchIsCancelledOnlyIfTheClientMayNotReadTheKeys) {
   EXPECT_EQ(response.cancel_reason(), "etcdserver: permission denied");
 
   // The node has just started. The client asks another one.
-  roles_.state = roles::KnownRoles::State::unknown;
+  guard_->set_roles({.state = roles::KnownRoles::State::unknown});
   const auto ended = call("/etcdserverpb.Watch/Watch", request);
   EXPECT_TRUE(ended->answers.empty());
   ASSERT_TRUE(ended->end.has_value());
   EXPECT_EQ(ended->end->code, Status::Code::unavailable);
 }
 
-TEST_F(RightsTest, RequestsForWatchesKeepTheirOrderWhileRightsAreChecked) {
+TEST_F(RightsTest, RequestsForWatchesKeepTheirOrder) {
   const auto told = std::make_shared<test::Told>(&alice_);
   const auto stream = methods_.at("/etcdserverpb.Watch/Watch").begin(told);
   pb::WatchRequest request;
@@ -125,103 +108,18 @@ TEST_F(RightsTest, AListInPartsHasOnlyKeysThatTheClientMayRead) {
   EXPECT_EQ(refused->end->code, Status::Code::permission_denied);
 }
 
-TEST_F(RightsTest, ALeaseIsRevokedByThoseWhoMayDeleteItsKeys) {
+TEST_F(RightsTest, AReaderNeitherRenewsNorRevokesALease) {
   apply(kv::KeepHistory{});
   own(7, "app/lock");
-  own(8, "lock");
-  EXPECT_EQ(revoke(7), Status::Code::ok);
-  EXPECT_EQ(revoke(7), Status::Code::not_found);
-  EXPECT_EQ(revoke(8), Status::Code::permission_denied);
-  set_roles("alice read\n");
-  EXPECT_EQ(revoke(8), Status::Code::permission_denied);
-  EXPECT_EQ(store_.size(), 1U);
-}
-
-TEST_F(RightsTest, TheKeysOfALeaseAreShownToThoseWhoMayReadThem) {
-  apply(kv::KeepHistory{});
-  own(7, "app/lock");
-  own(8, "lock");
-  pb::LeaseTimeToLiveRequest request;
-  request.set_id(7);
-  request.set_keys(true);
-  const auto told = call("/etcdserverpb.Lease/LeaseTimeToLive", request);
-  ASSERT_EQ(told->answers.size(), 1U);
-  pb::LeaseTimeToLiveResponse response;
-  ASSERT_TRUE(response.ParseFromString(told->answers[0]));
-  EXPECT_EQ(response.keys(0), "app/lock");
-  request.set_id(8);
-  EXPECT_EQ(call("/etcdserverpb.Lease/LeaseTimeToLive", request)->end->code, Status::Code::permission_denied);
-  request.set_keys(false);
-  EXPECT_EQ(call("/etcdserverpb.Lease/LeaseTimeToLive", request)->end->code, Status::Code::ok);
-}
-
-TEST_F(RightsTest, EachKeyOfALargeLeaseIsChecked) {
-  apply(kv::KeepHistory{});
-  own(7, "lock");
-  kv::Txn puts;
-  for (int key = 0; key < 10'001; ++key)
-    puts.then.push_back({kv::PutOperation{.key = "app/" + std::to_string(key), .lease = 7}});
-  apply(puts);
-  EXPECT_EQ(revoke(7), Status::Code::permission_denied);
-  apply(kv::Txn{.then = {{kv::DeleteOperation{.keys = {.key = "lock"}}}}});
-  EXPECT_EQ(revoke(7), Status::Code::ok);
-}
-
-TEST_F(RightsTest, RevocationsTakeTurnsToListTheirKeys) {
-  apply(kv::KeepHistory{});
-  own(7, "app/a");
-  own(8, "app/b");
-  std::vector<std::shared_ptr<test::Told>> told;
-  for (const std::int64_t lease : {7, 8}) {
-    pb::LeaseRevokeRequest request;
-    request.set_id(lease);
-    calls_.push_back(
-        methods_.at("/etcdserverpb.Lease/LeaseRevoke").begin(told.emplace_back(std::make_shared<test::Told>(&alice_))));
-    calls_.back()->on_message(request);
-  }
-  holds_checks_ = true;
-  for (std::size_t turn = 1; turn <= told.size(); ++turn) {
-    serve_for(1'000);
-    ASSERT_EQ(held_checks_.size(), turn);
-    std::exchange(held_checks_.back(), nullptr)(nullptr);
-  }
-  serve_for(1'000);
-  for (const auto& one : told) EXPECT_EQ(one->end.value().code, Status::Code::ok);
-}
-
-TEST_F(RightsTest, ALeaseIsUsedByThoseWhoMayWriteItsKeys) {
-  apply(kv::KeepHistory{});
-  own(7, "app/lock");
-  own(8, "lock");
-  for (const std::int64_t lease : {7, 8}) {
-    pb::PutRequest put;
-    put.set_key("app/pin");
-    put.set_lease(lease);
-    EXPECT_EQ(call("/etcdserverpb.KV/Put", put)->answers.empty(), lease == 8);
-    pb::LeaseKeepAliveRequest renewal;
-    renewal.set_id(lease);
-    EXPECT_EQ(call("/etcdserverpb.Lease/LeaseKeepAlive", renewal)->answers.empty(), lease == 8);
-  }
   EXPECT_EQ(call("/etcdserverpb.Lease/LeaseLeases", pb::LeaseLeasesRequest())->end->code,
             Status::Code::permission_denied);
-}
-
-// The check of a renewal may have seen the keys of a lagging member.
-TEST_F(RightsTest, APutDoesNotRelyOnTheCheckOfARenewal) {
-  apply(kv::KeepHistory{});
-  own(7, "app/lock");
-  kv::Txn puts;
-  for (int key = 0; key < 100; ++key)
-    puts.then.push_back({kv::PutOperation{.key = "app/" + std::to_string(key), .lease = 7}});
-  apply(puts);
+  set_roles("alice read\n");
+  pb::LeaseRevokeRequest revocation;
+  revocation.set_id(7);
+  EXPECT_EQ(call("/etcdserverpb.Lease/LeaseRevoke", revocation)->end->code, Status::Code::permission_denied);
   pb::LeaseKeepAliveRequest renewal;
   renewal.set_id(7);
-  ASSERT_FALSE(call("/etcdserverpb.Lease/LeaseKeepAlive", renewal)->answers.empty());
-  apply(kv::Txn{.then = {{kv::PutOperation{.key = "lock", .lease = 7}}}});
-  pb::PutRequest put;
-  put.set_key("app/pin");
-  put.set_lease(7);
-  EXPECT_TRUE(call("/etcdserverpb.KV/Put", put)->answers.empty());
+  EXPECT_EQ(call("/etcdserverpb.Lease/LeaseKeepAlive", renewal)->end->code, Status::Code::permission_denied);
 }
 
 TEST_F(RightsTest, AStreamEndsAsSoonAsItsClientLosesARight) {
@@ -231,7 +129,7 @@ TEST_F(RightsTest, AStreamEndsAsSoonAsItsClientLosesARight) {
   const auto told = call("/etcdserverpb.Watch/Watch", request);
   for (const std::string loser : {"bob", "alice"}) {
     EXPECT_FALSE(told->end.has_value());
-    group_->client.callers().on_roles_changed([&loser](const node::Principal& client) { return client.has(loser); });
+    group_->client.callers().followers().tell([&loser](const node::Principal& client) { return client.has(loser); });
   }
   EXPECT_EQ(told->end.value().code, Status::Code::unavailable);
 }
@@ -249,30 +147,10 @@ TEST_F(RightsTest, AWaitForALockEndsAsSoonAsItsClientLosesTheRightToIt) {
   for (const char* fewer : {"alice write:kv/app/lock/\n", "alice read\n"}) {
     ASSERT_FALSE(told->end.has_value());
     set_roles(fewer);
-    group_->client.callers().on_roles_changed([](const node::Principal& /*client*/) { return true; });
+    group_->client.callers().followers().tell([](const node::Principal& /*client*/) { return true; });
     serve_for(10);
   }
   EXPECT_EQ(told->end.value().code, Status::Code::permission_denied);
-}
-
-TEST_F(RightsTest, PutsTakeTurnsToListTheKeysOfTheirLeases) {
-  apply(kv::KeepHistory{});
-  own(7, "app/a");
-  holds_checks_ = true;
-  pb::PutRequest put;
-  put.set_key("app/b");
-  put.set_lease(7);
-  std::vector<std::shared_ptr<test::Told>> told;
-  while (told.size() < 20) {
-    told.push_back(std::make_shared<test::Told>(&alice_));
-    calls_.emplace_back(methods_.at("/etcdserverpb.KV/Put").begin(told.back()))->on_message(put);
-  }
-  serve_for(500);
-  EXPECT_EQ(held_checks_.size(), 4U);
-  holds_checks_ = false;
-  for (auto& check : held_checks_) check(nullptr);
-  serve_for(2'000);
-  for (const auto& one : told) EXPECT_EQ(one->end.value().code, Status::Code::ok);
 }
 
 TEST_F(RightsTest, ASnapshotIsForThoseWhoMayReadAllKeys) {

@@ -228,6 +228,19 @@ TEST_F(UsersTest, ACertificateWithoutANameIsAUserWithoutRightsAndInJsonNobody) {
   }
 }
 
+// Only this answer makes Go's client log in.
+TEST_F(UsersTest, AClientWithoutACertificateIsNobody) {
+  change(kv::SetAuthentication{true});
+  const node::Principal anonymous{.names = {}, .is_anonymous = true};
+  pb::RangeRequest request;
+  request.set_key("a");
+  const auto told = std::make_shared<test::Told>(&anonymous);
+  const auto running = methods_.at("/etcdserverpb.KV/Range").begin(told);
+  running->on_message(request);
+  serve_for(300);
+  EXPECT_EQ(told->end.value().text, "etcdserver: user name is empty");
+}
+
 TEST_F(UsersTest, AWatchOfNobodyEndsWhenAuthenticationBegins) {
   const auto early = watch("", "a");
   change(kv::SetAuthentication{true});

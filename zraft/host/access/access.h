@@ -5,6 +5,7 @@
 #pragma once
 
 #include "zraft/host/access/role_keeper.h"
+#include "zraft/host/access/role_members.h"
 #include "zraft/roles/role_followers.h"
 
 namespace zraft::host {
@@ -14,6 +15,7 @@ class Access {
   Access(const Surroundings& around, const Formations& formations);
 
   [[nodiscard]] RoleKeeper& keeper() { return keeper_; }
+  [[nodiscard]] RoleMembers& members() { return members_; }
   // The listener is called after each change of the roles, until it returns false.
   void listen(std::function<bool(const roles::HasLost&)> listener) { listeners_.push_back(std::move(listener)); }
 
@@ -28,6 +30,7 @@ class Access {
   HostContext& host_;
   std::vector<std::function<bool(const roles::HasLost&)>> listeners_;
   RoleKeeper keeper_;
+  RoleMembers members_;
 };
 
 }  // namespace zraft::host

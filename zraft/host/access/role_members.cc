@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See role_members.h.
+#include "zraft/host/access/role_members.h"
+
+#include <algorithm>
+
+#include "zraft/kv/messages.h"
+#include "zraft/net/peer_name.h"
+#include "zraft/roles/role_reader.h"
+
+namespace zraft::host {
+namespace {
+
+constexpr std::size_t role_changes_max = 1'024;  // in progress
+constexpr std::int64_t attempts_of_role_change = 10;
+
+}  // namespace
+
+// A learner cannot cost the group its majority. The node may still have a member that was removed.
+Error RoleMembers::enrol(const raft::Member& member) {
+  if (!host_.seams.front().names_nodes) return roles::has_no_roles(member);
+  const std::string& peer = member.peer;
+  change(peer, {.learners = {peer}, .gone = {peer}, .keeps_kinds = true}, "has joined the group _roles, as a learner");
+  return refusal(peer, "first joins the group _roles, to learn what clients may do");
+}
+
+void RoleMembers::on_changed(const raft::Membership& membership) {
+  const raft::Membership own = host_.guard->roles()->membership;
+  std::size_t voters = own.voters.size();
+  for (const raft::Member& learner : own.members) {
+    const auto votes_there = [&](const raft::Member& other) {
+      return membership.is_voter(other.id) && net::name_in(other.peer) == net::name_in(learner.peer);
+    };
+    if (own.is_voter(learner.id) || std::ranges::none_of(membership.members, votes_there)) continue;
+    if (++voters > membership.voters.size()) return;
+    change(learner.peer, {.voters = {learner.peer}}, "is now a voter of the group _roles");
+  }
+}
+
+// The role lets it read the roles, which it must if it ever joins again.
+Error RoleMembers::retire(const std::string& node) {
+  if (begin(node)) {
+    client_->repeat({.body = net::Query{.group = roles::roles_group, .data = roles::query_of_roles()},
+                     .deadline = deadline(),
+                     .refresh = nullptr,
+                     .done = [this, node](const client::Repeated& read) { add_role(node, read); }});
+  }
+  return refusal(node, "first loses its rights, because it leaves the group _roles");
+}
+
+// If the roles change meanwhile, the write has no effect, and the next request begins again.
+void RoleMembers::add_role(const std::string& node, const client::Repeated& read) {
+  const auto* const data = std::get_if<net::Data>(&read.reply.body);
+  if (read.reply.error.code != Code::ok || data == nullptr) return end(node, std::unexpected(read.reply.error), {});
+  const auto answer = kv::decode_answer(data->data);
+  const auto* const found = answer ? std::get_if<kv::Found>(&*answer) : nullptr;
+  auto all = found == nullptr ? std::unexpected(kv::not_a_store()) : roles::parse_roles(found->value);
+  if (!all) return end(node, fail(all), {});
+  all->try_emplace(node, std::vector{roles::Rule{.role = roles::Role::read, .group = roles::roles_group}});
+  const kv::Command command =
+      kv::Transaction().if_version(roles::roles_key, found->version).put(roles::roles_key, roles::text_of(*all));
+  client_->repeat({.body = net::Propose{roles::roles_group, kv::encode(command)},
+                   .deadline = deadline(),
+                   .refresh = nullptr,
+                   .done = [this, node](const client::Repeated& written) {
+                     const Error& error = written.reply.error;
+                     end(node, error.code == Code::ok ? Result<>() : std::unexpected(error),
+                         "leaves the group _roles, so its certificate keeps only the role read:_roles");
+                   }});
+}
+
+void RoleMembers::change(const std::string& peer, client::MemberChange wanted, const std::string& what) {
+  if (!begin(peer)) return;
+  wanted.group = roles::roles_group;
+  wanted.is_only_if_needed = true;
+  client::change_members(host_.loop(), *client_, std::move(wanted), deadline(), host_.random.fork(), nullptr,
+                         [this, peer, what](const Result<>& changed) { end(peer, changed, what); });
+}
+
+bool RoleMembers::begin(const std::string& subject) {
+  if (client_ == nullptr) client_ = around_.services.new_client();
+  return in_progress_.size() < role_changes_max && in_progress_.insert(subject).second;
+}
+
+void RoleMembers::end(const std::string& subject, const Result<>& outcome, const std::string& what) {
+  in_progress_.erase(subject);
+  if (outcome) host_.say(LogLevel::info, subject + " " + what);
+  last_failure_ = outcome ? decltype(last_failure_)() : std::pair(subject, outcome.error());
+}
+
+Error RoleMembers::refusal(const std::string& subject, const std::string& why) const {
+  const bool has_failed = last_failure_.first == subject;
+  return {Code::not_stable, subject + " " + why + (has_failed ? "; the last attempt: " + last_failure_.second.text : "")};
+}
+
+Instant RoleMembers::deadline() const { return host_.loop().now() + (client_->attempt_timeout() * attempts_of_role_change); }
+
+}  // namespace zraft::host
