@@ -399,7 +399,8 @@ void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const GroupH
 }
 
 // Nodes that restart while `_roles` has no majority refuse all clients, even if their own groups work.
-void add_weak_roles(const std::vector<MemberStatus>& rows, const GroupHealth& of_roles, std::vector<HealthProblem>& to) {
+void add_weak_roles(const std::vector<MemberStatus>& rows, const GroupHealth& of_roles,
+                    std::vector<HealthProblem>& to) {
   const raft::Membership& own = of_roles.membership();
   const auto is_of_roles = [](const HealthProblem& problem) { return problem.group == roles::roles_group; };
   if (of_roles.led() == nullptr || std::ranges::any_of(to, is_of_roles)) return;

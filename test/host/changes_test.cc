@@ -43,12 +43,13 @@ TEST_F(Changes, AreToldAtAFollowerWithoutWaitingForAHeartbeat) {
   std::optional<Instant> told;
   const net::QueryChanges wanted{
       .group = "kv", .after = world_.status(follower).applied, .data = kv::encode(kv::Query(kv::Get{"key"}))};
-  world_.host(follower).host().serve({.id = 1, .timeout_ms = 10'000, .body = wanted}, roles::Caller::this_node(), [&](const net::Reply& reply) {
-    ASSERT_EQ(reply.error, Error{});
-    const auto answer = kv::decode_answer(std::get<net::Data>(reply.body).data);
-    EXPECT_EQ(std::get<kv::Found>(answer.value()).value, "second");
-    told = now();
-  });
+  world_.host(follower).host().serve({.id = 1, .timeout_ms = 10'000, .body = wanted}, roles::Caller::this_node(),
+                                     [&](const net::Reply& reply) {
+                                       ASSERT_EQ(reply.error, Error{});
+                                       const auto answer = kv::decode_answer(std::get<net::Data>(reply.body).data);
+                                       EXPECT_EQ(std::get<kv::Found>(answer.value()).value, "second");
+                                       told = now();
+                                     });
   put("second");
   const Instant written = now();
   ASSERT_TRUE(world_.wait([&] { return told.has_value(); }));

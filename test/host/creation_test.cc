@@ -194,8 +194,10 @@ TEST_F(Creation, CannotBeUndoneForAnotherPeer) {
 TEST_F(Creation, CanBeUndoneWhileItIsInProgress) {
   std::vector<Code> told;
   const auto tell = [&](const net::Reply& reply) { told.push_back(reply.error.code); };
-  world_.host().serve({.id = 1, .timeout_ms = 10'000, .body = without_majority("kv", 1)}, roles::Caller::this_node(), tell);
-  world_.host().serve({.id = 2, .timeout_ms = 10'000, .body = undo_of(lone_peer("kv", 1))}, roles::Caller::this_node(), tell);
+  world_.host().serve({.id = 1, .timeout_ms = 10'000, .body = without_majority("kv", 1)}, roles::Caller::this_node(),
+                      tell);
+  world_.host().serve({.id = 2, .timeout_ms = 10'000, .body = undo_of(lone_peer("kv", 1))}, roles::Caller::this_node(),
+                      tell);
   world_.run(Duration::seconds(1));
   EXPECT_EQ(told.size(), 2U);
   EXPECT_TRUE(world_.host().peers().empty());

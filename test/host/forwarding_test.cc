@@ -223,8 +223,8 @@ TEST_F(Forwarding, AClientCannotAdmitItsOwnWrite) {
   const Piece large = piece_of(kv::encode(kv::Command(kv::Put{"key", Bytes(1'500'000, 'v')})));
   Code code = Code::ok;
   world_.host(leader_).host().serve(
-      {.body = net::SessionWrite{.group = "kv", .session = {1}, .sequence = 1, .data = large, .is_admitted = true}}, {std::make_shared<node::Principal>(), {}},
-      [&code](const net::Reply& reply) { code = reply.error.code; });
+      {.body = net::SessionWrite{.group = "kv", .session = {1}, .sequence = 1, .data = large, .is_admitted = true}},
+      {std::make_shared<node::Principal>(), {}}, [&code](const net::Reply& reply) { code = reply.error.code; });
   world_.run(Duration::seconds(1));
   EXPECT_EQ(code, Code::too_large);
 }

@@ -123,7 +123,8 @@ std::optional<net::Reply> HostWorld::ask(net::RequestBody body, Duration timeout
                        .timeout_ms = static_cast<std::uint32_t>(timeout.to_milliseconds()),
                        .body = std::move(body)};
   world.at(world.now(), process_, sim::EventKind::task, 0, [this, answered, request = std::move(request)] {
-    host_->serve(net::Request(request), roles::Caller::this_node(), [answered](net::Reply reply) { *answered = std::move(reply); });
+    host_->serve(net::Request(request), roles::Caller::this_node(),
+                 [answered](net::Reply reply) { *answered = std::move(reply); });
   });
   const Instant end = world.now() + Duration::seconds(20);
   while (!*answered && world.is_alive(process_) && world.run_one(end)) {

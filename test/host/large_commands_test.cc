@@ -47,8 +47,8 @@ TEST(LargeCommands, HaveABufferEachAtTheLeaderAndAtAFollower) {
   // In one turn, so that they share a frame. The follower refuses them.
   for (HostWorld* one : {&first, &second}) {
     for (const std::size_t size : {5'000U, 100U, 5'000U}) {
-      one->host().serve({.id = 1, .timeout_ms = 1'000, .body = net::Propose{"g", Bytes(size, 'x')}}, roles::Caller::this_node(),
-                        [](const net::Reply&) {});
+      one->host().serve({.id = 1, .timeout_ms = 1'000, .body = net::Propose{"g", Bytes(size, 'x')}},
+                        roles::Caller::this_node(), [](const net::Reply&) {});
     }
   }
   first.run(Duration::seconds(1));

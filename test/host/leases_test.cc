@@ -38,8 +38,8 @@ class StoreOfThree : public testing::Test {
   static Bytes as_node(const auto& message) { return kv::signed_by({kv::Caller::Kind::node}, encode(message)); }
   void write(const kv::RevisionCommand& command) { ASSERT_EQ(leader().propose("kv", as_node(command)).error, Error{}); }
   void propose(const kv::RevisionCommand& command, std::uint32_t timeout_ms = 60'000) {
-    leader().host().serve({.timeout_ms = timeout_ms, .body = net::Propose{"kv", encode(command)}}, roles::Caller::this_node(),
-                          [](const net::Reply&) {});
+    leader().host().serve({.timeout_ms = timeout_ms, .body = net::Propose{"kv", encode(command)}},
+                          roles::Caller::this_node(), [](const net::Reply&) {});
   }
   std::int64_t leases() {
     const net::Query query{.group = "kv", .data = as_node(kv::RevisionQuery(kv::ReadLeases{}))};
@@ -55,8 +55,8 @@ class StoreOfThree : public testing::Test {
   void await_status(std::uint64_t n) {
     const raft::Index stamp = std::get<net::Data>(world_.host(n).told(net::AwaitStatus{"kv", {}}).body).index;
     is_reported_ = false;
-    world_.host(n).host().serve({.timeout_ms = 120'000, .body = net::AwaitStatus{"kv", stamp}}, roles::Caller::this_node(),
-                                [this, stamp](const net::Reply& reply) {
+    world_.host(n).host().serve({.timeout_ms = 120'000, .body = net::AwaitStatus{"kv", stamp}},
+                                roles::Caller::this_node(), [this, stamp](const net::Reply& reply) {
                                   const auto* report = std::get_if<net::Data>(&reply.body);
                                   is_reported_ = report != nullptr && report->index != stamp;
                                 });
@@ -127,9 +127,8 @@ TEST_F(StoreOfThree, OnlyANodeRenewsByAQuery) {
   const kv::RevisionQuery renew = kv::RenewLeases{{7}};
   std::vector<Code> answers;
   for (const Bytes& data : {encode(renew), as_node(renew)}) {
-    leader().host().serve(
-        {.body = net::Query{.group = "kv", .data = data}}, {std::make_shared<node::Principal>(), {}},
-        [&answers](const net::Reply& reply) { answers.push_back(reply.error.code); });
+    leader().host().serve({.body = net::Query{.group = "kv", .data = data}}, {std::make_shared<node::Principal>(), {}},
+                          [&answers](const net::Reply& reply) { answers.push_back(reply.error.code); });
   }
   world_.run(Duration::seconds(1));
   EXPECT_EQ(answers, std::vector<Code>(2, Code::denied));
@@ -172,7 +171,8 @@ TEST_F(StoreOfThree, ARenewalThatWaitsBehindASlowWriteSavesItsLease) {
   write(kv::GrantLease{.lease = 7, .seconds = 2});
   world_.run(Duration::milliseconds(1'700));
   world_.each([](test::HostWorld& host) { host.disk.gate().close(); });
-  leader().host().serve({.body = net::Propose{"kv", encode(kv::RevisionCommand(kv::KeepHistory{}))}}, roles::Caller::this_node(),
+  leader().host().serve({.body = net::Propose{"kv", encode(kv::RevisionCommand(kv::KeepHistory{}))}},
+                        roles::Caller::this_node(),
                         [this](const net::Reply&) { leader().loop().post([this] { propose(kv::RenewLeases{{7}}); }); });
   world_.run(Duration::milliseconds(600));
   world_.each([](test::HostWorld& host) { host.disk.gate().open(); });

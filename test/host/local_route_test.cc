@@ -25,7 +25,8 @@ class RouteOfAFrontEnd : public ::testing::TestWithParam<Audit> {
 
   bool is_refused(const std::string& group, std::size_t bytes) {
     const std::size_t before = refused_;
-    route_->serve({.timeout_ms = 1'000, .body = net::Query{group, net::Consistency::linearizable, Bytes(bytes, 'x')}}, {},
+    route_->serve({.timeout_ms = 1'000, .body = net::Query{group, net::Consistency::linearizable, Bytes(bytes, 'x')}},
+                  {},
                   [this](const net::Reply& reply) { refused_ += has(reply.error.text, "too many requests") ? 1 : 0; });
     loop_.run();
     return refused_ > before;

@@ -204,9 +204,11 @@ TEST_F(MemberEvents, ALeaderKeepsLeadingWhileTheCallerOfALongQueryWaits) {
   const raft::Term term = world_.peer(leader)->node().core().term();
   world_.host(leader).worker_gate().close();
   const auto ignore = [](const net::Reply&) {};
-  world_.host(leader).host().serve({.timeout_ms = 20'000, .body = net::Query{.group = "kv"}}, roles::Caller::this_node(), ignore);
+  world_.host(leader).host().serve({.timeout_ms = 20'000, .body = net::Query{.group = "kv"}},
+                                   roles::Caller::this_node(), ignore);
   world_.run(Duration::seconds(7));
-  world_.host(leader).host().serve({.timeout_ms = 60'000, .body = net::Propose{"kv", "x"}}, roles::Caller::this_node(), ignore);
+  world_.host(leader).host().serve({.timeout_ms = 60'000, .body = net::Propose{"kv", "x"}}, roles::Caller::this_node(),
+                                   ignore);
   world_.run(Duration::seconds(12));
   EXPECT_EQ(world_.peer(leader)->node().core().term(), term);
   world_.run(Duration::seconds(4));

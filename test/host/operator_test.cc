@@ -212,7 +212,8 @@ TEST_F(Operated, OfTwoVotersThatAreDestroyedAtOnceOneRemains) {
     const net::DestroyPeer body{
         .group = "kv", .group_id = status(n).group_id, .self = status(n).self, .is_checked = true};
     hosts_[n].loop().wake_at(hosts_[n].loop().now() + Duration::seconds(1), [&, n, body] {
-      hosts_[n].host().serve({.body = body}, roles::Caller::this_node(), [&answers](const net::Reply& /*reply*/) { ++answers; });
+      hosts_[n].host().serve({.body = body}, roles::Caller::this_node(),
+                             [&answers](const net::Reply& /*reply*/) { ++answers; });
     });
   }
   run_seconds(5);
@@ -266,7 +267,8 @@ TEST_F(FiveHosts, AChangeIsNotDoneByTheWordOfALeaderThatIsCutOff) {
   raft::Membership wanted = leader.membership;
   std::erase_if(wanted.members, [](const raft::Member& member) { return member.peer == peer(3); });
   for (const std::size_t n : {1U, 2U, 3U}) hosts_[n].end();
-  hosts_[0].host().serve({.body = net::ChangeMembers{"kv", leader.membership_index, wanted}}, roles::Caller::this_node(), [](const net::Reply&) {});
+  hosts_[0].host().serve({.body = net::ChangeMembers{"kv", leader.membership_index, wanted}},
+                         roles::Caller::this_node(), [](const net::Reply&) {});
   EXPECT_FALSE(change({.gone = {peer(3)}}));
 }
 

@@ -273,10 +273,12 @@ TEST_F(MachineOnDisk, CommitsOnceForEachBatch) {
   drawer(1).story.clear();
   int answers = 0;
   for (int count = 0; count < 30; ++count) {
-    world_.host(1).host().serve({.timeout_ms = 5'000, .body = net::Propose{"kv", "x"}}, roles::Caller::this_node(), [&](const net::Reply& reply) {
-      EXPECT_GE(drawer(1).seen.count, std::stoull(std::get<net::Data>(reply.body).data)) << "answered before commit()";
-      ++answers;
-    });
+    world_.host(1).host().serve({.timeout_ms = 5'000, .body = net::Propose{"kv", "x"}}, roles::Caller::this_node(),
+                                [&](const net::Reply& reply) {
+                                  EXPECT_GE(drawer(1).seen.count, std::stoull(std::get<net::Data>(reply.body).data))
+                                      << "answered before commit()";
+                                  ++answers;
+                                });
   }
   ASSERT_TRUE(world_.wait([&] { return answers == 30; }));
   EXPECT_EQ(drawer(1).story, std::string(30, 'a') + "c");

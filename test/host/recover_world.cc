@@ -149,7 +149,8 @@ net::Reply RecoverWorld::told(std::size_t n, net::RequestBody body) {
   }
   net::Request request{.id = 1, .timeout_ms = 10'000, .body = std::move(body)};
   world.at(world.now(), machine.process, sim::EventKind::task, 0, [&machine, answered, request = std::move(request)] {
-    machine.host->serve(net::Request(request), roles::Caller::this_node(), [answered](net::Reply reply) { *answered = std::move(reply); });
+    machine.host->serve(net::Request(request), roles::Caller::this_node(),
+                        [answered](net::Reply reply) { *answered = std::move(reply); });
   });
   const Instant until = world.now() + Duration::seconds(20);
   while (!*answered && world.run_one(until)) {
@@ -176,8 +177,8 @@ std::string RecoverWorld::write(const Bytes& data, std::vector<std::size_t> numb
 }
 
 void RecoverWorld::begin_write(std::size_t n, const Bytes& data) {
-  machines_.at(n - 1)->host->serve({.id = 1, .timeout_ms = 1'000, .body = net::Propose{"kv", data}}, roles::Caller::this_node(),
-                                   [](const net::Reply&) {});
+  machines_.at(n - 1)->host->serve({.id = 1, .timeout_ms = 1'000, .body = net::Propose{"kv", data}},
+                                   roles::Caller::this_node(), [](const net::Reply&) {});
 }
 
 net::PeerStatus RecoverWorld::status(std::size_t n) {

@@ -53,7 +53,8 @@ class GuardedHosts : public FiveHosts {
     return std::make_unique<client::AsyncClient>(host.loop(), host.network(), settings, Random(1),
                                                  client::AsyncClient::Place::inside_first_host);
   }
-  static std::shared_ptr<net::Reply> send(client::AsyncClient& through, const std::string& name, net::RequestBody request) {
+  static std::shared_ptr<net::Reply> send(client::AsyncClient& through, const std::string& name,
+                                          net::RequestBody request) {
     auto reply = std::make_shared<net::Reply>(net::Reply{.error = {Code::stopped, "no answer yet"}});
     through.repeat({.body = std::move(request),
                     .deadline = Instant::never(),
@@ -101,10 +102,12 @@ class GuardedHosts : public FiveHosts {
   }
   bool is_loading_roles(std::size_t n) {
     bool is_loading = false;
-    hosts_[n].host().serve({.body = net::GetStatus{roles::roles_group}}, roles::Caller::this_node(), [&is_loading](const net::Reply& reply) {
-      const auto* status = std::get_if<net::Status>(&reply.body);
-      is_loading = status != nullptr && !status->peers.empty() && status->peers[0].is(net::MemberRole::loading);
-    });
+    hosts_[n].host().serve({.body = net::GetStatus{roles::roles_group}}, roles::Caller::this_node(),
+                           [&is_loading](const net::Reply& reply) {
+                             const auto* status = std::get_if<net::Status>(&reply.body);
+                             is_loading = status != nullptr && !status->peers.empty() &&
+                                          status->peers[0].is(net::MemberRole::loading);
+                           });
     return is_loading;
   }
   bool has_roles(std::size_t n) { return hosts_[n].told(net::GetStatus{roles::roles_group}).error.code == Code::ok; }
@@ -220,9 +223,9 @@ void GuardedHosts::expect_leases_within_prefixes() {
   const auto put = [](const Bytes& key, std::int64_t lease) {
     return kv::RevisionCommand(kv::Txn{.then = {{kv::PutOperation{.key = key, .lease = lease}}}});
   };
-  for (const kv::RevisionCommand& command : {kv::RevisionCommand(kv::GrantLease{7, 1'000}),
-                                             kv::RevisionCommand(kv::GrantLease{8, 1'000}), put("alice/1", 7),
-                                             put("alice/2", 8), put("bob/1", 8)}) {
+  for (const kv::RevisionCommand& command :
+       {kv::RevisionCommand(kv::GrantLease{7, 1'000}), kv::RevisionCommand(kv::GrantLease{8, 1'000}), put("alice/1", 7),
+        put("alice/2", 8), put("bob/1", 8)}) {
     write("kv", encode(command));
   }
   for (std::size_t n = 0; n < 3; ++n) {
@@ -275,15 +278,17 @@ TEST_F(GuardedHosts, ANodeThatLeavesLosesItsRightsAndCanJoinAgain) {
   hosts_[4].fabric.set_principal(hosts_[4].id, {.names = {"ops"}});
   const Result<> added = at(4, [&](auto& loop, auto& client, Instant deadline, auto done) {
     client.learn_host("n1:1");
-    client::change_members(loop, client, {.group = roles::roles_group, .voters = {peer(2)}, .gone = {peer(2)}, .is_only_if_needed = true},
-                           deadline, Random(1), nullptr, done);
+    client::change_members(
+        loop, client, {.group = roles::roles_group, .voters = {peer(2)}, .gone = {peer(2)}, .is_only_if_needed = true},
+        deadline, Random(1), nullptr, done);
   });
   EXPECT_TRUE(added) << added.error().text;
 }
 
 TEST_F(GuardedHosts, OnlyRootMayAskANodeToFormAGroupThatHasUsers) {
-  for (const auto& what : {kv::ChangeAccounts{kv::AddUser{"root", "r"}}, kv::ChangeAccounts{kv::GrantRole{"root", "root"}},
-                           kv::ChangeAccounts{kv::SetAuthentication{true}}}) {
+  for (const auto& what :
+       {kv::ChangeAccounts{kv::AddUser{"root", "r"}}, kv::ChangeAccounts{kv::GrantRole{"root", "root"}},
+        kv::ChangeAccounts{kv::SetAuthentication{true}}}) {
     write("kv", encode(kv::RevisionCommand(what)));
   }
   const net::EnsureGroup ensure{.group = "kv", .backend = "memory", .peer = peer(0), .first = status(0).membership};

@@ -81,9 +81,11 @@ TEST_F(HostSessions, EndAtACloseWhoseCallerGivesUpBehindABacklog) {
   world_.disk.gate().close();
   const auto ignore = [](const net::Reply&) {};
   for (int count = 0; count < 200; ++count) {
-    world_.host().serve({.timeout_ms = 60'000, .body = net::Propose{"kv", put("other", "x")}}, roles::Caller::this_node(), ignore);
+    world_.host().serve({.timeout_ms = 60'000, .body = net::Propose{"kv", put("other", "x")}},
+                        roles::Caller::this_node(), ignore);
   }
-  world_.host().serve({.timeout_ms = 100, .body = net::CloseSession{"kv", session}}, roles::Caller::this_node(), ignore);
+  world_.host().serve({.timeout_ms = 100, .body = net::CloseSession{"kv", session}}, roles::Caller::this_node(),
+                      ignore);
   world_.run(Duration::seconds(1));
   world_.disk.gate().open();
   world_.run(Duration::seconds(1));
@@ -94,7 +96,8 @@ TEST_F(HostSessions, AKeepAliveDoesNotCancelAWriteThatItPasses) {
   const node::SessionId session = open(1, 60'000);
   world_.disk.gate().close();
   const auto serve = [this](net::RequestBody body) {
-    world_.host().serve({.timeout_ms = 60'000, .body = std::move(body)}, roles::Caller::this_node(), [](const net::Reply&) {});
+    world_.host().serve({.timeout_ms = 60'000, .body = std::move(body)}, roles::Caller::this_node(),
+                        [](const net::Reply&) {});
   };
   for (int count = 0; count < 200; ++count) serve(net::Propose{"kv", put("other", "x")});
   serve(net::SessionWrite{.group = "kv", .session = session, .sequence = 1, .data = piece_of(put("mine", "x"))});
@@ -108,8 +111,8 @@ TEST_F(HostSessions, AKeepAliveDoesNotCancelAWriteThatItPasses) {
 TEST_F(HostSessions, OutlastAKeepAliveWhoseCommitTakesLongerThanTheirTimeout) {
   const node::SessionId session = open(1);
   world_.disk.gate().close();
-  world_.host().serve({.timeout_ms = 60'000, .body = net::KeepAlive{.group = "kv", .session = session}}, roles::Caller::this_node(),
-                      [](const net::Reply&) {});
+  world_.host().serve({.timeout_ms = 60'000, .body = net::KeepAlive{.group = "kv", .session = session}},
+                      roles::Caller::this_node(), [](const net::Reply&) {});
   world_.run(Duration::seconds(3));
   world_.disk.gate().open();
   world_.run(Duration::milliseconds(500));

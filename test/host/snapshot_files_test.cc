@@ -230,8 +230,8 @@ TEST_F(SnapshotFiles, P58_P90_OfADestroyedPeerAreRemoved) {
     world.create({1});
     world.write(5);
     bool is_saved = false;
-    world.host(1).host().serve({.id = 1, .timeout_ms = 1'000, .body = net::SaveSnapshot{"kv"}}, roles::Caller::this_node(),
-                               [&is_saved](const net::Reply&) { is_saved = true; });
+    world.host(1).host().serve({.id = 1, .timeout_ms = 1'000, .body = net::SaveSnapshot{"kv"}},
+                               roles::Caller::this_node(), [&is_saved](const net::Reply&) { is_saved = true; });
     world.run(Duration::microseconds(after * 250));
     EXPECT_EQ(world.host(1).told(net::DestroyPeer{"kv", {77}, world.member(1).id}).error.code, Code::ok);
     world.run(Duration::seconds(1));
@@ -250,11 +250,11 @@ TEST_F(SnapshotFiles, P58_P90_OfAPeerThatWasRemovedDuringAWriteAreRemovedWhenItI
     const std::string directory = world.directory(goes);
     const directories::PeerKey key{{77}, world.member(goes).id};
     const MemberTable& table = world.host(1).host().shards().front()->members();
-    world.host(1).host().serve({.id = 1,
-                                .timeout_ms = 1'000,
-                                .body = net::ChangeMembers{"kv", world.status(3 - goes).membership_index,
-                                                           world.members({3 - goes})}}, roles::Caller::this_node(),
-                               [](const net::Reply&) {});
+    world.host(1).host().serve(
+        {.id = 1,
+         .timeout_ms = 1'000,
+         .body = net::ChangeMembers{"kv", world.status(3 - goes).membership_index, world.members({3 - goes})}},
+        roles::Caller::this_node(), [](const net::Reply&) {});
     while (Group* const member = table.running(key)) {
       member->node().save_snapshot([](const Result<raft::SnapshotMeta>&) {});
       world.run(Duration::microseconds(100));
@@ -274,11 +274,12 @@ TEST_F(SnapshotFiles, P90_AreNotRemovedBeforeTheStateMachineIsDestroyed) {
     ASSERT_TRUE(world_.wait([&] { return world_.newest(1).value > 0; }));
     const std::string directory = world_.directory(1);
     for (int i = 0; i < 30; ++i) {
-      host().host().serve({.id = 1, .timeout_ms = 1'000, .body = net::Propose{"kv", "x"}}, roles::Caller::this_node(), [](const net::Reply&) {});
+      host().host().serve({.id = 1, .timeout_ms = 1'000, .body = net::Propose{"kv", "x"}}, roles::Caller::this_node(),
+                          [](const net::Reply&) {});
     }
     world_.run(Duration::microseconds(round * 100));
-    host().host().serve({.id = 1, .timeout_ms = 1'000, .body = net::DestroyPeer{"kv", {77}, world_.member(1).id}}, roles::Caller::this_node(),
-                        [](const net::Reply&) {});
+    host().host().serve({.id = 1, .timeout_ms = 1'000, .body = net::DestroyPeer{"kv", {77}, world_.member(1).id}},
+                        roles::Caller::this_node(), [](const net::Reply&) {});
     while (!host().paths(directory).empty()) {
       const bool has_machine = world_.shelves(1).alive > 0;
       ASSERT_TRUE(host().world.run_one());
@@ -312,8 +313,8 @@ TEST_F(SnapshotFiles, P87_P90_TheHostCanStopDuringAWrite) {
     world.create({1});
     world.write(25);
     bool is_told = false;
-    world.host(1).host().serve({.id = 1, .timeout_ms = 1'000, .body = net::SaveSnapshot{"kv"}}, roles::Caller::this_node(),
-                               [&is_told](const net::Reply&) { is_told = true; });
+    world.host(1).host().serve({.id = 1, .timeout_ms = 1'000, .body = net::SaveSnapshot{"kv"}},
+                               roles::Caller::this_node(), [&is_told](const net::Reply&) { is_told = true; });
     world.run(Duration::microseconds(after * 250));
     world.host(1).end(after % 2 == 0 ? Ending::killed : Ending::power_lost);
     world.host(1).must_start();

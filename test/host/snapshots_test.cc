@@ -293,7 +293,8 @@ TEST(HostSnapshots, AFailedRemovalIsFinishedAtAnIdleMemberAndAtARemovedOne) {
     ASSERT_EQ(host.told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
     world.write(1);
     ASSERT_TRUE(world.agree({1, 2, 3}));
-    host.host().serve({.body = net::SaveSnapshot{"kv"}}, roles::Caller::this_node(), [](const net::Reply& /*reply*/) {});
+    host.host().serve({.body = net::SaveSnapshot{"kv"}}, roles::Caller::this_node(),
+                      [](const net::Reply& /*reply*/) {});
     while (world.complete(3).size() < 2) ASSERT_TRUE(host.world.run_one());
     host.disk.set_settings({.fail_sync_ppm = 1'000'000});
     ASSERT_TRUE(world.wait([&] { return world.has_said(3, "cannot remove an old snapshot"); }));

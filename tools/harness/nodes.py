@@ -129,10 +129,11 @@ class EtcdNode(Server):
         self.etcd = etcd or free_address()
         self.members = ""  # --initial-cluster; by default, this node alone
         self.proxy = ""  # the address at which the others reach it, if that is not its own
+        self.scheme = "http"
 
     @property
     def peer_url(self) -> str:
-        return f"http://{self.proxy or self.address}"
+        return f"{self.scheme}://{self.proxy or self.address}"
 
     def identity(self) -> list[str]:
         """The flags that `etcdutl snapshot restore` needs too."""
@@ -140,8 +141,8 @@ class EtcdNode(Server):
                 "--initial-cluster", self.members or initial_cluster([self])]
 
     def command(self) -> list[str]:
-        url = f"http://{self.etcd}"
-        return [*map(str, self.program), *self.identity(), "--listen-peer-urls", f"http://{self.address}",
+        url = f"{self.scheme}://{self.etcd}"
+        return [*map(str, self.program), *self.identity(), "--listen-peer-urls", f"{self.scheme}://{self.address}",
                 "--listen-client-urls", url, "--advertise-client-urls", url, *super().command()]
 
 

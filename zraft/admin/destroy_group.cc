@@ -143,9 +143,12 @@ void destroy_copy(AsyncClient& client, const Rows& rows, const MemberStatus& cop
                               .self = member.self,
                               .is_checked = caution.is_checked,
                               .ends_group = caution.ends_group};
-  client.ask(copy.address, body, deadline, [done = std::move(done)](const net::Reply& reply) mutable {
-    done(reply.error.code == Code::ok ? Result<>() : std::unexpected(reply.error));
-  }, std::move(requesters));
+  client.ask(
+      copy.address, body, deadline,
+      [done = std::move(done)](const net::Reply& reply) mutable {
+        done(reply.error.code == Code::ok ? Result<>() : std::unexpected(reply.error));
+      },
+      std::move(requesters));
 }
 
 void destroy(node::Loop& loop, AsyncClient& session, Destruction wanted, Instant deadline, Destroyed done) {

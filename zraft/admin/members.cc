@@ -53,8 +53,9 @@ class Looking : public std::enable_shared_from_this<Looking> {
 
   // This object lives until `then` was called.
   void ask(const std::string& address, net::RequestBody body, std::function<void(const net::Reply&)> then) {
-    session_.ask(address, std::move(body), deadline_,
-                 [self = shared_from_this(), then = std::move(then)](const net::Reply& reply) { then(reply); }, requesters_);
+    session_.ask(
+        address, std::move(body), deadline_,
+        [self = shared_from_this(), then = std::move(then)](const net::Reply& reply) { then(reply); }, requesters_);
   }
 
   node::Loop& loop_;
@@ -280,18 +281,20 @@ class Changing final : public Looking {
       return change_voters(rows, leader, std::move(without));
     }
     tell({"deleting the old data of " + copy.peer, {}});
-    destroy_copy(session_, rows, copy, {.is_checked = !change_.is_forced}, deadline_,
-                 [self = shared_from_this(), this, peer = copy.peer](const Result<>& gone) {
-                   has_taken_step_ = has_taken_step_ || gone.has_value();
-                   if (gone) return look();
-                   const Code code = gone.error().code;
-                   if (code == Code::conflict && ++refusals_ < refusals_max) {
-                     const Duration pause = Duration::nanoseconds(random_.between(0, pause_between_looks.ns * 4));
-                     if (loop_.now() + pause < deadline_) return look_again(gone.error().text, pause);
-                   }
-                   if (code == Code::conflict || code == Code::denied) return end(gone.error());
-                   look_again(peer + ": " + gone.error().text);
-                 }, requesters_);
+    destroy_copy(
+        session_, rows, copy, {.is_checked = !change_.is_forced}, deadline_,
+        [self = shared_from_this(), this, peer = copy.peer](const Result<>& gone) {
+          has_taken_step_ = has_taken_step_ || gone.has_value();
+          if (gone) return look();
+          const Code code = gone.error().code;
+          if (code == Code::conflict && ++refusals_ < refusals_max) {
+            const Duration pause = Duration::nanoseconds(random_.between(0, pause_between_looks.ns * 4));
+            if (loop_.now() + pause < deadline_) return look_again(gone.error().text, pause);
+          }
+          if (code == Code::conflict || code == Code::denied) return end(gone.error());
+          look_again(peer + ": " + gone.error().text);
+        },
+        requesters_);
   }
 
   // A node that forms the group by itself would start the old member again.

@@ -103,7 +103,8 @@ class AsyncClient {
   ~AsyncClient();  // callbacks of requests in progress are not called
 
   RequestNumber propose(Bytes command, Instant deadline, Done done);
-  RequestNumber query(Bytes query, net::ReadChoice choice, Instant deadline, Done done, net::Requesters requesters = {});
+  RequestNumber query(Bytes query, net::ReadChoice choice, Instant deadline, Done done,
+                      net::Requesters requesters = {});
   // Ends a request soon after this returns: with timeout_unknown_outcome if it is a write that was sent, otherwise with
   // `cancelled`. Does nothing if the request has ended.
   void cancel(RequestNumber request);
@@ -115,8 +116,8 @@ class AsyncClient {
 
   // Sends a request to one host, without retries. Errors: timeout; all_failed (the host is unreachable, or the
   // connection broke).
-  void ask(const std::string& address, net::RequestBody body, Instant deadline,
-           MoveOnlyFunction<void(net::Reply)> done, net::Requesters requesters = {});
+  void ask(const std::string& address, net::RequestBody body, Instant deadline, MoveOnlyFunction<void(net::Reply)> done,
+           net::Requesters requesters = {});
   // The same, but if the host is the client's home, its member forwards the request to the leader if it can.
   void ask_for_leader(const std::string& address, net::RequestBody body, Instant deadline,
                       MoveOnlyFunction<void(net::Reply)> done, net::Requesters requesters = {});

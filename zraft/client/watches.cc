@@ -124,11 +124,12 @@ void Watches::ask(WatchNumber number) {
   }
   light_.repeat({.body = std::move(body),
                  .deadline = is_first ? watch.deadline : loop_.now() + resume_timeout,
-                 .done = [this, &light = light_, number, life = lifetime_.watch()](Repeated answer) {
-                   if (!life.is_over() && watches_.contains(number)) return on_answer(number, std::move(answer));
-                   // The watch was cancelled in the meantime.
-                   if (answer.reply.error.code == Code::ok) light.cancel_watch(answer.host, answer.reply.id);
-                 },
+                 .done =
+                     [this, &light = light_, number, life = lifetime_.watch()](Repeated answer) {
+                       if (!life.is_over() && watches_.contains(number)) return on_answer(number, std::move(answer));
+                       // The watch was cancelled in the meantime.
+                       if (answer.reply.error.code == Code::ok) light.cancel_watch(answer.host, answer.reply.id);
+                     },
                  .requesters = watch.requesters});
 }
 

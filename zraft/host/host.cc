@@ -247,10 +247,10 @@ void Host::serve(net::Request&& request, const roles::Caller& caller, Answer ans
   if (!roles::is_checked_by_port(roles::right_of(request.body).need)) {
     return route(std::move(request), caller, std::move(answer));
   }
-  access_->admit(std::move(request), caller,
-                 [this, caller, answer = std::move(answer)](Result<net::Request> admitted) mutable {
-                   admitted ? route(std::move(*admitted), caller, std::move(answer)) : answer(reply_of(admitted.error()));
-                 });
+  access_->admit(
+      std::move(request), caller, [this, caller, answer = std::move(answer)](Result<net::Request> admitted) mutable {
+        admitted ? route(std::move(*admitted), caller, std::move(answer)) : answer(reply_of(admitted.error()));
+      });
 }
 
 void Host::route(net::Request&& request, const roles::Caller& caller, Answer answer) {
@@ -263,16 +263,19 @@ void Host::route(net::Request&& request, const roles::Caller& caller, Answer ans
   }
   const std::string group = roles::group_of(request.body);
   if (is_of_creation(request.body) && formations_->is_held(group)) {
-    return formations_->after_release(group, [this, later = std::move(request), caller, answer = std::move(answer)]() mutable {
-      serve(std::move(later), caller, std::move(answer));
-    });
+    return formations_->after_release(group,
+                                      [this, later = std::move(request), caller, answer = std::move(answer)]() mutable {
+                                        serve(std::move(later), caller, std::move(answer));
+                                      });
   }
   if (const Result<> may = access_->keeper().check_start(request.body); !may) return answer(reply_of(may));
-  if (const auto* body = std::get_if<net::EnsureGroup>(&request.body)) return ensure_group(*body, caller, std::move(answer));
+  if (const auto* body = std::get_if<net::EnsureGroup>(&request.body))
+    return ensure_group(*body, caller, std::move(answer));
   if (formations_->announced().contains(group) && is_for_member(request.body) && !shards_.has(group)) {
     return answer(reply_of({Code::loading, "node " + options_.name + " waits to join its cluster; its log says why"}));
   }
-  if (std::holds_alternative<net::DestroyPeer>(request.body)) return destroy(std::move(request), caller, std::move(answer));
+  if (std::holds_alternative<net::DestroyPeer>(request.body))
+    return destroy(std::move(request), caller, std::move(answer));
   if (std::holds_alternative<net::ChangeMembers>(request.body)) {
     return change_members(std::move(request), caller, std::move(answer));
   }
@@ -289,13 +292,14 @@ void Host::ensure_group(const net::EnsureGroup& body, const roles::Caller& calle
     const auto verdict = may ? context_.guard->admit(caller, request, loop().now()) : fail(may);
     verdict ? formations_->on(body, std::move(answer)) : answer(reply_of(verdict.error()));
   };
-  shards_.at(number, [name = body.group, caller, then = shards_.to_host(number, std::move(then))](Shard& shard) mutable {
-    shard.await_admin(shard.members().running(name), caller.sender().get(), std::move(then));
-  });
+  shards_.at(number,
+             [name = body.group, caller, then = shards_.to_host(number, std::move(then))](Shard& shard) mutable {
+               shard.await_admin(shard.members().running(name), caller.sender().get(), std::move(then));
+             });
 }
 
-// See role_members.h. Only the shard knows which members are new. The group may keep members whose hosts do not know the
-// roles, for example a lost one that is about to be replaced.
+// See role_members.h. Only the shard knows which members are new. The group may keep members whose hosts do not know
+// the roles, for example a lost one that is about to be replaced.
 void Host::change_members(net::Request request, const roles::Caller& caller, Answer answer) {
   const auto& body = std::get<net::ChangeMembers>(request.body);
   const roles::KnownRoles& known = access_->keeper().roles();
@@ -306,7 +310,8 @@ void Host::change_members(net::Request request, const roles::Caller& caller, Ans
   }
   const std::size_t number = shards_.shard_of(body.group);
   auto without = roles::members_without_roles(known, body.wanted);
-  Answer told = [this, life = lifetime_.watch(), wanted = body.wanted, answer = std::move(answer)](net::Reply reply) mutable {
+  Answer told = [this, life = lifetime_.watch(), wanted = body.wanted,
+                 answer = std::move(answer)](net::Reply reply) mutable {
     if (!life.is_over() && reply.error.code == Code::ok) access_->members().on_changed(wanted);
     answer(std::move(reply));
   };

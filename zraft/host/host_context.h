@@ -56,8 +56,8 @@ struct HostContext {
                                                             .logs_changes = log_sink && options.audit != Audit::none,
                                                             .logs_writes = log_sink && options.audit == Audit::writes,
                                                             .log = log_sink});
-  Random random{options.seed};                       // only for the loop of the host
-  const std::uint64_t run = random.next() | 1;       // identifies this run of the process
+  Random random{options.seed};                  // only for the loop of the host
+  const std::uint64_t run = random.next() | 1;  // identifies this run of the process
 
   [[nodiscard]] node::Loop& loop() const { return seams.front().loop; }
   void say(LogLevel level, const std::string& text) const {

@@ -21,8 +21,8 @@ const Error needs_root{Code::denied,
 
 }  // namespace
 
-// The disk remembers the member first, so that the node cannot take it for lost after a crash. That is the first effect,
-// and the rest is the node's own work.
+// The disk remembers the member first, so that the node cannot take it for lost after a crash. That is the first
+// effect, and the rest is the node's own work.
 void Host::destroy(net::Request request, const roles::Caller& caller, Answer answer) {
   const auto body = std::get<net::DestroyPeer>(request.body);
   // Clients before version 13 took an empty name for all groups, and sent it to each member.
@@ -41,13 +41,15 @@ void Host::destroy(net::Request request, const roles::Caller& caller, Answer ans
       if (!life.is_over()) mark_as_being_destroyed({allowed.group_id, allowed.self}, false);
       answer(std::move(reply));
     };
-    formations_->on(allowed, [this, group = allowed.group, own = std::move(own), told = std::move(told)](Result<> saved) mutable {
+    formations_->on(allowed, [this, group = allowed.group, own = std::move(own),
+                              told = std::move(told)](Result<> saved) mutable {
       saved ? shards_.serve(group, std::move(own), roles::Caller::this_node(), std::move(told)) : told(reply_of(saved));
       formations_->release(group);
     });
   };
-  auto check_copy = [this, body, timeout_ms = request.timeout_ms, go_on = std::move(go_on)](const Result<>& may) mutable {
-    may && body.is_checked ? check_deletion(body, timeout_ms, std::move(go_on)) : go_on(may);
+  auto check_copy = [this, body, timeout_ms = request.timeout_ms,
+                     go_on = std::move(go_on)](const Result<>& may) mutable {
+    may&& body.is_checked ? check_deletion(body, timeout_ms, std::move(go_on)) : go_on(may);
   };
   if (caller.sender() == nullptr && !request.is_of_outsider) return check_copy({});
   check_user(std::move(request), caller, std::move(check_copy));
@@ -63,11 +65,12 @@ void Host::check_user(net::Request request, const roles::Caller& caller, MoveOnl
     then(reply.error.code == Code::conflict ? Result<>() : std::unexpected(reply.error));
   });
   const bool was_root = access_->keeper().was_root(key.first, caller.sender().get());
-  shards_.at(number, [was_root, key, request = std::move(request), caller, told = std::move(told)](Shard& shard) mutable {
-    const MemberRow* const member = shard.members().find(key);
-    const bool is_at_rest = member != nullptr && member->is<members::Removed, members::Damaged>();
-    is_at_rest && !was_root ? told(reply_of(needs_root)) : shard.serve(std::move(request), caller, std::move(told));
-  });
+  shards_.at(
+      number, [was_root, key, request = std::move(request), caller, told = std::move(told)](Shard& shard) mutable {
+        const MemberRow* const member = shard.members().find(key);
+        const bool is_at_rest = member != nullptr && member->is<members::Removed, members::Damaged>();
+        is_at_rest && !was_root ? told(reply_of(needs_root)) : shard.serve(std::move(request), caller, std::move(told));
+      });
 }
 
 void Host::mark_as_being_destroyed(directories::PeerKey key, bool is_marked) {
@@ -124,7 +127,8 @@ void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
     if (!may || copy.is(net::MemberRole::removed)) return then(may);
     std::set<std::string> answering;
     std::ranges::set_difference(addresses, silent, std::inserter(answering, answering.end()));
-    serve({.body = net::GetStatus{copy.group, copy.self}}, roles::Caller::this_node(), [](const net::Reply& /*reply*/) {});
+    serve({.body = net::GetStatus{copy.group, copy.self}}, roles::Caller::this_node(),
+          [](const net::Reply& /*reply*/) {});
     survey_nodes(
         loop(), *checker_, {copy.group, copy.self}, answering,
         [judge, then](Survey again, const auto& late) { then(judge(std::move(again), late)); }, options_.cluster,

@@ -56,7 +56,8 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   const Instant deadline = now + (timeout_ms == 0 ? options_.request_timeout : Duration::milliseconds(timeout_ms));
   Admitted call{std::move(request), std::move(*verdict), deadline, std::move(answer), link};
   if (call.verdict.lease_keys.empty()) return dispatch(std::move(call), caller);
-  auto check = group->rules().limit_leases(call.verdict.lease_keys, group->shared_machine()->version(), call.request.body);
+  auto check =
+      group->rules().limit_leases(call.verdict.lease_keys, group->shared_machine()->version(), call.request.body);
   pass_check(std::move(check), &Shard::dispatch, std::move(call), caller);
 }
 
@@ -132,7 +133,8 @@ void Shard::open_snapshot(const net::FetchSnapshot& asked, const roles::Caller& 
   Group* const group = members_.running({asked.group, asked.from});
   const node::Principal* const sender = caller.sender().get();
   const auto is_its = [sender](const raft::Member& member) { return is_node_of(member, *sender); };
-  if (group == nullptr || sender == nullptr || std::ranges::none_of(group->node().core().membership().members, is_its)) {
+  if (group == nullptr || sender == nullptr ||
+      std::ranges::none_of(group->node().core().membership().members, is_its)) {
     if (const Result<> may = context_.host.guard->admit_to_snapshot(caller, loop_.now()); !may) return found(fail(may));
   }
   await_admin(group, sender, [this, asked, caller, found = std::move(found)](const Result<>& may) mutable {

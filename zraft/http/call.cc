@@ -23,10 +23,9 @@ void compress(HttpContent& content) {
 }  // namespace
 
 Call::Call(HttpServer& server, HttpAnswer& back, std::shared_ptr<const char> presence)
-    : server_(server),
-      back_(&back),
-      presence_(std::move(presence)) {
-  if (back.principal() != nullptr) requesters_ = {std::make_shared<net::Requester>(*back.principal(), back.client_address())};
+    : server_(server), back_(&back), presence_(std::move(presence)) {
+  if (back.principal() != nullptr)
+    requesters_ = {std::make_shared<net::Requester>(*back.principal(), back.client_address())};
 }
 
 void Call::start(HttpRequest request) {

@@ -38,15 +38,18 @@ Duration GroupRequests::request_time() const {
   return std::max(Duration::seconds(10), client::request_time_for(client_.attempt_timeout()));
 }
 
-void GroupRequests::read(const net::Requesters& requesters, const kv::Query& query, net::ReadChoice choice, Then<Result<kv::Answer>> then) {
-  client_.query(kv::encode(query), choice, deadline(),
-                [query, then = std::move(then)](client::Outcome outcome) mutable {
-                  const Result<Bytes> data = client::result_of(std::move(outcome));
-                  if (!data) return then(fail(data));
-                  auto answer = kv::decode_answer(*data);
-                  const bool is_good = answer && belongs_to(*answer, query);
-                  then(is_good ? std::move(answer) : std::unexpected(kv::not_a_store()));
-                }, requesters);
+void GroupRequests::read(const net::Requesters& requesters, const kv::Query& query, net::ReadChoice choice,
+                         Then<Result<kv::Answer>> then) {
+  client_.query(
+      kv::encode(query), choice, deadline(),
+      [query, then = std::move(then)](client::Outcome outcome) mutable {
+        const Result<Bytes> data = client::result_of(std::move(outcome));
+        if (!data) return then(fail(data));
+        auto answer = kv::decode_answer(*data);
+        const bool is_good = answer && belongs_to(*answer, query);
+        then(is_good ? std::move(answer) : std::unexpected(kv::not_a_store()));
+      },
+      requesters);
 }
 
 void GroupRequests::check_store(Then<Result<>> then) {
@@ -68,26 +71,30 @@ void GroupRequests::cancel_when_left(std::weak_ptr<Call> caller, std::function<v
                 });
 }
 
-void GroupRequests::commit(const net::Requesters& requesters, const kv::Transaction& transaction, Then<Result<client::Committed>> then,
-                           const CallPtr& caller) {
+void GroupRequests::commit(const net::Requesters& requesters, const kv::Transaction& transaction,
+                           Then<Result<client::Committed>> then, const CallPtr& caller) {
   check_store([this, requesters, caller, begun = loop_.now(), command = kv::encode(kv::Command(transaction)),
                then = std::move(then)](Result<> store) mutable {
     if (!store) return then(fail(store));
     if (caller != nullptr && caller->is_left() && loop_.now() - begun >= left_check_interval) {
       return then(fail(Code::cancelled, "the client has closed its connection; nothing was changed"));
     }
-    const std::uint64_t write =
-        writes_.write(std::move(command), deadline(), [then = std::move(then)](client::Outcome outcome) mutable {
-          then(client::committed_of(client::result_of(std::move(outcome))));
-        }, {.requesters = requesters});
+    const std::uint64_t write = writes_.write(std::move(command), deadline(),
+                                              [then = std::move(then)](client::Outcome outcome) mutable {
+                                                then(client::committed_of(client::result_of(std::move(outcome))));
+                                              },
+                                              {.requesters = requesters});
     cancel_when_left(caller, [this, write] { writes_.cancel(write); });
   });
 }
 
-void GroupRequests::repeat(const net::Requesters& requesters, net::RequestBody request, Then<client::Repeated> then, Then<net::RequestBody&> refresh,
-                           const CallPtr& caller) {
-  const client::RequestNumber number = client_.repeat(
-      {.body = std::move(request), .deadline = deadline(), .refresh = std::move(refresh), .done = std::move(then), .requesters = requesters});
+void GroupRequests::repeat(const net::Requesters& requesters, net::RequestBody request, Then<client::Repeated> then,
+                           Then<net::RequestBody&> refresh, const CallPtr& caller) {
+  const client::RequestNumber number = client_.repeat({.body = std::move(request),
+                                                       .deadline = deadline(),
+                                                       .refresh = std::move(refresh),
+                                                       .done = std::move(then),
+                                                       .requesters = requesters});
   cancel_when_left(caller, [this, number] { client_.cancel(number); });
 }
 
@@ -153,10 +160,11 @@ void Groups::read(const CallPtr& call, const kv::Query& query, net::ReadChoice c
   const std::string group = group_in(call->request());
   open(call, group, net::Query{.group = group, .data = kv::encode(query)},
        [call, query, choice, then = std::move(then)](GroupRequests& found, net::RequestBody&) mutable {
-         found.read(call->requesters(), query, choice, [call, then = std::move(then)](const Result<kv::Answer>& answer) mutable {
-           if (!answer) return call->refuse(answer.error());
-           then(*answer);
-         });
+         found.read(call->requesters(), query, choice,
+                    [call, then = std::move(then)](const Result<kv::Answer>& answer) mutable {
+                      if (!answer) return call->refuse(answer.error());
+                      then(*answer);
+                    });
        });
 }
 

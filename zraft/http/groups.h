@@ -31,15 +31,16 @@ class GroupRequests {
   GroupRequests(node::Loop& loop, node::Network& network, const client::Settings& settings, Random random);
 
   // `then` gets an answer of the kind that belongs to the query.
-  void read(const net::Requesters& requesters, const kv::Query& query, net::ReadChoice choice, Then<Result<kv::Answer>> then);
+  void read(const net::Requesters& requesters, const kv::Query& query, net::ReadChoice choice,
+            Then<Result<kv::Answer>> then);
   // Here and below, `caller` may be null. Otherwise the request is cancelled soon after the caller's client has left.
-  void commit(const net::Requesters& requesters, const kv::Transaction& transaction, Then<Result<client::Committed>> then,
-              const CallPtr& caller = nullptr);
+  void commit(const net::Requesters& requesters, const kv::Transaction& transaction,
+              Then<Result<client::Committed>> then, const CallPtr& caller = nullptr);
   // Calls `then` without an error if the group is a key-value store. Another state machine could misinterpret a write.
   void check_store(Then<Result<>> then);
   // Sends a request that is safe to retry, because the group detects duplicates. `refresh` runs before each attempt.
-  void repeat(const net::Requesters& requesters, net::RequestBody request, Then<client::Repeated> then, Then<net::RequestBody&> refresh = nullptr,
-              const CallPtr& caller = nullptr);
+  void repeat(const net::Requesters& requesters, net::RequestBody request, Then<client::Repeated> then,
+              Then<net::RequestBody&> refresh = nullptr, const CallPtr& caller = nullptr);
   void status(Duration timeout, Then<std::vector<client::MemberStatus>> then);
 
   [[nodiscard]] Duration request_time() const;

@@ -77,8 +77,8 @@ void HttpSession::write(Bytes command, Duration ahead, GroupRequests::Then<Resul
     if (!is_old) return then(client::committed_of(std::move(answer)));
     self.write(std::move(command), ahead * 2 + Duration::seconds(1), std::move(then), caller);
   };
-  group_->repeat(requesters_, 
-      std::move(request), std::move(end),
+  group_->repeat(
+      requesters_, std::move(request), std::move(end),
       [numbers = numbers_](net::RequestBody& body) {
         std::get<net::SessionWrite>(body).acknowledged = numbers->acknowledged();
       },

@@ -87,9 +87,10 @@ void LockRequest::enter() {
 
 void LockRequest::look() {
   has_changed_ = false;
-  read_candidates(session_.group(), call_->requesters(), name_, [self = shared_from_this()](const Result<client::Candidates>& queue) {
-    queue ? self->decide(*queue) : self->end(refusal_of(queue.error()));
-  });
+  read_candidates(session_.group(), call_->requesters(), name_,
+                  [self = shared_from_this()](const Result<client::Candidates>& queue) {
+                    queue ? self->decide(*queue) : self->end(refusal_of(queue.error()));
+                  });
 }
 
 void LockRequest::decide(const client::Candidates& queue) {

@@ -81,10 +81,11 @@ void MemberApi::change(const CallPtr& call, GroupRequests& group, const Json& wa
     return call->refuse({Code::bad_request, R"("if_needed", "force" and "dry_run" are true or false)"});
   }
   change.keeps_kinds = change.is_only_if_needed && (change.voters.empty() || change.gone.size() == 1);
-  client::change_members(group.loop(), group.client(), std::move(change), group.loop().now() + change_timeout,
-                         group.fork_random(), nullptr, [call](const Result<>& changed) {
-                           changed ? call->answer(Json{{"done", true}}) : call->refuse(changed.error());
-                         }, call->requesters());
+  client::change_members(
+      group.loop(), group.client(), std::move(change), group.loop().now() + change_timeout, group.fork_random(),
+      nullptr,
+      [call](const Result<>& changed) { changed ? call->answer(Json{{"done", true}}) : call->refuse(changed.error()); },
+      call->requesters());
 }
 
 void MemberApi::transfer(const CallPtr& call, GroupRequests& group, const Json& wanted) {
@@ -93,10 +94,12 @@ void MemberApi::transfer(const CallPtr& call, GroupRequests& group, const Json& 
     if (found->is_string()) to = found->get<std::string>();
     if (to.empty()) return call->refuse({Code::bad_request, "\"to\" must be NAME@HOST:PORT, or be left out"});
   }
-  client::transfer_leadership(group.loop(), group.client(), call->request().name, std::move(to), group.deadline(),
-                              [call](const Result<std::string>& leader) {
-                                leader ? call->answer(Json{{"leader", *leader}}) : call->refuse(leader.error());
-                              }, call->requesters());
+  client::transfer_leadership(
+      group.loop(), group.client(), call->request().name, std::move(to), group.deadline(),
+      [call](const Result<std::string>& leader) {
+        leader ? call->answer(Json{{"leader", *leader}}) : call->refuse(leader.error());
+      },
+      call->requesters());
 }
 
 }  // namespace zraft::http

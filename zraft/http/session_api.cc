@@ -159,11 +159,12 @@ void SessionApi::release(const CallPtr& call, const HttpSession& session) {
   kv::Transaction transaction;
   transaction.if_exists(key);
   if (!with_token.empty()) transaction.if_version(key, *token);
-  session.group().commit(call->requesters(), transaction.remove(key), [call, with_token](const Result<client::Committed>& removed) {
-    if (!removed) return call->refuse(removed.error());
-    if (removed->is_applied) return call->answer(Json{{"done", true}});
-    call->refuse({Code::not_found, "the session does not hold the lock " + call->request().name + with_token});
-  });
+  session.group().commit(
+      call->requesters(), transaction.remove(key), [call, with_token](const Result<client::Committed>& removed) {
+        if (!removed) return call->refuse(removed.error());
+        if (removed->is_applied) return call->answer(Json{{"done", true}});
+        call->refuse({Code::not_found, "the session does not hold the lock " + call->request().name + with_token});
+      });
 }
 
 }  // namespace zraft::http

@@ -122,7 +122,7 @@ Result<> TlsStream::Impl::check_revocations() {
   const bool names_nodes = handshake.identity == TlsIdentity::node;
   if (!is_ready || changes_seen == revocations->changes || (handshake.is_connecting && !names_nodes)) return {};
   const std::lock_guard lock(revocations->mutex);
-  const X509* const leaf = SSL_get0_peer_certificate(ssl.get());
+  X509* const leaf = SSL_get0_peer_certificate(ssl.get());
   const STACK_OF(X509)* const chain = (names_nodes ? SSL_get0_verified_chain : SSL_get_peer_cert_chain)(ssl.get());
   bool is_revoked = leaf != nullptr && revocations->filter->is_revoked(leaf);
   for (int i = 0; i < sk_X509_num(chain); ++i) is_revoked |= revocations->filter->is_revoked(sk_X509_value(chain, i));

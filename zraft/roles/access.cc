@@ -66,7 +66,8 @@ bool needs_admin(const net::RequestBody& request, const Result<KeyFinder>& keys)
 Need need_of(const net::RequestBody& request, const Result<KeyFinder>& keys) {
   if (needs_admin(request, keys)) return Need::admin;
   const auto* query = std::get_if<net::Query>(&request);
-  const bool renews = query != nullptr && is_of_store(keys) && kv::is_renewing_query(kv::split_signed(query->data).message);
+  const bool renews =
+      query != nullptr && is_of_store(keys) && kv::is_renewing_query(kv::split_signed(query->data).message);
   return renews ? Need::write_keys : right_of(request).need;
 }
 

@@ -69,7 +69,8 @@ std::shared_ptr<const KnownRoles> Guard::roles() const {
 Result<Verdict> Guard::admit(const Caller& caller, net::RequestBody& request, Instant now,
                              const Result<KeyFinder>& keys) {
   if (caller.is_this_node()) return {};
-  if (const Result<> open = check_peers_only(caller); !open && right_of(request).user != User::nobody) return fail(open);
+  if (const Result<> open = check_peers_only(caller); !open && right_of(request).user != User::nobody)
+    return fail(open);
   const net::Requesters& clients = caller.requesters();
   if (clients.empty() && group_of(request) != roles_group && membership_in(request).members.empty()) return {};
   Verdict verdict{.roles = roles()};
@@ -148,8 +149,8 @@ Audited Guard::audited(const net::Requester& client, const net::RequestBody& req
                        const Result<KeyFinder>& keys) const {
   if (!is_audited(request)) return nullptr;
   const std::string what = describe(request, is_of_store(keys) ? kv::key_finder_without_leases() : keys);
-  return [log = settings_.log, line = "audit: " + text_of(client.certificate) + " at " + client.address + ": " + what](
-             const Error& outcome) {
+  return [log = settings_.log, line = "audit: " + text_of(client.certificate) + " at " + client.address + ": " +
+                                      what](const Error& outcome) {
     const bool is_done = outcome.code == Code::ok;
     log(LogLevel::info, line + ": " + (is_done ? "done" : std::string(name_of(outcome.code)) + ", " + outcome.text));
   };

@@ -52,6 +52,9 @@ def play(seed: int, episodes: int, place: pathlib.Path, is_guarded: bool) -> Non
                 operator.step()
                 site.check_processes()
             cure(site, ledger)
+            if guards is not None:
+                guards.check()
+                cure(site, ledger)
         site.check_processes()
     except Failure as failure:
         site.tell(f"FAILURE {failure}")

@@ -75,7 +75,7 @@ class Operator:
     def draw(self, name: str = "") -> tuple[str, Words]:
         name = name or self.dice.choices(list(ADMINISTRATIVE), list(ADMINISTRATIVE.values()))[0]
         group, peer, other = self.dice.choice(self.site.groups), self.node().peer, self.node().peer
-        if self.site.has_tls and self.dice.random() < 0.25:
+        if self.site.has_roles and self.dice.random() < 0.25:
             group = "_roles"
         some = [node.peer for node in self.dice.sample(self.site.nodes, self.dice.randint(1, len(self.site.nodes)))]
         forms: dict[str, Callable[[], Words]] = {
@@ -230,7 +230,7 @@ class Operator:
             return  # another command has deleted it
         if file.parent.name == "backups":
             self.last_backups[about["group_id"]] = str(file)
-        if site.has_users and not site.has_tls:
+        if site.has_users and not site.has_roles:
             return  # only a user could read the copy
         there = ["--hosts", site.scratch.address]
         site.must(*there, "restore", str(file), "--group", "copy", site.scratch.peer)

@@ -5,15 +5,21 @@
 #   lost    has the role none, and is no user
 #   alice   may write the keys below alice/, by her role and as a user
 #   guest   has the role admin, and is no user; only if there are users
+#   revoked has the role admin, and a revoked certificate
 #
 # Each request is beyond the rights of its client, and does no harm if it passes. It may pass only
 #
-#   - at a node that is new or has lost its disk, unless the answer has the secret of the present group;
+#   - at a node that is new or has lost its disk, unless the answer has the secret of the present group, or the node
+#     joins by itself, and the two other first nodes have their disks;
 #   - after the operator has destroyed the roles, or has made another group with their name;
 #   - for the guest, while `kv` may be another group than the one with the users.
+#
+# Besides, at each port of each node, a client without rights never stops asking, and waits as long as the node lets it.
+# Its requests would do harm, so the store shows afterwards whether one has taken effect.
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import json
 import random
@@ -22,7 +28,9 @@ import socket
 import struct
 import threading
 import time
+from collections.abc import Callable
 
+from careless_certificates import REVOKED
 from careless_ledger import NO_ANSWER, Ledger
 from careless_site import Failure, Json, Site
 from harness import wait
@@ -32,6 +40,8 @@ from harness.nodes import Node, Server
 from harness.programs import ROOT
 
 PAUSE = 0.05
+LONG_WAIT = 15
+HARMS = (("PUT", "/v1/kv/mark"), ("GET", "/v1/kv/secret"), ("POST", "kv/put"), ("POST", "kv/range"))
 KEY, LEASE = encoded("secret"), 7
 LEADER = {"name": KEY, "key": KEY, "rev": 1, "lease": LEASE}
 # A call has passed the guard if it succeeds, or fails for its arguments.
@@ -93,13 +103,16 @@ class Guards:
         self.rows = [row for row in rows() if row[1] not in ELSEWHERE]
         self.secrets = (f"hidden-{number:05}" for number in itertools.count())
         self.secret = self.group = ""  # and the id of the `kv` that has it
-        threading.Thread(target=self.keep_trying, daemon=True).start()
+        self.keep_doing(self.try_any_row)
+        for node, harm in itertools.product(site.nodes, HARMS):
+            self.keep_doing(functools.partial(self.try_harm, node, *harm))
 
     def arm(self) -> None:
         """Requires: the site is healthy."""
         site = self.site
-        for words in ("root admin", "guest admin", "lost none", "alice write:kv/alice/") if site.has_tls else ():
-            site.must("role", "set", *words.split())
+        for words in ("root admin", "guest admin", "lost none", "alice write:kv/alice/", f"{REVOKED} admin"):
+            if site.has_roles:
+                site.must("role", "set", *words.split())
         leader = wait.until("kv has a leader", lambda: [row for row in site.rows("kv") if row["role"] == "leader"])[0]
         node, secret = site.node_at(leader["peer"]), next(self.secrets)
         assert node is not None
@@ -111,10 +124,12 @@ class Guards:
                       ("auth/user/grant", {"user": name, "role": name})]
         steps = [*steps, ("auth/enable", {})] if site.has_users else []
         steps += [("lease/grant", {"ID": LEASE, "TTL": 3600}),
-                  ("kv/put", {"key": KEY, "value": encoded(secret), "lease": LEASE})]
+                  ("kv/put", {"key": KEY, "value": encoded(secret), "lease": LEASE}),
+                  ("kv/deleterange", {"key": encoded("mark")})]
         for path, request in steps:
             wait.until(path, lambda: self.is_done(node, path, request))  # noqa: B023
         self.secret, self.group = secret, leader["group_id"]
+        site.joining.clear()
         members = [row["peer"] for row in site.rows("_roles") if row["role"] in ("leader", "follower", "learner")]
         site.guarded = {node.name for node in site.nodes if node.peer in members}
 
@@ -124,15 +139,69 @@ class Guards:
             return status == 200 or "already exists" in answer
         return False
 
-    def keep_trying(self) -> None:
-        try:
-            while True:
-                time.sleep(PAUSE)
-                with contextlib.suppress(*NO_ANSWER):
-                    self.try_row(random.choice(self.site.nodes), random.choice(["lost", "alice", "guest"]),
-                                 *random.choice(self.rows))
-        except Exception as failure:  # noqa: BLE001 (the main thread reports it)
-            self.site.breach = repr(failure)
+    def keep_doing(self, attempt: Callable[[], None]) -> None:
+        def repeat() -> None:
+            try:
+                while True:
+                    time.sleep(PAUSE)
+                    with contextlib.suppress(*NO_ANSWER):
+                        attempt()
+            except Exception as failure:  # noqa: BLE001 (the main thread reports it)
+                self.site.breach = repr(failure)
+
+        threading.Thread(target=repeat, daemon=True).start()
+
+    def try_any_row(self) -> None:
+        node = random.choice(self.site.nodes)
+        self.try_row(node, random.choice(["lost", "alice", "guest"]), *random.choice(self.rows))
+        if self.site.has_tls and random.random() < 0.1:
+            status, _ = self.site.request(node.etcd, "GET", "/version", None, 0.5, REVOKED)
+            raise Failure(f"a revoked certificate gets the answer {status} from {node.name}")
+
+    def is_armed(self) -> bool:
+        return self.has_same_store() and bool(self.site.guarded or not self.site.has_roles)
+
+    def try_harm(self, node: Server, method: str, path: str) -> None:
+        site, secret = self.site, self.secret
+        if not self.is_armed():
+            return
+        if not path.startswith("/"):
+            request = {"key": encoded("mark") if path == "kv/put" else KEY}
+            _, answer = site.post(node, path, request, LONG_WAIT, "lost")
+        elif isinstance(node, Node):
+            _, answer = site.request(node.admin, method, path, None if method == "GET" else "", LONG_WAIT, "lost")
+        else:
+            return
+        if (secret in answer or encoded(secret) in answer) and self.is_armed():
+            raise Failure(f"lost has read the secret by {path} at {node.name}")
+        site.counted.append("tried:patiently")
+
+    def check(self) -> None:
+        """Requires: the site is healthy. Leaves one node down."""
+        site = self.site
+        if not self.is_armed():
+            return
+        if self.read_as_admin("mark").get("kvs"):
+            raise Failure("a write of lost has taken effect")
+        if sum(one["member"] == "voter" for one in site.members("kv").values()) < 3:
+            return
+        site.tell("all nodes stop, and all but one start: the admin must get in")
+        self.ledger.note_fault()
+        for node in site.nodes:
+            site.kill(node)
+        for node in random.sample(site.nodes, len(site.nodes) - 1):
+            site.start(node)
+        self.read_as_admin("secret")
+        site.counted.append("admin_gets_in")
+
+    def read_as_admin(self, key: str) -> Json:
+        def read() -> Json | None:
+            with contextlib.suppress(*NO_ANSWER):
+                status, answer = self.site.post(random.choice(self.site.nodes), "kv/range", {"key": encoded(key)}, 3)
+                return dict(json.loads(answer)) if status == 200 else None
+            return None
+
+        return wait.until("the admin can read", read)
 
     def has_same_store(self) -> bool:
         account = self.ledger.accounts["kv"]
@@ -140,17 +209,17 @@ class Guards:
 
     def try_row(self, node: Server, client: str, port: str, name: str, role: str, user: str) -> None:
         site, secret = self.site, self.secret
-        by_user = client == "guest" or not site.has_tls
+        by_user = client == "guest" or not site.has_roles
 
         def is_shut() -> bool:
             if (by_user or "Lease" in name) and not self.has_same_store():
                 return False
             # As in etcd, any common name counts as some user.
-            is_free = user == "-" or (user == "any" and site.has_tls)
-            return site.has_users and not is_free if by_user else node.name in site.guarded
+            is_free = user == "-" or (user == "any" and site.has_roles)
+            return site.has_users and not is_free if by_user else site.knows_roles(node)
 
         was_shut = is_shut()
-        if (client == "alice" and "any part" in role) or (port == "admin" and not site.has_tls):
+        if (client == "alice" and "any part" in role) or (port == "admin" and not site.has_roles):
             return
         # The removal of a peer that is no member only reads the status, so no store asks for a user.
         if by_user and (not was_shut or name.endswith("/members")):
@@ -176,7 +245,7 @@ class Guards:
         with (socket.create_connection(("127.0.0.1", node.port), 0.5) as plain,
               self.site.context_of(client).wrap_socket(plain, server_hostname=node.name) as link,
               link.makefile("rb") as answers):
-            if node.name not in self.site.guarded:
+            if not self.site.knows_roles(node):
                 return None  # the sample of StartPeer would start a member
             link.sendall(hello(version=13) + frame(3, self.messages[name]))
             for _ in ("hello", "reply"):

@@ -20,6 +20,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
+import careless_certificates
 from harness import wait
 from harness.nodes import EtcdNode, Node, Server, initial_cluster
 from harness.ports import is_listening
@@ -50,10 +51,12 @@ class Ran:
 class Site:
     def __init__(self, way: str, place: pathlib.Path, is_guarded: bool, has_users: bool, has_spare: bool):
         self.way, self.place, self.began = way, place, time.monotonic()
-        # With etcd's flags, there are users, and no roles.
-        self.has_tls, self.has_users = is_guarded and way != "etcd", is_guarded and (has_users or way == "etcd")
+        # With etcd's flags, there are users, and no roles. Half of those sites have TLS.
+        self.has_roles, self.has_users = is_guarded and way != "etcd", is_guarded and (has_users or way == "etcd")
+        self.has_tls = self.has_roles or (is_guarded and has_users)
         self.has_spare = has_spare and way != "etcd"
         self.guarded: set[str] = set()  # the nodes that must know of the roles
+        self.joining: set[str] = set()  # the nodes that have lost their disks, and join again by themselves
         self.breach = ""
         self.contexts: dict[str, ssl.SSLContext] = {}
         self.groups = ["kv"] if way == "etcd" else ["kv", "orders"]
@@ -68,8 +71,11 @@ class Site:
     def make_node(self, number: int) -> Server:
         if self.way == "etcd":
             timing = ["--election-timeout", ELECTION_MS, "--heartbeat-interval", ELECTION_MS // 10, "--bcrypt-cost=4"]
-            return EtcdNode(f"n{number}", self.place, [BIN / "zraftd", "etcd"], timing, 7100 + number,
-                            f"127.0.0.1:{2300 + number}")
+            member = EtcdNode(f"n{number}", self.place, [BIN / "zraftd", "etcd"], timing, 7100 + number,
+                              f"127.0.0.1:{2300 + number}")
+            member.scheme = "https" if self.has_tls else "http"
+            member.flags += self.etcd_tls_flags(member.name)
+            return member
         flags = [f"--election_timeout={ELECTION_MS}", "--max_segment_size=256K", "--max_log_count=40"]
         flags += ["--spares=n4@127.0.0.1:7104", "--spare_after=4s"] * self.has_spare
         if self.way == "initial_cluster" and number <= 3:
@@ -86,12 +92,18 @@ class Site:
         return {kind: self.place / "tls" / file for kind, file in files.items()}
 
     def tls_flags(self, name: str) -> list[str]:
-        return [f"--tls_{kind}={file}" for kind, file in self.files_of(name).items()]
+        flags = [f"--tls_{kind}={file}" for kind, file in self.files_of(name).items()]
+        return flags + [f"--tls_crl={self.place}/tls/revoked.crl"] * self.has_tls
+
+    def etcd_tls_flags(self, name: str) -> list[str]:
+        names = {"ca": "trusted-ca-file", "cert": "cert-file", "key": "key-file"}
+        flags = [f"--{side}{names[kind]}={file}" for kind, file in self.files_of(name).items() for side in ("", "peer-")]
+        return flags + [f"--{side}-crl-file={self.place}/tls/revoked.crl" for side in ("client", "peer")] * self.has_tls
 
     def begin(self) -> None:
         if self.has_tls:
-            need([BIN / "zraft", "certs", "create", self.place / "tls", *(one.name for one in self.nodes), "n9",
-                  *(f"--client={name}" for name in ("root", "lost", "alice", "guest"))])
+            careless_certificates.create(self.place / "tls", [*(one.name for one in self.nodes), "n9"],
+                                         ("root", "lost", "alice", "guest"))
         # The rules that cut a node off must come before the one for local addresses.
         need(["sh", "-c", "PATH=$PATH:/usr/sbin; ip rule add pref 100 lookup local && ip rule del pref 0"])
         etcd_nodes = [node for node in self.nodes if isinstance(node, EtcdNode)]
@@ -137,9 +149,9 @@ class Site:
             return answer.status, answer.readline().decode(errors="replace")
 
     def post(self, node: Server, path: str, request: Json, patience: float, client: str = "root") -> tuple[int, str]:
-        """A call of etcd's API. Without TLS, the password of a user is its name."""
+        """A call of etcd's API. Without roles, the password of a user is its name."""
         token = ""
-        if self.has_users and not self.has_tls:
+        if self.has_users and not self.has_roles:
             login = json.dumps({"name": client, "password": client})
             _, answer = self.request(node.etcd, "POST", "/v3/auth/authenticate", login, patience)
             token = json.loads(answer).get("token")
@@ -194,6 +206,11 @@ class Site:
     def is_whole(self) -> bool:
         return not (self.down or self.frozen or self.cut)
 
+    def knows_roles(self, node: Server) -> bool:
+        """Or knows that it does not know them."""
+        others = {one.name for one in self.nodes[:3]} - {node.name}
+        return node.name in self.guarded or (node.name in self.joining and others <= self.guarded)
+
     def is_reachable(self, node: Server) -> bool:
         return node.name not in self.down | self.frozen | self.cut
 
@@ -234,6 +251,8 @@ class Site:
     def replace_disk(self, node: Server, by: pathlib.Path | None) -> None:
         self.kill(node)
         self.guarded.discard(node.name)
+        joins = self.way == "initial_cluster" and node in self.nodes[:3] and by is None
+        (self.joining.add if joins else self.joining.discard)(node.name)
         shutil.rmtree(node.data, ignore_errors=True)
         if by is not None:
             shutil.copytree(by, node.data)

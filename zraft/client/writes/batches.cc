@@ -122,12 +122,14 @@ void Proposer::send(const Attempt& attempt, std::size_t bytes) {
   sent_at_ = attempt.sent;
   LocalNode* const node = client_.node_with_member();
   if (node == nullptr) {
-    request = client_.send_once(std::move(body), attempt.deadline, failures == nullptr ? Failures() : *failures,
-                                [this, number, attempt, life = lifetime_.watch()](Repeated answer) {
-                                  if (life.is_over()) return;
-                                  if (!attempts_.contains(number)) return on_late_success(attempt, answer.reply);
-                                  on_reply(number, std::move(answer));
-                                }, std::move(requesters));
+    request = client_.send_once(
+        std::move(body), attempt.deadline, failures == nullptr ? Failures() : *failures,
+        [this, number, attempt, life = lifetime_.watch()](Repeated answer) {
+          if (life.is_over()) return;
+          if (!attempts_.contains(number)) return on_late_success(attempt, answer.reply);
+          on_reply(number, std::move(answer));
+        },
+        std::move(requesters));
     return;
   }
   const std::uint32_t timeout_ms = milliseconds_until(attempt.deadline, attempt.sent);

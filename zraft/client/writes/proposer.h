@@ -195,9 +195,9 @@ class Proposer final : private SessionLease::Owner {
   std::uint64_t last_attempt_ = 0;
   std::uint64_t next_to_send_ = 0;  // no write before it can be sent now
   std::uint64_t window_ = session_window;
-  std::uint64_t unknown_ = 0;   // the last write with an unknown outcome, until a later one has succeeded
-  bool is_ordered_ = false;     // the group keeps the order
-  bool writes_singly_ = false;  // a host has refused a batch
+  std::uint64_t unknown_ = 0;    // the last write with an unknown outcome, until a later one has succeeded
+  bool is_ordered_ = false;      // the group keeps the order
+  bool writes_singly_ = false;   // a host has refused a batch
   bool has_requesters_ = false;  // any write has had some
   bool is_send_posted_ = false;
   bool is_session_void_ = false;  // see forget_session()

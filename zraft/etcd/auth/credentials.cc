@@ -111,8 +111,8 @@ void Credentials::check_password_of_jwt(const Answers& call, bool asks_leader, T
     if (claims.password == claim_of_password(now.users.front().hash.value_or(""))) return then({});
     then(std::unexpected(status_of(kv::Denial::old_revision)));
   };
-  group_.read(nullptr, kv::ReadAccounts{kv::ReadAccounts::Part::password, claims.user}, std::move(judge),
-                      asks_leader ? &MemberReads::ask_newest : &MemberReads::ask_local);
+  group_.read_by(asks_leader ? &MemberReads::ask_newest : &MemberReads::ask_local, nullptr,
+                 kv::ReadAccounts{kv::ReadAccounts::Part::password, claims.user}, std::move(judge));
 }
 
 // --- simple tokens ---

@@ -149,7 +149,8 @@ void move_leader(GroupClient& group, const pb::MoveLeaderRequest& request, const
     moved ? reply({}) : reply.refuse(status_of(moved.error()));
   };
   const Instant deadline = group.loop().now() + group.options().patience() * timeouts_for_transfer;
-  client::transfer_leadership(group.loop(), group.client(), name, target->peer, deadline, std::move(tell), sender.requesters);
+  client::transfer_leadership(group.loop(), group.client(), name, target->peer, deadline, std::move(tell),
+                              sender.requesters);
 }
 
 // Has this node's member write snapshots without the waste. On a nearly full disk, each frees room for the next.
@@ -172,12 +173,14 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
 
   void save(bool has_entry) {
     const GroupOptions& options = group_.options();
-    group_.client().ask(options.own_address, net::SaveSnapshot{.group = options.name, .tidies = true},
-                        group_.loop().now() + defragment_time,
-                        [self = shared_from_this(), has_entry](const net::Reply& saved) {
-                          if (saved.error.code != Code::ok) return self->reply_.refuse(status_of(saved.error));
-                          has_entry ? self->group_.status().learn([self] { self->judge(); }) : self->reply_({});
-                        }, group_.callers().identify(reply_.caller()).requesters);
+    group_.client().ask(
+        options.own_address, net::SaveSnapshot{.group = options.name, .tidies = true},
+        group_.loop().now() + defragment_time,
+        [self = shared_from_this(), has_entry](const net::Reply& saved) {
+          if (saved.error.code != Code::ok) return self->reply_.refuse(status_of(saved.error));
+          has_entry ? self->group_.status().learn([self] { self->judge(); }) : self->reply_({});
+        },
+        group_.callers().identify(reply_.caller()).requesters);
   }
 
   void judge() {

@@ -23,7 +23,9 @@ bool needs_store_first(const roles::Right& right) {
 }
 
 // The store lets root use any lease, even with an outdated JWT. For keys, it demands a current one.
-bool names_lease(const roles::Right& right) { return right.name == "Lease/LeaseRevoke" || right.name == "Lease/LeaseTimeToLive"; }
+bool names_lease(const roles::Right& right) {
+  return right.name == "Lease/LeaseRevoke" || right.name == "Lease/LeaseTimeToLive";
+}
 
 bool lists_alarms(const google::protobuf::Message& request) {
   return request.GetDescriptor() == etcdserverpb::AlarmRequest::descriptor() &&

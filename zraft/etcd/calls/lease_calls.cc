@@ -79,29 +79,27 @@ void time_to_live(ServedGroup& served, const pb::LeaseTimeToLiveRequest& request
     if (time->then) time->then(passed);
   });
   const kv::ReadLease query{.lease = id, .wants_keys = request.keys()};
-  served.client.read(
-      reply.caller(), query,
-      [&group = served.client, &leases = served.leases, id, time, reply](auto read) {
-        const auto keys = keys_or_end(*reply.answers(), read);
-        if (keys == nullptr) return;
-        auto answer = answer_at<pb::LeaseTimeToLiveResponse>(
-            group, std::visit([](const auto& any) { return any.revision; }, *read));
-        answer.set_id(id);
-        answer.set_ttl(-1);
-        const auto* found = std::get_if<kv::Leases>(&*read);
-        if (found == nullptr) return tell_time_to_live(std::move(answer), *keys, reply);
-        answer.set_grantedttl(found->leases.at(0).seconds);
-        auto tell = [answer, lease = found->leases.at(0), keys, reply](const Passed& passed) mutable {
-          if (!passed) return reply.refuse(passed.error());
-          answer.set_ttl(LeaseRenewals::seconds_left(lease, *passed));
-          tell_time_to_live(std::move(answer), *keys, reply);
-        };
-        time->then = [&leases, id, tell](const Passed& passed) mutable {
-          passed && !*passed ? leases.ask_passed(id, tell) : tell(passed);
-        };
-        if (time->passed) time->then(*time->passed);
-      },
-      request.keys() ? &MemberReads::ask_newest : &MemberReads::ask_leader_keyless);
+  served.client.read_by(request.keys() ? &MemberReads::ask_newest : &MemberReads::ask_leader_keyless, reply.caller(),
+                        query, [&group = served.client, &leases = served.leases, id, time, reply](auto read) {
+                          const auto keys = keys_or_end(*reply.answers(), read);
+                          if (keys == nullptr) return;
+                          auto answer = answer_at<pb::LeaseTimeToLiveResponse>(
+                              group, std::visit([](const auto& any) { return any.revision; }, *read));
+                          answer.set_id(id);
+                          answer.set_ttl(-1);
+                          const auto* found = std::get_if<kv::Leases>(&*read);
+                          if (found == nullptr) return tell_time_to_live(std::move(answer), *keys, reply);
+                          answer.set_grantedttl(found->leases.at(0).seconds);
+                          auto tell = [answer, lease = found->leases.at(0), keys, reply](const Passed& passed) mutable {
+                            if (!passed) return reply.refuse(passed.error());
+                            answer.set_ttl(LeaseRenewals::seconds_left(lease, *passed));
+                            tell_time_to_live(std::move(answer), *keys, reply);
+                          };
+                          time->then = [&leases, id, tell](const Passed& passed) mutable {
+                            passed && !*passed ? leases.ask_passed(id, tell) : tell(passed);
+                          };
+                          if (time->passed) time->then(*time->passed);
+                        });
 }
 
 struct LeaseList {
@@ -164,7 +162,8 @@ class KeepAliveCall final : public Call {
   void renew(LeaseRenewals& leases, std::int64_t id, const node::Allowance::Share& share) {
     leases.renew(id, sender_.requesters, [this, life = lifetime_.watch(), &leases, id, share](auto seconds) {
       if (life.is_over()) return;
-      const bool is_refused = !seconds && (seconds.error().denial || seconds.error().code == Status::Code::permission_denied);
+      const bool is_refused =
+          !seconds && (seconds.error().denial || seconds.error().code == Status::Code::permission_denied);
       if (is_refused && &leases != &own_) return renew_alone(id, share);
       --under_way_;
       if (!seconds) return answers_->finish(seconds.error());
@@ -196,7 +195,8 @@ class KeepAliveCall final : public Call {
 void add_lease_calls(Methods& methods, ServedGroups groups, const node::Allowance& renewals) {
   add<pb::LeaseGrantRequest, pb::LeaseGrantResponse>(methods, "/etcdserverpb.Lease/LeaseGrant",
                                                      groups.with_client(grant));
-  add<pb::LeaseRevokeRequest, pb::LeaseRevokeResponse>(methods, "/etcdserverpb.Lease/LeaseRevoke", groups.with_client(revoke));
+  add<pb::LeaseRevokeRequest, pb::LeaseRevokeResponse>(methods, "/etcdserverpb.Lease/LeaseRevoke",
+                                                       groups.with_client(revoke));
   add<pb::LeaseTimeToLiveRequest, pb::LeaseTimeToLiveResponse>(
       methods, "/etcdserverpb.Lease/LeaseTimeToLive", [groups](const auto& request, const auto& reply) {
         ServedGroup& group = groups.of(*reply.caller());

@@ -73,15 +73,16 @@ void member_list(const Roster& roster, const pb::MemberListRequest& request,
 
 template <class Answer>
 void edit_members(Roster roster, const Change& change, Audited audited, const Answer& answer,
-                    const Reply<Answer>& reply) {
+                  const Reply<Answer>& reply) {
   GroupClient& group = roster.group;
   roster.rules.here = group.status().member();
   MembershipEdit edit{.address = group.options().own_address,
                       .deadline = group.options().deadline_of(reply.caller(), group.loop().now()),
-                      .change = [change, rules = roster.rules, reply](const net::PeerStatus& leader, bool was_sent) {
-                        const bool has_left = reply.caller()->has_call_ended();
-                        return has_left ? std::unexpected(statuses::timed_out) : change(leader, rules, was_sent);
-                      },
+                      .change =
+                          [change, rules = roster.rules, reply](const net::PeerStatus& leader, bool was_sent) {
+                            const bool has_left = reply.caller()->has_call_ended();
+                            return has_left ? std::unexpected(statuses::timed_out) : change(leader, rules, was_sent);
+                          },
                       .requesters = group.callers().identify(reply.caller()).requesters};
   // The gate has asked only this node's member, which may lag. The store never sees a change of members.
   edit.admit = [&group, reply](auto then) {
@@ -102,8 +103,9 @@ void change_members(const Roster& roster, const Change& change, const Answer& an
   roster.group.status().learn([roster, change, answer, reply] {
     const net::PeerStatus& here = roster.group.status().member();
     Callers& callers = roster.group.callers();
-    auto may = callers.refuse_early(callers.identify(reply.caller()),
-                                    net::ChangeMembers{roster.group.options().name, here.membership_index, here.membership});
+    auto may =
+        callers.refuse_early(callers.identify(reply.caller()),
+                             net::ChangeMembers{roster.group.options().name, here.membership_index, here.membership});
     may ? edit_members(roster, change, std::move(*may), answer, reply) : reply.refuse(status_of(may.error()));
   });
 }

@@ -39,8 +39,8 @@ void AccountCopy::read(bool asks_leader) {
       has_failed ? all[at].then(std::unexpected(statuses::timed_out)) : await(all[at].changes, std::move(all[at].then));
     }
   };
-  group_.read(nullptr, kv::ReadAccounts{}, std::move(take),
-                      asks_leader ? &MemberReads::ask_newest : &MemberReads::ask_local);
+  group_.read_by(asks_leader ? &MemberReads::ask_newest : &MemberReads::ask_local, nullptr, kv::ReadAccounts{},
+                 std::move(take));
 }
 
 Then<kv::RevisionAnswer> AccountCopy::before(Then<kv::RevisionAnswer> then) {

@@ -19,7 +19,8 @@ Sender Callers::identify(const Answers* caller) const {
   if (caller == nullptr) return Sender::this_node();
   Sender sender{.user = options_.identify ? options_.identify(*caller) : kv::Caller(),
                 .requesters = requesters_of(*caller)};
-  sender.is_limited = may_refuse_early(sender) && !options_.guard->may_write_all(*sender.requesters.front(), options_.name);
+  sender.is_limited =
+      may_refuse_early(sender) && !options_.guard->may_write_all(*sender.requesters.front(), options_.name);
   return sender;
 }
 
@@ -45,13 +46,13 @@ Result<> Callers::decide(const Answers& caller, net::RequestBody request) const 
 
 void Callers::permit(const Answers& caller, const roles::Right& right, Then<void> then) const {
   if (right.need == roles::Need::nothing || caller.client() == nullptr || options_.guard == nullptr) return then({});
-  options_.guard->after_start(
-      loop_, [this, life = lifetime_.watch(), client = requesters_of(caller).front(), right, then = std::move(then)]() mutable {
-        if (life.is_over()) return;
-        const bool is_early = !roles::is_checked_by_port(right.need);  // the request that reaches the group has the keys
-        const Result<> may = is_early ? Result<>() : options_.guard->admit(*client, right, options_.name, loop_.now());
-        may ? then({}) : then(std::unexpected(status_of(may.error())));
-      });
+  options_.guard->after_start(loop_, [this, life = lifetime_.watch(), client = requesters_of(caller).front(), right,
+                                      then = std::move(then)]() mutable {
+    if (life.is_over()) return;
+    const bool is_early = !roles::is_checked_by_port(right.need);  // the request that reaches the group has the keys
+    const Result<> may = is_early ? Result<>() : options_.guard->admit(*client, right, options_.name, loop_.now());
+    may ? then({}) : then(std::unexpected(status_of(may.error())));
+  });
 }
 
 bool Callers::has_accounts() const { return reads_.may_have_authentication() || status_.store_has(versions::v10); }
@@ -63,7 +64,8 @@ bool Callers::lacks_accounts(const Status& why) const {
 
 void Callers::ask_as(const Sender& who, Bytes&& query, Instant deadline, MemberReads::Ask ask,
                      Then<kv::RevisionAnswer> then) {
-  const auto send = [this, deadline, ask, requesters = who.requesters](Bytes&& message, Then<kv::RevisionAnswer>&& done) {
+  const auto send = [this, deadline, ask, requesters = who.requesters](Bytes&& message,
+                                                                       Then<kv::RevisionAnswer>&& done) {
     (reads_.*ask)({std::move(message), requesters}, deadline, std::move(done));
   };
   send_as<kv::RevisionAnswer>(who.user, std::move(query), send, std::move(then));

@@ -62,8 +62,7 @@ class Callers {
       send(kv::signed_by(who, message), std::move(then));
     });
   }
-  void ask_as(const Sender& who, Bytes&& query, Instant deadline, MemberReads::Ask ask,
-              Then<kv::RevisionAnswer> then);
+  void ask_as(const Sender& who, Bytes&& query, Instant deadline, MemberReads::Ask ask, Then<kv::RevisionAnswer> then);
 
  private:
   [[nodiscard]] static net::Requesters requesters_of(const Answers& caller);

@@ -104,34 +104,34 @@ void Candidate::join() {
                         });
   kv::Txn joining = if_created(place_.key, 0, put());
   joining.otherwise.emplace_back().what.emplace<kv::RangeOperation>().keys.key = place_.key;
-  group_.write_patiently(caller_.get(), std::move(joining),
-                         [this, life = lifetime_.watch(), &group = group_, place = place_, is_answered](const auto& outcome) mutable {
-                           *is_answered = true;
-                           const auto* joined = outcome ? std::get_if<kv::TxnResult>(&*outcome) : nullptr;
-                           if (joined != nullptr) place.create_revision = created_in(*joined);
-                           if (life.is_over() || !done_) {
-                             if (joined != nullptr && joined->has_held) leave(group, place);
-                             return;
-                           }
-                           if (!outcome) return end(std::unexpected(outcome.error()));
-                           if (joined == nullptr)
-                             return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
-                           place_ = place;
-                           has_made_ = joined->has_held;
-                           has_made_ ? look(&MemberReads::ask_here) : take_over();
-                         });
+  group_.write_patiently(
+      caller_.get(), std::move(joining),
+      [this, life = lifetime_.watch(), &group = group_, place = place_, is_answered](const auto& outcome) mutable {
+        *is_answered = true;
+        const auto* joined = outcome ? std::get_if<kv::TxnResult>(&*outcome) : nullptr;
+        if (joined != nullptr) place.create_revision = created_in(*joined);
+        if (life.is_over() || !done_) {
+          if (joined != nullptr && joined->has_held) leave(group, place);
+          return;
+        }
+        if (!outcome) return end(std::unexpected(outcome.error()));
+        if (joined == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
+        place_ = place;
+        has_made_ = joined->has_held;
+        has_made_ ? look(&MemberReads::ask_here) : take_over();
+      });
 }
 
 void Candidate::take_over() {
   group_.write(caller_.get(), if_created(place_.key, place_.create_revision, put()),
-                       [this, life = lifetime_.watch()](const auto& outcome) {
-                         if (life.is_over()) return;
-                         if (!outcome) return end(std::unexpected(outcome.error()));
-                         const auto* taken = std::get_if<kv::TxnResult>(&*outcome);
-                         if (taken == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
-                         // If the comparison failed, the call that created the key has deleted it meanwhile.
-                         taken->has_held ? look(&MemberReads::ask_here) : join();
-                       });
+               [this, life = lifetime_.watch()](const auto& outcome) {
+                 if (life.is_over()) return;
+                 if (!outcome) return end(std::unexpected(outcome.error()));
+                 const auto* taken = std::get_if<kv::TxnResult>(&*outcome);
+                 if (taken == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
+                 // If the comparison failed, the call that created the key has deleted it meanwhile.
+                 taken->has_held ? look(&MemberReads::ask_here) : join();
+               });
 }
 
 // Reads this candidate's key and its predecessor in the queue. Directly after its own write, a local read is as new.
@@ -148,7 +148,7 @@ void Candidate::look(MemberReads::Ask ask) {
     if (const auto* refusal = std::get_if<kv::Refusal>(&*answer)) return end(std::unexpected(refusal_of(*refusal)));
     on_seen(std::get<kv::RangeResult>(std::get<kv::TxnResult>(*answer).results.at(0).what));
   };
-  group_.read(caller_.get(), reading, std::move(on_read), ask);
+  group_.read_by(ask, caller_.get(), reading, std::move(on_read));
 }
 
 void Candidate::on_seen(const kv::RangeResult& found) {

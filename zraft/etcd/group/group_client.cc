@@ -141,7 +141,8 @@ void GroupClient::write(const Answers* caller, const kv::RevisionCommand& comman
 }
 
 void GroupClient::write_encoded(const Answers* caller, Bytes command, Then<kv::RevisionOutcome> then) {
-  send(caller, callers_.identify(caller), std::move(command), options_.deadline_of(caller, loop_.now()), std::move(then));
+  send(caller, callers_.identify(caller), std::move(command), options_.deadline_of(caller, loop_.now()),
+       std::move(then));
 }
 
 void GroupClient::write_as(Sender sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then) {
@@ -153,9 +154,11 @@ void GroupClient::write_patiently(const Answers* caller, const kv::RevisionComma
   send(nullptr, callers_.identify(caller), encode(command), loop_.now() + patient_time, std::move(then));
 }
 
-void GroupClient::write_at_least_once(const Sender& sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then) {
+void GroupClient::write_at_least_once(const Sender& sender, const kv::RevisionCommand& command,
+                                      Then<kv::RevisionOutcome> then) {
   const Instant deadline = loop_.now() + options_.request_time();
-  const auto attempt = [this, deadline, requesters = sender.requesters](Bytes&& message, Then<kv::RevisionOutcome>&& done) {
+  const auto attempt = [this, deadline, requesters = sender.requesters](Bytes&& message,
+                                                                        Then<kv::RevisionOutcome>&& done) {
     auto take = [this, done = std::move(done)](const client::Repeated& told) mutable {
       const auto* data = std::get_if<net::Data>(&told.reply.body);
       auto result = decode({.error = told.reply.error, .data = data == nullptr ? Bytes() : data->data});
@@ -166,7 +169,7 @@ void GroupClient::write_at_least_once(const Sender& sender, const kv::RevisionCo
                     .deadline = deadline,
                     .refresh = nullptr,
                     .done = std::move(take),
- .requesters = requesters});
+                    .requesters = requesters});
   };
   callers_.send_as<kv::RevisionOutcome>(sender.user, encode(command), attempt, std::move(then));
 }
@@ -209,7 +212,9 @@ void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, Bytes&
       if (write->audited) write->audited(error_in(outcome));
       take_outcome(outcome, write->deadline, done);
     };
-    write->number = writes_.write(std::move(message), write->deadline, std::move(take), {.is_vital = write->is_own, .is_single = write->sender.is_limited, .requesters = write->sender.requesters});
+    write->number = writes_.write(
+        std::move(message), write->deadline, std::move(take),
+        {.is_vital = write->is_own, .is_single = write->sender.is_limited, .requesters = write->sender.requesters});
   };
   callers_.send_as<kv::RevisionOutcome>(write->sender.user, std::move(command), attempt, std::move(then));
 }
@@ -245,8 +250,8 @@ void GroupClient::take_outcome(const client::Outcome& outcome, Instant deadline,
 
 // --- reads ---
 
-void GroupClient::read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
-                       MemberReads::Ask ask) {
+void GroupClient::read_by(MemberReads::Ask ask, const Answers* caller, const kv::RevisionQuery& query,
+                          Then<kv::RevisionAnswer> then) {
   const Sender sender = callers_.identify(caller);
   Bytes data = encode(query);
   if (callers_.may_refuse_early(sender)) {
@@ -262,7 +267,7 @@ void GroupClient::read_as(const Sender& sender, const kv::RevisionQuery& query, 
 }
 
 void GroupClient::read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
-  read(caller, query, std::move(then), &MemberReads::ask_local);
+  read_by(&MemberReads::ask_local, caller, query, std::move(then));
 }
 
 // A watch from now on must not get a write that was answered here, even if this member lacks it and is cut off.
@@ -295,8 +300,8 @@ void GroupClient::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> t
                     if (!life.is_over()) then(std::move(answer));
                   });
   };
-  callers_.ask_as(Sender::this_node(), encode_for_any_build(std::move(query)),
-                  loop_.now() + options_.request_time(), &MemberReads::ask_local, std::move(pace));
+  callers_.ask_as(Sender::this_node(), encode_for_any_build(std::move(query)), loop_.now() + options_.request_time(),
+                  &MemberReads::ask_local, std::move(pace));
 }
 
 // Reads a known revision without waiting: a restarted member knows no entry with a change, and would wait in vain.

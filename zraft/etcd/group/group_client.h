@@ -36,8 +36,11 @@ class GroupClient {
   void write_at_least_once(const Sender& sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
 
   // Linearizable read: sees every write that was acknowledged before.
-  void read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
-            MemberReads::Ask ask = &MemberReads::ask_newest);
+  void read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
+    read_by(&MemberReads::ask_newest, caller, query, std::move(then));
+  }
+  void read_by(MemberReads::Ask ask, const Answers* caller, const kv::RevisionQuery& query,
+               Then<kv::RevisionAnswer> then);
   // Like read(), without a call. Nothing is refused early.
   void read_as(const Sender& sender, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
                MemberReads::Ask ask = &MemberReads::ask_newest);

@@ -41,7 +41,7 @@ struct GroupOptions {
   bool raises_alarm = false;  // raise NOSPACE when the store refuses a write because of its quota
   // If true, only this node's member is asked for the leader, because other nodes may have started another group.
   bool needs_own_member = false;
-  std::shared_ptr<roles::Guard> guard = {};  // of the node. Null: there are no roles
+  std::shared_ptr<roles::Guard> guard = {};                 // of the node. Null: there are no roles
   std::function<kv::Caller(const Answers&)> identify = {};  // null: every client is nobody
 
   // For a step that needs no election, and no disk.

@@ -49,11 +49,13 @@ void MemberReads::ask_newest(Question&& query, Instant deadline, Then<kv::Revisi
 }
 
 void MemberReads::ask_leader(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
-  client_.query(std::move(query.query), net::Consistency::linearizable, deadline,
-                [this, then = std::move(then)](const client::Outcome& outcome) mutable {
-                  if (outcome.error.code != Code::ok) status_.suspect();
-                  then(take_answer(outcome.error, outcome.data));
-                }, std::move(query.requesters));
+  client_.query(
+      std::move(query.query), net::Consistency::linearizable, deadline,
+      [this, then = std::move(then)](const client::Outcome& outcome) mutable {
+        if (outcome.error.code != Code::ok) status_.suspect();
+        then(take_answer(outcome.error, outcome.data));
+      },
+      std::move(query.requesters));
 }
 
 // A bounded read with the longest bound contacts the leader only once after the member starts. An unknown token is
@@ -94,18 +96,21 @@ void MemberReads::ask_leader_keyless(Question&& query, Instant deadline, Then<kv
                  ask_member({overview, {}}, net::Consistency::follower, until, std::move(tell));
                });
   };
-  client_.query(std::move(query.query), net::Consistency::linearizable, deadline, std::move(take), std::move(query.requesters));
+  client_.query(std::move(query.query), net::Consistency::linearizable, deadline, std::move(take),
+                std::move(query.requesters));
 }
 
 void MemberReads::forward_local(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   const std::uint64_t number = ++last_forwarded_;
   Forwarded& read = forwarded_.try_emplace(number, query, std::move(then)).first->second;
-  read.request = client_.query(std::move(query.query), net::Consistency::linearizable, deadline,
-                               [this, number](const client::Outcome& outcome) {
-                                 auto ended = forwarded_.extract(number);
-                                 if (outcome.error.code != Code::ok) status_.suspect();
-                                 if (ended) ended.mapped().then(take_answer(outcome.error, outcome.data));
-                               }, std::move(query.requesters));
+  read.request = client_.query(
+      std::move(query.query), net::Consistency::linearizable, deadline,
+      [this, number](const client::Outcome& outcome) {
+        auto ended = forwarded_.extract(number);
+        if (outcome.error.code != Code::ok) status_.suspect();
+        if (ended) ended.mapped().then(take_answer(outcome.error, outcome.data));
+      },
+      std::move(query.requesters));
   if (status_.is_cut_off()) take_back(number, read);
 }
 
@@ -127,26 +132,32 @@ void MemberReads::ask_stale(Question&& query, Instant deadline, Then<kv::Revisio
   net::Query request{.group = options_.name, .consistency = net::Consistency::stale, .data = std::move(query.query)};
   client_.ask(
       options_.own_address, std::move(request), deadline,
-      [this, then = std::move(then)](const net::Reply& reply) mutable { then(decode(reply.error, data_of(reply))); }, std::move(query.requesters));
+      [this, then = std::move(then)](const net::Reply& reply) mutable { then(decode(reply.error, data_of(reply))); },
+      std::move(query.requesters));
 }
 
 // A member waits for an entry of the log, and a watch for a revision. The two are different numbers, so only an earlier
 // answer tells which entry to wait after. A member that applies nothing looks like a quiet store, hence the doubt.
 void MemberReads::ask_after_change(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
-  const net::QueryChanges request{.group = options_.name, .after = shown_.answered_index, .data = std::move(query.query)};
+  const net::QueryChanges request{
+      .group = options_.name, .after = shown_.answered_index, .data = std::move(query.query)};
   const bool cannot_follow = status_.has_member() && !status_.follows();
   const bool asks_leader = cannot_follow && !status_.member().leader.empty();
   status_.suspect();
   (client_.*(asks_leader ? &client::AsyncClient::ask_for_leader : &client::AsyncClient::ask))(
       options_.own_address, request, deadline,
-      [this, request, deadline, requesters = query.requesters, then = std::move(then)](const net::Reply& reply) mutable {
+      [this, request, deadline, requesters = query.requesters,
+       then = std::move(then)](const net::Reply& reply) mutable {
         const std::string leader = client_.leader();
         const bool is_elsewhere = is_of_this_node(reply.error.code) && !leader.empty() &&
                                   leader != options_.own_address && loop_.now() < deadline;
         if (!is_elsewhere) return then(take_answer(reply));
-        client_.ask(leader, request, deadline,
-                    [this, then = std::move(then)](const net::Reply& other) mutable { then(take_answer(other)); }, std::move(requesters));
-      }, query.requesters);
+        client_.ask(
+            leader, request, deadline,
+            [this, then = std::move(then)](const net::Reply& other) mutable { then(take_answer(other)); },
+            std::move(requesters));
+      },
+      query.requesters);
 }
 
 void MemberReads::ask_member(Question&& query, net::Consistency consistency, Instant deadline,
@@ -155,19 +166,21 @@ void MemberReads::ask_member(Question&& query, net::Consistency consistency, Ins
                      .consistency = consistency,
                      .data = std::move(query.query),
                      .staleness_max_ms = consistency == net::Consistency::bounded ? UINT32_MAX : 0};
-  client_.ask(options_.own_address, std::move(request), deadline,
-              [this, may_lag, least = shown_.told, then = std::move(then)](const net::Reply& reply) mutable {
-                if (reply.error.code == Code::denied) return then(take_answer(reply));
-                // An error of the state machine has Data too, and counts as an answer: every member would agree.
-                std::optional<StoreAnswer> answer;
-                if (std::holds_alternative<net::Data>(reply.body)) answer = take_answer(reply);
-                const kv::Revision revision = answer && *answer ? revision_in(**answer) : 0;
-                shown_.applied_here = std::max(shown_.applied_here, revision);
-                const bool lags = revision != 0 && revision < least;
-                answer && !lags ? status_.note_current() : status_.suspect();
-                if (lags && !may_lag) answer.reset();
-                then(std::move(answer));
-              }, std::move(query.requesters));
+  client_.ask(
+      options_.own_address, std::move(request), deadline,
+      [this, may_lag, least = shown_.told, then = std::move(then)](const net::Reply& reply) mutable {
+        if (reply.error.code == Code::denied) return then(take_answer(reply));
+        // An error of the state machine has Data too, and counts as an answer: every member would agree.
+        std::optional<StoreAnswer> answer;
+        if (std::holds_alternative<net::Data>(reply.body)) answer = take_answer(reply);
+        const kv::Revision revision = answer && *answer ? revision_in(**answer) : 0;
+        shown_.applied_here = std::max(shown_.applied_here, revision);
+        const bool lags = revision != 0 && revision < least;
+        answer && !lags ? status_.note_current() : status_.suspect();
+        if (lags && !may_lag) answer.reset();
+        then(std::move(answer));
+      },
+      std::move(query.requesters));
 }
 
 // --- answers ---

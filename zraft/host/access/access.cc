@@ -8,7 +8,9 @@
 namespace zraft::host {
 
 Access::Access(const Surroundings& around, const Formations& formations)
-    : host_(around.host), keeper_(around, formations, std::bind_front(&Access::on_roles_changed, this)), members_(around) {
+    : host_(around.host),
+      keeper_(around, formations, std::bind_front(&Access::on_roles_changed, this)),
+      members_(around) {
   host_.guard->set_roles(keeper_.roles());
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Gives the guard (roles/guard.h) the roles that the RoleKeeper knows, and lets a request wait while the other nodes are
-// asked for them. All methods run on the loop of the host.
+// Gives the guard (roles/guard.h) the roles that the RoleKeeper knows, and lets a request wait while the other nodes
+// are asked for them. All methods run on the loop of the host.
 #pragma once
 
 #include "zraft/host/access/role_keeper.h"

@@ -71,17 +71,18 @@ void RoleKeeper::on_loaded() {
   if (!is_starting_) return;
   is_looking_ = true;
   publish();
-  around_.services.serve({.body = net::GetStatus{}}, roles::Caller::this_node(), [this, life = lifetime_.watch()](const net::Reply& reply) {
-    if (life.is_over()) return;
-    meet(net::address_in(reply.leader));
-    for (const net::PeerStatus& row : std::get<net::Status>(reply.body).peers) {
-      for (const raft::Member& member : row.membership.members) {
-        if (member.id != row.self) meet(net::address_in(member.peer));
-      }
-    }
-    is_looking_ = false;
-    look_soon({});
-  });
+  around_.services.serve({.body = net::GetStatus{}}, roles::Caller::this_node(),
+                         [this, life = lifetime_.watch()](const net::Reply& reply) {
+                           if (life.is_over()) return;
+                           meet(net::address_in(reply.leader));
+                           for (const net::PeerStatus& row : std::get<net::Status>(reply.body).peers) {
+                             for (const raft::Member& member : row.membership.members) {
+                               if (member.id != row.self) meet(net::address_in(member.peer));
+                             }
+                           }
+                           is_looking_ = false;
+                           look_soon({});
+                         });
 }
 
 void RoleKeeper::on_report(roles::KnownRoles own) {
@@ -337,7 +338,8 @@ void RoleKeeper::read_at(const client::MemberStatus& leader) {
 void RoleKeeper::end_look() {
   is_starting_ = is_looking_ = false;
   looked_at_ = loop_.now();
-  if (!keepers_.empty() || !around_.shards.is_empty() || has_heard_majority(awaited_, /*counts_self=*/true)) awaited_.clear();
+  if (!keepers_.empty() || !around_.shards.is_empty() || has_heard_majority(awaited_, /*counts_self=*/true))
+    awaited_.clear();
   publish();
   const bool is_settled = (own_.state == State::known && !rival_) || roles_.state == State::off;
   if (is_settled && waiting_.empty()) met_.clear();
@@ -421,7 +423,8 @@ Result<> RoleKeeper::check_start(const net::RequestBody& request) const {
   if (start == nullptr || members.find(start->self) != nullptr) return {};
   std::vector<std::string> voters;
   for (const raft::Member& member : members.members) {
-    if (members.is_voter(member.id) && net::name_in(member.peer) != self) voters.push_back(net::address_in(member.peer));
+    if (members.is_voter(member.id) && net::name_in(member.peer) != self)
+      voters.push_back(net::address_in(member.peer));
   }
   const bool is_listed = voters.size() < members.voters.size();
   if (may_ask_ && roles_.state == State::off && around_.shards.is_empty() && !has_heard_majority(voters, is_listed)) {

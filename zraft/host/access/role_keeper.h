@@ -96,10 +96,10 @@ class RoleKeeper {
   roles::KnownRoles roles_;                               // those that count
   roles::KnownRoles own_;                                 // as its member has reported
   roles::KnownRoles told_;                                // by the other nodes
-  std::set<std::string> keepers_;  // the addresses of the group's members, as in the file; empty: not guarded
-  std::set<std::string> met_;      // addresses of other nodes
-  std::set<std::string> asked_;    // in the last look
-  std::set<std::string> heard_;    // of these, those that have answered
+  std::set<std::string> keepers_;     // the addresses of the group's members, as in the file; empty: not guarded
+  std::set<std::string> met_;         // addresses of other nodes
+  std::set<std::string> asked_;       // in the last look
+  std::set<std::string> heard_;       // of these, those that have answered
   std::vector<std::string> awaited_;  // Options::initial_nodes, until a majority has answered
   std::map<raft::GroupId, std::set<std::string>> roots_;  // no entry: authentication is off
   std::optional<roles::KnownRoles> rival_;                // see 7
@@ -109,9 +109,9 @@ class RoleKeeper {
   bool is_replacing_ = false;  // the group may be about to list own_id_, so no other member of it may start here
   bool is_starting_ = false;
   bool is_looking_ = false;
-  bool is_due_ = false;                    // another look must follow the present one
-  std::vector<node::Task> waiting_;        // for the next look
-  std::vector<node::Task> served_;         // for the present one
+  bool is_due_ = false;              // another look must follow the present one
+  std::vector<node::Task> waiting_;  // for the next look
+  std::vector<node::Task> served_;   // for the present one
   std::unique_ptr<client::AsyncClient> client_;
   snapshots::TaskQueue saves_;
   std::uint64_t saves_begun_ = 0;

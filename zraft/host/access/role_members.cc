@@ -91,9 +91,12 @@ void RoleMembers::end(const std::string& subject, const Result<>& outcome, const
 
 Error RoleMembers::refusal(const std::string& subject, const std::string& why) const {
   const bool has_failed = last_failure_.first == subject;
-  return {Code::not_stable, subject + " " + why + (has_failed ? "; the last attempt: " + last_failure_.second.text : "")};
+  return {Code::not_stable,
+          subject + " " + why + (has_failed ? "; the last attempt: " + last_failure_.second.text : "")};
 }
 
-Instant RoleMembers::deadline() const { return host_.loop().now() + (client_->attempt_timeout() * attempts_of_role_change); }
+Instant RoleMembers::deadline() const {
+  return host_.loop().now() + (client_->attempt_timeout() * attempts_of_role_change);
+}
 
 }  // namespace zraft::host

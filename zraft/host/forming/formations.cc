@@ -333,7 +333,8 @@ void Formations::start(const Shared& formation, const net::StartPeer& peer) {
   const bool is_started = formation->wish.last != raft::Position{} && peer.membership.find(peer.self) != nullptr;
   const bool is_destroyed = is_among_destroyed(destroyed_.find(peer.group), {peer.group_id, peer.self});
   if (is_started || is_destroyed || is_held(peer.group)) return look_later(formation, {Code::timeout, formation->step});
-  around_.services.serve({.body = peer}, roles::Caller::this_node(), while_formed(formation, [this](const Shared& it, const net::Reply& reply) {
+  around_.services.serve({.body = peer}, roles::Caller::this_node(),
+                         while_formed(formation, [this](const Shared& it, const net::Reply& reply) {
                            const Code code = reply.error.code;
                            if (code == Code::ok) it->own_id = {};
                            if (code == Code::ok && !it->prepare)
@@ -370,7 +371,8 @@ void Formations::take(const Shared& formation, const GiveWay& step) {
   say(*formation, LogLevel::info, member.peer + " gives way, because its group cannot use it. It has had no data");
   if (!step.address.empty()) formation->learnt = {step.address};
   around_.services.serve(
-      {.body = net::DestroyPeer{member.group, member.group_id, member.self, false, member.last}}, roles::Caller::this_node(),
+      {.body = net::DestroyPeer{member.group, member.group_id, member.self, false, member.last}},
+      roles::Caller::this_node(),
       while_formed(formation, [this](const Shared& it, const net::Reply& /*reply*/) { take(it, Wait{}); }));
 }
 
@@ -391,7 +393,8 @@ void Formations::yield_to_twin(const std::string& address) {
     }
   };
   const auto compare = [this, yield](const Survey& twin, const std::set<std::string>& /*silent*/) {
-    around_.services.serve({.body = net::GetStatus{}}, roles::Caller::this_node(), while_alive(lifetime_, std::bind_front(yield, twin.others)));
+    around_.services.serve({.body = net::GetStatus{}}, roles::Caller::this_node(),
+                           while_alive(lifetime_, std::bind_front(yield, twin.others)));
   };
   survey_nodes(loop_, current_client(), {}, {address}, while_alive(lifetime_, compare));
 }

@@ -34,7 +34,8 @@ bool is_of_node(const net::Hello& hello) {
 }  // namespace
 
 Inbound::Inbound(Links& links, std::uint64_t id, std::unique_ptr<node::Link> link)
-    : ServedLink(links, 0, nullptr, {.link = id, .address = link->remote(), .caller = {std::make_shared<node::Principal>(), {}}}) {
+    : ServedLink(links, 0, nullptr,
+                 {.link = id, .address = link->remote(), .caller = {std::make_shared<node::Principal>(), {}}}) {
   link_ = std::move(link);
   link_->set_handler(this);
   link_->set_frame_bytes_max(hello_bytes_max);
@@ -186,7 +187,8 @@ void Inbound::serve(net::Request&& request) {
   Result<> allowed;
   // The audit log has a refusal only once, and each write alone.
   if (is_logged) {
-    const auto early = host_.guard->admit(remote_.caller, request.body, host_.loop().now(), shards_.keys_of(request.body));
+    const auto early =
+        host_.guard->admit(remote_.caller, request.body, host_.loop().now(), shards_.keys_of(request.body));
     if (!early && early.error().code == Code::denied) allowed = fail(early);
     if (allowed && std::holds_alternative<net::SessionWrites>(request.body)) {
       allowed = std::unexpected(roles::only_single_writes());
@@ -200,7 +202,8 @@ void Inbound::serve(net::Request&& request) {
   Answer done = answer_of(request, std::move(*memory));
   if (is_logged) {
     done = [answer = std::move(done),
-            audited = host_.guard->audited(*remote_.caller.requesters().front(), request.body, shards_.keys_of(request.body))](net::Reply reply) mutable {
+            audited = host_.guard->audited(*remote_.caller.requesters().front(), request.body,
+                                           shards_.keys_of(request.body))](net::Reply reply) mutable {
       audited(reply.error);
       answer(std::move(reply));
     };

@@ -58,12 +58,12 @@ class Inbound final : public ServedLink {
   HostServices& services_ = links_.around().services;
   node::TimerId hello_timer_;  // running until the hello arrives
   bool has_greeted_ = false;
-  roles::Rights rights_;  // by which its watches and transfers were allowed
+  roles::Rights rights_;                                  // by which its watches and transfers were allowed
   std::unique_ptr<snapshots::SnapshotSender> snapshots_;  // null: no snapshot was requested
   std::optional<net::UndoPeer> restoring_;  // how to undo the restore if the connection closes before the answer
-  std::unique_ptr<snapshots::InboundFetch> fetch_;  // null: not started
-  bool is_placed_ = false;  // the shard for this connection is chosen
-  std::size_t shard_ = 0;   // where its socket is
+  std::unique_ptr<snapshots::InboundFetch> fetch_;            // null: not started
+  bool is_placed_ = false;                                    // the shard for this connection is chosen
+  std::size_t shard_ = 0;                                     // where its socket is
   std::optional<std::vector<LinkWatches::Task>> after_move_;  // empty: no move is pending
 };
 

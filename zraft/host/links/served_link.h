@@ -23,11 +23,11 @@ class ServedLink : protected node::LinkHandler {
     std::uint64_t link = 0;  // the id of the connection
     std::string address;
     bool is_host = false;
-    bool is_front_end = false;                      // it runs in a node, and logs the requests of its clients itself
-    bool is_in_budget = false;                      // its requests take Options::request_memory
-    std::uint16_t version = net::wire_version;      // that both sides use
-    roles::Caller caller;  // valid after its hello
-    Shard::Sender sender = {};                      // of a host
+    bool is_front_end = false;                  // it runs in a node, and logs the requests of its clients itself
+    bool is_in_budget = false;                  // its requests take Options::request_memory
+    std::uint16_t version = net::wire_version;  // that both sides use
+    roles::Caller caller;                       // valid after its hello
+    Shard::Sender sender = {};                  // of a host
     std::shared_ptr<LinkLoad> load = std::make_shared<LinkLoad>();
   };
 

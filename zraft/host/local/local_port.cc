@@ -51,7 +51,8 @@ void LocalPort::submit(net::Request request, Answer answer) {
   });
 }
 
-void LocalPort::serve(Host& host, std::size_t shard, net::Request&& request, const roles::Caller& caller, Answer answer) {
+void LocalPort::serve(Host& host, std::size_t shard, net::Request&& request, const roles::Caller& caller,
+                      Answer answer) {
   if (shard == 0) return host.serve(std::move(request), caller, std::move(answer));
   host.shard(shard).serve(std::move(request), caller, std::move(answer));
 }

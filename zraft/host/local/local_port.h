@@ -37,7 +37,7 @@ class LocalPort : public std::enable_shared_from_this<LocalPort> {
     Duration election_timeout;
     std::size_t query_queue_bytes_max = 0;  // see Options
     std::shared_ptr<roles::Guard> guard;
-    bool names_nodes = false;               // see ShardSeams
+    bool names_nodes = false;  // see ShardSeams
     // Of the requests of one LocalRoute that wait for one shard. Their callers may have given up long ago.
     std::size_t posted_bytes_max = std::size_t{64} << 20;
     std::vector<ShardSeams> shards;  // valid until the host ends

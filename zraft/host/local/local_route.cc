@@ -126,7 +126,8 @@ void LocalRoute::serve(net::Request&& request, net::Requesters requesters, Answe
   Answer back = way_back(shard, std::move(answer), is_query);
   if (front_end_ && !is_for_member(request.body)) {
     auto share = at_host_.take(bytes);
-    if (share == nullptr) return run_at(shard, bytes, [](Host&, Answer told) { told(too_many_waiting()); }, std::move(back));
+    if (share == nullptr)
+      return run_at(shard, bytes, [](Host&, Answer told) { told(too_many_waiting()); }, std::move(back));
     back = [share = std::move(share), back = std::move(back)](net::Reply reply) mutable { back(std::move(reply)); };
   }
   if (auto* open = std::get_if<net::OpenSession>(&request.body); open && front_end_ && node.names_nodes) {
@@ -144,7 +145,8 @@ Result<> LocalRoute::admit(const net::Requesters& requesters, net::RequestBody& 
   const auto verdict = port_->facts().guard->admit({nullptr, requesters}, request, loop_.now());
   if (!verdict) return fail(verdict);
   if (verdict->lease_keys.empty()) return {};
-  return fail(Code::loading, "a client with roles for only some keys can use leases only at a node with a running member");
+  return fail(Code::loading,
+              "a client with roles for only some keys can use leases only at a node with a running member");
 }
 
 }  // namespace zraft::host

@@ -208,7 +208,9 @@ Result<MachineRules::Check> StoreUsers::limit_leases(const std::vector<kv::KeyPr
     message.replace(kv::signed_by(parts.caller, parts.message));
     return nullptr;
   }
-  const auto needs_in = [](const auto& decoded) { return decoded ? Result<kv::Needs>(kv::needs_of(*decoded)) : fail(decoded); };
+  const auto needs_in = [](const auto& decoded) {
+    return decoded ? Result<kv::Needs>(kv::needs_of(*decoded)) : fail(decoded);
+  };
   const Result<kv::Needs> needs = roles::is_write(request)
                                       ? needs_in(kv::decode_revision_command_without_values(parts.message))
                                       : needs_in(kv::decode_revision_query(parts.message));
