@@ -248,6 +248,9 @@ void GuardedHosts::expect_leases_within_prefixes() {
       EXPECT_TRUE(is_denied("reader", query(kv::RenewLeases{{lease}})));
     }
     EXPECT_TRUE(is_denied("alice", net::Propose{"kv", encode(kv::RevisionCommand(kv::RevokeLease{8}))}));
+    EXPECT_TRUE(std::ranges::any_of(hosts_[n].said, [](const std::string& line) {
+      return line.contains("audit: refused") && line.contains("all keys of the lease");
+    }));
   }
 }
 

@@ -11,6 +11,7 @@
 
 #include "zraft/host/links/link_rules.h"
 #include "zraft/host/shard.h"
+#include "zraft/host/store/store_users.h"
 
 namespace zraft::host {
 namespace {
@@ -56,6 +57,14 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   const Instant deadline = now + (timeout_ms == 0 ? options_.request_timeout : Duration::milliseconds(timeout_ms));
   Admitted call{std::move(request), std::move(*verdict), deadline, std::move(answer), link};
   if (call.verdict.lease_keys.empty()) return dispatch(std::move(call), caller);
+  call.answer = [guard = context_.host.guard, client = caller.requesters().front(), &loop = loop_,
+                 is_write = roles::is_write(call.request.body),
+                 answer = std::move(call.answer)](net::Reply reply) mutable {
+    if (const Result<> may = verdict_on_leases(reply, is_write); !may) {
+      guard->log_refusal(*client, {Code::denied, text_of(client->certificate) + ": " + may.error().text}, loop.now());
+    }
+    answer(std::move(reply));
+  };
   auto check =
       group->rules().limit_leases(call.verdict.lease_keys, group->shared_machine()->version(), call.request.body);
   pass_check(std::move(check), &Shard::dispatch, std::move(call), caller);

@@ -101,11 +101,11 @@ class Guard {
   [[nodiscard]] bool is_audited(const net::RequestBody& request) const;
   [[nodiscard]] Audited audited(const net::Requester& client, const net::RequestBody& request,
                                 const Result<KeyFinder>& keys = kv::key_finder()) const;
+  void log_refusal(const net::Requester& client, const Error& why, Instant now);
 
  private:
   [[nodiscard]] Result<> check_peers_only(const Caller& caller) const;
   [[nodiscard]] std::unexpected<Error> refuse(const Caller& caller, Error why, Instant now);
-  void log_refusal(const net::Requester& client, const Error& why, Instant now);
 
   const Settings settings_;
   std::atomic<bool> is_open_ = false;

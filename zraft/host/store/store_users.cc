@@ -19,6 +19,8 @@ namespace {
 
 using Rank = kv::Needs::Rank;
 
+constexpr std::size_t denial_bytes_max = 32;  // so that large results are not decoded
+
 kv::Caller caller_of(const node::Principal& client) {
   if (client.common_name.empty()) return {};
   return {.kind = kv::Caller::Kind::user, .name = client.common_name};
@@ -165,6 +167,19 @@ bool may_restrict_users(const net::RequestBody& request) {
   if (const auto* one = std::get_if<net::SessionWrite>(&request)) return may_restrict(one->data.bytes);
   const auto* many = std::get_if<net::SessionWrites>(&request);
   return many != nullptr && std::ranges::any_of(many->commands, may_restrict);
+}
+
+Result<> verdict_on_leases(const net::Reply& reply, bool is_write) {
+  if (reply.error.code == Code::denied) return std::unexpected(reply.error);
+  const auto is_foreign = [](const auto& decoded) {
+    const auto* const denied = decoded ? std::get_if<kv::Denied>(&*decoded) : nullptr;
+    return denied != nullptr && denied->why == kv::Denial::foreign_lease;
+  };
+  const auto* const result = std::get_if<net::Data>(&reply.body);
+  if (result == nullptr || result->data.size() > denial_bytes_max) return {};
+  const bool is_refused = is_write ? is_foreign(kv::decode_revision_outcome(result->data))
+                                   : is_foreign(kv::decode_revision_answer(result->data));
+  return is_refused ? std::unexpected(kv::error_of(kv::Denial::foreign_lease)) : Result<>();
 }
 
 StoreUsers::StoreUsers(node::Node& member, const kv::StoreUsage& usage, std::string host_name)
