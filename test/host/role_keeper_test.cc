@@ -265,12 +265,13 @@ TEST_F(GuardedHosts, BeforeVersion14TheOwnMemberDecidesAboutSuchLeases) {
   expect_leases_within_prefixes();
 }
 
-TEST_F(GuardedHosts, TheRolesGetAsManyVotersAsTheGroupsThatGrow) {
+TEST_F(GuardedHosts, TheRolesSurviveAsManyFailuresAsTheGroupsThatGrow) {
   guard();
-  ASSERT_TRUE(change({.voters = {peer(3)}, .learners = {peer(4)}}));
-  run_seconds(3);
-  EXPECT_TRUE(member_of_roles(3).is(net::MemberRole::follower));
-  EXPECT_TRUE(member_of_roles(4).is(net::MemberRole::learner));
+  for (const std::size_t n : {3U, 4U}) {
+    ASSERT_TRUE(change({.voters = {peer(n)}}));
+    run_seconds(3);
+    EXPECT_EQ(member_of_roles(0).membership.voters.size(), n == 3 ? 3U : 5U);
+  }
 }
 
 TEST_F(GuardedHosts, ANodeThatLeavesLosesItsRightsAndCanJoinAgain) {

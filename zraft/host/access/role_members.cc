@@ -4,6 +4,8 @@
 #include "zraft/host/access/role_members.h"
 
 #include <algorithm>
+#include <functional>
+#include <vector>
 
 #include "zraft/kv/messages.h"
 #include "zraft/net/peer_name.h"
@@ -25,17 +27,25 @@ Error RoleMembers::enrol(const raft::Member& member) {
   return refusal(peer, "first joins the group _roles, to learn what clients may do");
 }
 
+// One voter becomes three at once, because two survive no more failures than one.
 void RoleMembers::on_changed(const raft::Membership& membership) {
   const raft::Membership own = host_.guard->roles()->membership;
-  std::size_t voters = own.voters.size();
+  const auto will_vote = [](const raft::Membership& group, const raft::Member& member) {
+    return group.is_voter(member.id) || std::ranges::count(group.promoting, member.id) != 0;
+  };
+  const auto voters_of = [&](const raft::Membership& group) {
+    return std::ranges::count_if(group.members, std::bind_front(will_vote, std::cref(group)));
+  };
+  const std::ptrdiff_t missing = ((voters_of(membership) - 1) / 2 * 2) + 1 - voters_of(own);
+  std::vector<std::string> peers;
   for (const raft::Member& learner : own.members) {
     const auto votes_there = [&](const raft::Member& other) {
-      return membership.is_voter(other.id) && net::name_in(other.peer) == net::name_in(learner.peer);
+      return will_vote(membership, other) && net::name_in(other.peer) == net::name_in(learner.peer);
     };
-    if (own.is_voter(learner.id) || std::ranges::none_of(membership.members, votes_there)) continue;
-    if (++voters > membership.voters.size()) return;
-    change(learner.peer, {.voters = {learner.peer}}, "is now a voter of the group _roles");
+    const bool may_vote = !will_vote(own, learner) && std::ranges::any_of(membership.members, votes_there);
+    if (may_vote && std::ssize(peers) < missing) peers.push_back(learner.peer);
   }
+  if (!peers.empty()) change(roles::roles_group, {.voters = std::move(peers)}, "has got more voters");
 }
 
 // The role lets it read the roles, which it must if it ever joins again.
@@ -70,12 +80,12 @@ void RoleMembers::add_role(const std::string& node, const client::Repeated& read
                    }});
 }
 
-void RoleMembers::change(const std::string& peer, client::MemberChange wanted, const std::string& what) {
-  if (!begin(peer)) return;
+void RoleMembers::change(const std::string& subject, client::MemberChange wanted, const std::string& what) {
+  if (!begin(subject)) return;
   wanted.group = roles::roles_group;
   wanted.is_only_if_needed = true;
   client::change_members(host_.loop(), *client_, std::move(wanted), deadline(), host_.random.fork(), nullptr,
-                         [this, peer, what](const Result<>& changed) { end(peer, changed, what); });
+                         [this, subject, what](const Result<>& changed) { end(subject, changed, what); });
 }
 
 bool RoleMembers::begin(const std::string& subject) {

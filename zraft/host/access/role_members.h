@@ -2,7 +2,7 @@
 //
 // Keeps the members of the group `_roles` in step with those of the other groups:
 //   - A node joins it as a learner before it gets a member of another group.
-//   - It becomes a voter when another group has more voters. Otherwise `_roles` would survive fewer failures.
+//   - It becomes a voter when another group grows, and would otherwise survive more failures than `_roles`.
 //   - Before a node leaves it, its name gets a role of its own. Otherwise its certificate would stay that of an admin.
 //
 // All methods run on the loop of the host.
@@ -29,7 +29,7 @@ class RoleMembers {
   void on_changed(const raft::Membership& membership);
 
  private:
-  void change(const std::string& peer, client::MemberChange wanted, const std::string& what);
+  void change(const std::string& subject, client::MemberChange wanted, const std::string& what);
   void add_role(const std::string& node, const client::Repeated& read);
   void end(const std::string& subject, const Result<>& outcome, const std::string& what);
   [[nodiscard]] Error refusal(const std::string& subject, const std::string& why) const;
@@ -38,7 +38,7 @@ class RoleMembers {
 
   const Surroundings around_;
   HostContext& host_ = around_.host;
-  std::set<std::string> in_progress_;            // peers, and names of nodes
+  std::set<std::string> in_progress_;            // peers, names of nodes, and the name of the group
   std::pair<std::string, Error> last_failure_;   // of one of them
   std::unique_ptr<client::AsyncClient> client_;  // null: nothing was ever begun
 };
