@@ -165,6 +165,18 @@ TEST(Health, NeedsRolesThatSurviveAsManyFailuresAsTheOtherGroups) {
             "group _roles: it survives fewer failures than kv, whose clients need it; run: zraft add _roles n2@h:2\n");
 }
 
+TEST(Health, NeedsRolesThatWorkWithoutTheNodesThatHaveLeft) {
+  std::vector<client::MemberStatus> rows{member(1), member(2), member(3)};
+  rows[0].status.followers.clear();
+  for (client::MemberStatus& row : rows) {
+    row.status.membership.members.resize(1);
+    row.status.membership.voters = {{1}};
+    if (row.peer != peer_of(1)) row.status.role = "removed";
+  }
+  for (const std::uint64_t id : {1, 2, 3}) rows.emplace_back(member(id)).status.group = "_roles";
+  EXPECT_TRUE(health_text(health_problems(rows)).contains("other groups; run: zraft demote _roles n2@h:2\n"));
+}
+
 TEST(Health, DoesNotAdviseDeletingTheCopyOfAnotherGroupThatMayBeItsLast) {
   client::MemberStatus last = without_leader(member(3));
   last.status.group_id = {99};
