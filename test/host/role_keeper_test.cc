@@ -274,6 +274,18 @@ TEST_F(GuardedHosts, TheRolesSurviveAsManyFailuresAsTheGroupsThatGrow) {
   }
 }
 
+TEST_F(GuardedHosts, AnAdminAddsANodeThroughAFrontEnd) {
+  guard();
+  const auto through = front_end(0);
+  Result<> added = fail(Code::stopped, "no answer yet");
+  client::change_members(hosts_[0].loop(), *through, {.group = "kv", .voters = {peer(3)}},
+                         hosts_[0].loop().now() + Duration::seconds(20), Random(1), nullptr,
+                         [&added](const Result<>& changed) { added = changed; },
+                         {std::make_shared<net::Requester>(node::Principal{.names = {"ops"}}, "a port")});
+  run_seconds(20);
+  EXPECT_TRUE(added) << added.error().text;
+}
+
 TEST_F(GuardedHosts, ANodeThatLeavesLosesItsRightsAndCanJoinAgain) {
   guard();
   remove_roles(2);

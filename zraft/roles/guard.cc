@@ -89,6 +89,8 @@ Result<Verdict> Guard::admit(const Caller& caller, net::RequestBody& request, In
     auto* const destruction = std::get_if<net::DestroyPeer>(&request);
     if (destruction != nullptr && rights.kind == Rights::Kind::repairs) destruction->ends_group = false;
   }
+  // A front end asks for a request that another node gets. Only that node knows whether it is the one that joins.
+  if (is_of_front_end && caller.sender() == nullptr && group_of(request) != roles_group) return verdict;
   const Result<> harmless = check_effect_on_roles(known, client == nullptr ? nullptr : &client->certificate, request);
   if (!harmless) return fail(harmless);
   return verdict;
