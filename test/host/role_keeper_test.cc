@@ -256,6 +256,25 @@ void GuardedHosts::expect_leases_within_prefixes() {
 
 TEST_F(GuardedHosts, TheStoreDecidesAboutTheLeasesOfAClientWithPrefixes) { expect_leases_within_prefixes(); }
 
+TEST_F(GuardedHosts, SuchAClientUsesItsLeasesThroughANodeWithoutAMember) {
+  guard();
+  set_roles("ops admin\nalice write:kv/alice/\n");
+  const auto put = [](const Bytes& key, std::int64_t lease) {
+    return encode(kv::RevisionCommand(kv::Txn{.then = {{kv::PutOperation{.key = key, .lease = lease}}}}));
+  };
+  for (const std::int64_t lease : {7, 8}) write("kv", encode(kv::RevisionCommand(kv::GrantLease{lease, 1'000})));
+  write("kv", put("bob/1", 8));
+  ASSERT_TRUE(change({.gone = {peer(2)}}));
+  const auto through = front_end(2);
+  for (const std::int64_t lease : {7, 8}) {
+    const auto reply = send(*through, "alice", net::Propose{"kv", put("alice/1", lease)});
+    run_seconds(5);
+    ASSERT_EQ(reply->error.code, Code::ok) << reply->error.text;
+    const auto outcome = kv::decode_revision_outcome(std::get<net::Data>(reply->body).data);
+    EXPECT_EQ(std::holds_alternative<kv::Denied>(outcome.value()), lease == 8);
+  }
+}
+
 TEST_F(GuardedHosts, BeforeVersion14TheOwnMemberDecidesAboutSuchLeases) {
   for (std::size_t n = 0; n < 3; ++n) hosts_[n].end();
   hosts_[0].options.version = versions::v13;

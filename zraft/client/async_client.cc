@@ -234,12 +234,8 @@ void AsyncClient::send(std::uint64_t id, Connection& to) {
       return try_again(id, {Code::busy, std::move(why)}, pause_after(request.failures.refusals));
     return end(id, Code::busy, std::move(why));
   }
-  if (settings_.local_node != nullptr && !request.requesters.empty()) {
-    if (Result<> may = settings_.local_node->admit(request.requesters, request.body); !may) {
-      if (may.error().code != Code::loading) return end(id, may.error().code, std::move(may.error().text));
-      return try_again(id, std::move(may.error()), pause_after(++request.failures.refusals));
-    }
-  }
+  if (request.refresh) request.refresh(request.body);
+  if (settings_.local_node != nullptr && !request.requesters.empty()) return send_if_allowed(id, request, to);
   net::Request sent = begin_attempt(id, request);
   // The body is lent, because it may be large.
   const Connection::Expects expects = Connection::expects_of(request);
@@ -248,9 +244,20 @@ void AsyncClient::send(std::uint64_t id, Connection& to) {
   request.body = std::move(sent.body);
 }
 
+// The verdict may change the body, and holds only for this attempt.
+void AsyncClient::send_if_allowed(std::uint64_t id, Request& request, Connection& to) {
+  net::RequestBody body = request.body;
+  if (Result<> may = settings_.local_node->admit(request.requesters, body, to.newest()); !may) {
+    if (may.error().code != Code::loading) return end(id, may.error().code, std::move(may.error().text));
+    return try_again(id, std::move(may.error()), pause_after(++request.failures.refusals));
+  }
+  net::Request sent = begin_attempt(id, request);
+  sent.body = std::move(body);
+  to.send(sent, Connection::expects_of(request));
+}
+
 // Returns the request without its body.
 net::Request AsyncClient::begin_attempt(std::uint64_t id, Request& request) {
-  if (request.refresh) request.refresh(request.body);
   request.is_out = true;
   request.is_stuck = false;
   request.sent = loop_.now();
@@ -267,6 +274,7 @@ bool AsyncClient::is_direct(const Request& request) const {
 }
 
 void AsyncClient::send_directly(std::uint64_t id, Request& request) {
+  if (request.refresh) request.refresh(request.body);
   net::Request sent = begin_attempt(id, request);
   sent.body = request.is_pinned ? std::move(request.body) : net::RequestBody(request.body);
   auto answer = [this, id, host = request.host, life = lifetime_.watch()](net::Reply&& reply) {

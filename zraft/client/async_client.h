@@ -212,6 +212,7 @@ class AsyncClient {
   void attempt_new();
   void attempt(std::uint64_t id);
   void send(std::uint64_t id, Connection& to);
+  void send_if_allowed(std::uint64_t id, Request& request, Connection& to);
   [[nodiscard]] bool is_direct(const Request& request) const;
   void send_directly(std::uint64_t id, Request& request);
   [[nodiscard]] net::Request begin_attempt(std::uint64_t id, Request& request);

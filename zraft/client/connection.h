@@ -24,6 +24,7 @@ class AsyncClient::Connection final : private node::LinkHandler {
   [[nodiscard]] const std::string& cluster() const { return cluster_; }  // see AsyncClient::cluster_of()
   [[nodiscard]] bool is_usable(Instant now) const { return usable_from_ <= now && !is_silent(now) && !suspected_at_; }
   [[nodiscard]] const std::string& node() const { return node_; }         // its name, from the newest hello
+  [[nodiscard]] std::uint16_t newest() const { return newest_; }
   [[nodiscard]] std::uint64_t run() const { return run_; }
   [[nodiscard]] std::size_t queued_bytes() const { return link_ == nullptr ? 0 : link_->queued_bytes(); }
 

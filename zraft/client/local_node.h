@@ -4,6 +4,7 @@
 // host/local/local_route.h implements it.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "zraft/base/move_only_function.h"
@@ -22,8 +23,9 @@ class LocalNode {
   // nothing more after the node has stopped. Requires: the request is not about a watch, which needs a connection.
   virtual void serve(net::Request&& request, net::Requesters requesters, Answer answer) = 0;
   // Decides whether the request may leave over a connection now. The other side sees only the certificate of this node.
-  // Errors: denied, bad_request, loading (try again).
-  [[nodiscard]] virtual Result<> admit(const net::Requesters& requesters, net::RequestBody& request) = 0;
+  // `version`: the newest that it supports. Errors: denied, bad_request, unsupported, loading (try again).
+  [[nodiscard]] virtual Result<> admit(const net::Requesters& requesters, net::RequestBody& request,
+                                       std::uint16_t version) = 0;
   [[nodiscard]] virtual bool has_address(const std::string& address) const = 0;
   [[nodiscard]] virtual const net::Hello& hello() const = 0;  // what the node would say on a connection
 };

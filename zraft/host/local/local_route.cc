@@ -6,9 +6,11 @@
 #include <mutex>
 #include <vector>
 
+#include "zraft/base/versions.h"
 #include "zraft/host/host.h"
 #include "zraft/host/links/large_answers.h"
 #include "zraft/host/links/link_rules.h"
+#include "zraft/host/store/store_users.h"
 #include "zraft/net/frame.h"
 #include "zraft/roles/access.h"
 
@@ -140,13 +142,17 @@ void LocalRoute::serve(net::Request&& request, net::Requesters requesters, Answe
   run_at(shard, bytes, std::move(serve), std::move(back));
 }
 
-// Only a member can give its store the limit for leases.
-Result<> LocalRoute::admit(const net::Requesters& requesters, net::RequestBody& request) {
+Result<> LocalRoute::admit(const net::Requesters& requesters, net::RequestBody& request, std::uint16_t version) {
   const auto verdict = port_->facts().guard->admit({nullptr, requesters}, request, loop_.now());
   if (!verdict) return fail(verdict);
   if (verdict->lease_keys.empty()) return {};
-  return fail(Code::loading,
-              "a client with roles for only some keys can use leases only at a node with a running member");
+  if (version < versions::v14) {
+    return fail(Code::unsupported,
+                "this node has no running member, so a client with roles for only some keys needs version 14 to use "
+                "leases; use another node, or upgrade zraft on all nodes");
+  }
+  sign_lease_keys(verdict->lease_keys, request);
+  return {};
 }
 
 }  // namespace zraft::host

@@ -30,7 +30,8 @@ class LocalRoute final : public client::LocalNode {
   LocalRoute& operator=(const LocalRoute&) = delete;
 
   void serve(net::Request&& request, net::Requesters requesters, Answer answer) override;
-  [[nodiscard]] Result<> admit(const net::Requesters& requesters, net::RequestBody& request) override;
+  [[nodiscard]] Result<> admit(const net::Requesters& requesters, net::RequestBody& request,
+                               std::uint16_t version) override;
   [[nodiscard]] bool has_address(const std::string& address) const override;
   [[nodiscard]] const net::Hello& hello() const override { return port_->facts().hello; }
 

@@ -169,6 +169,13 @@ bool may_restrict_users(const net::RequestBody& request) {
   return many != nullptr && std::ranges::any_of(many->commands, may_restrict);
 }
 
+void sign_lease_keys(const std::vector<kv::KeyPrefix>& prefixes, net::RequestBody& request) {
+  const Message message(request);
+  kv::Signed parts = kv::split_signed(message.bytes());
+  parts.caller.lease_keys = prefixes;
+  message.replace(kv::signed_by(parts.caller, parts.message));
+}
+
 Result<> verdict_on_leases(const net::Reply& reply, bool is_write) {
   if (reply.error.code == Code::denied) return std::unexpected(reply.error);
   const auto is_foreign = [](const auto& decoded) {
@@ -216,13 +223,11 @@ Result<> StoreUsers::check_restrictions() const {
 // Other members of a group before version 14 may not know the limit. There, this member is asked first.
 Result<MachineRules::Check> StoreUsers::limit_leases(const std::vector<kv::KeyPrefix>& prefixes, raft::Version version,
                                                      net::RequestBody& request) {
-  const Message message(request);
-  kv::Signed parts = kv::split_signed(message.bytes());
   if (version >= versions::v14) {
-    parts.caller.lease_keys = prefixes;
-    message.replace(kv::signed_by(parts.caller, parts.message));
+    sign_lease_keys(prefixes, request);
     return nullptr;
   }
+  const kv::Signed parts = kv::split_signed(Message(request).bytes());
   const auto needs_in = [](const auto& decoded) {
     return decoded ? Result<kv::Needs>(kv::needs_of(*decoded)) : fail(decoded);
   };

@@ -19,6 +19,8 @@ namespace zraft::host {
 
 // True if a command in this request may take a right away from a client.
 [[nodiscard]] bool may_restrict_users(const net::RequestBody& request);
+// Sets kv::Caller::lease_keys. Requires: the request has a command or a query.
+void sign_lease_keys(const std::vector<kv::KeyPrefix>& prefixes, net::RequestBody& request);
 // The refusal in the reply to a request that has passed StoreUsers::limit_leases(), if any.
 [[nodiscard]] Result<> verdict_on_leases(const net::Reply& reply, bool is_write);
 
