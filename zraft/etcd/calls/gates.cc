@@ -58,11 +58,11 @@ class GatedCall final : public Call {
       if (!life.is_over()) passed ? (this->*next)() : answers_->finish(passed.error());
     };
   }
-  // A snapshot must be possible without a leader.
+  // This node's member may lack the new password. But a snapshot must be possible without a leader.
   void check_token() {
     if (right_.user == roles::User::any) return ask_store();
-    group_.credentials.check_password_of_jwt(*answers_, /*asks_leader=*/right_.need == roles::Need::admin,
-                                             then<void>(&GatedCall::ask_store));
+    const bool asks_leader = right_.need != roles::Need::read_group || !group_.client.status().member().leader.empty();
+    group_.credentials.check_password_of_jwt(*answers_, asks_leader, then<void>(&GatedCall::ask_store));
   }
   void ask_store() {
     if (!needs_store_first(right_)) return pass();
