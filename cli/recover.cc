@@ -10,7 +10,9 @@
 #include "cli/output.h"
 #include "zraft/admin/recovery_check.h"
 #include "zraft/directories/stopped_hosts.h"
+#include "zraft/net/peer_name.h"
 #include "zraft/raft/quorum.h"
+#include "zraft/roles/roles.h"
 #include "zraft/storage/recovery.h"
 
 namespace zraft::cli {
@@ -93,6 +95,18 @@ std::string report(const Recovery& recovery, const std::string& node) {
          " NAME@HOST:PORT\n";
 }
 
+// A node loses its rights only if the group of the roles removes it.
+std::string warning_of_former_nodes(const directories::GroupCopy& copy) {
+  std::string text;
+  for (const raft::Member& member : copy.membership.members) {
+    if (member.id == copy.entry.self) continue;
+    const std::string node = net::name_in(member.peer);
+    text += "zraft: the certificate of " + node + " is still an admin; if that node does not return, run: zraft role set " +
+            node + " none\n";
+  }
+  return text;
+}
+
 }  // namespace
 
 std::string problem_of(const Recover& recover) {
@@ -146,6 +160,7 @@ Outcome run_recover(const Command& command, const Recover& recover) {
     auto made = directories::recover_now(*directories, recovery.survey, recovery.chosen);
     if (!made) return failed(command, made.error());
     for (const std::string& problem : made->problems) problems += "zraft: " + problem + "\n";
+    if (command.group == roles::roles_group) problems += warning_of_former_nodes(copy);
     recovery.made = std::move(*made);
   }
   const std::string& node = directories->nodes[recovery.survey.copies[recovery.chosen].host];

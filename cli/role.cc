@@ -219,6 +219,13 @@ Outcome run_role(const Command& command, const ChangeRole& wanted) {
   auto store = client::KvClient::connect(
       {.hosts = command.hosts, .group = roles::roles_group, .name = "zraft", .tls = command.tls});
   if (!store) return failed(command, store.error());
+  if (wanted.what == What::remove) {
+    const auto before = read(**store, command.timeout);
+    if (before && before->roles.contains(wanted.client) && before->roles.at(wanted.client) == roles::retired_node()) {
+      warning = "zraft: if " + wanted.client + " is a node that has left, its certificate is an admin again; to " +
+                "prevent that, run: zraft role set " + wanted.client + " none\n";
+    }
+  }
   if (wanted.what != What::list) {
     const auto roles = change(**store, wanted, command);
     if (!roles) return failed(command, roles.error());

@@ -181,7 +181,8 @@ class Tls(SystemTest):
 
         self.be("client")
         self.assertIn("n1 may do everything", self.expect(None, 0, "role", "set", "n1", "none").stderr)
-        self.expect(None, 0, "role", "remove", "n1")
+        self.expect(None, 0, "role", "set", "n1", "read:_roles")
+        self.assertIn("its certificate is an admin again", self.expect(None, 0, "role", "remove", "n1").stderr)
         self.assertEqual(self.expect(None, 0, "role", "set", "alice", "write:kv/app/").stderr, "")
         self.be("alice")
         self.expect("ok\n", 0, "put", "app/key", "value")

@@ -40,6 +40,9 @@ struct Rule {
   friend bool operator==(const Rule&, const Rule&) = default;
 };
 
+// Of a node that has left. It must read the roles if it ever joins again.
+[[nodiscard]] inline std::vector<Rule> retired_node() { return {{.role = Role::read, .group = roles_group}}; }
+
 // The rules of each client, by a name in its certificate.
 using Roles = std::map<std::string, std::vector<Rule>>;
 

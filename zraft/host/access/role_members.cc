@@ -48,7 +48,6 @@ void RoleMembers::on_changed(const raft::Membership& membership) {
   if (!peers.empty()) change(roles::roles_group, {.voters = std::move(peers)}, "has got more voters");
 }
 
-// The role lets it read the roles, which it must if it ever joins again.
 Error RoleMembers::retire(const std::string& node) {
   if (begin(node)) {
     client_->repeat({.body = net::Query{.group = roles::roles_group, .data = roles::query_of_roles()},
@@ -67,7 +66,7 @@ void RoleMembers::add_role(const std::string& node, const client::Repeated& read
   const auto* const found = answer ? std::get_if<kv::Found>(&*answer) : nullptr;
   auto all = found == nullptr ? std::unexpected(kv::not_a_store()) : roles::parse_roles(found->value);
   if (!all) return end(node, fail(all), {});
-  all->try_emplace(node, std::vector{roles::Rule{.role = roles::Role::read, .group = roles::roles_group}});
+  all->try_emplace(node, roles::retired_node());
   const kv::Command command =
       kv::Transaction().if_version(roles::roles_key, found->version).put(roles::roles_key, roles::text_of(*all));
   client_->repeat({.body = net::Propose{roles::roles_group, kv::encode(command)},
