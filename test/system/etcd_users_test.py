@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # etcd's users on real processes: tokens at every node, and the doors beside the etcd port.
+import http.client
 import json
 import os
+import signal
 import ssl
 import subprocess
 import unittest
@@ -86,6 +88,27 @@ class InEtcdsPlace(SystemTest):
         post(f"{member.url}/v3/lease/grant", token, ID=7, TTL=600)
         for call in ("revoke", "timetolive", "leases", "keepalive"):
             self.assertIn("revision of auth store is old", str(post(f"{member.url}/v3/lease/{call}", token, ID=7)), call)
+
+    def test_a_member_that_lags_takes_no_jwt_with_an_old_password(self):
+        (self.place / "key").write_bytes(os.urandom(32))
+        members = self.cluster(3, "--bcrypt-cost=4", f"--auth-token=jwt,sign-method=HS256,priv-key={self.place}/key")
+        self.start_all(members)
+        other, lagging = members[:2]
+        for words in (["user", "add", ROOT], ["auth", "enable", "-w", "simple"]):
+            self.assertEqual(other.run(*words).returncode, 0)
+        token = post(f"{other.url}/v3/auth/authenticate", name="root", password="the secret of root")["token"]
+        wait.until("it has the lease", lambda: "ID" in post(f"{lagging.url}/v3/lease/grant", token, ID=7, TTL=600))
+        connection = http.client.HTTPConnection(lagging.url.removeprefix("http://"), timeout=wait.PATIENCE)
+        self.addCleanup(connection.close)
+        connection.connect()
+        lagging.process.send_signal(signal.SIGSTOP)
+        try:
+            wait.until("the password has changed", lambda: "is old" in str(
+                post(f"{other.url}/v3/auth/user/changepw", token, name="root", password="new")))
+            connection.request("POST", "/v3/lease/revoke", json.dumps({"ID": 7}), {"Authorization": token})
+        finally:
+            lagging.process.send_signal(signal.SIGCONT)
+        self.assertIn("revision of auth store is old", connection.getresponse().read().decode())
 
 
 class BesideZraftsClients(SystemTest):
