@@ -25,7 +25,7 @@ TEST(LockRequests, KeepTheirSessionAliveWhileAStepIsNotAnswered) {
   net::test::FakeNetwork network;
   GroupRequests group(loop, network, {.hosts = {"a:1"}, .group = "kv"}, Random(1));
   WriteNumbers numbers;
-  const HttpSession session(group, {.group = "kv", .session = {7}}, numbers);
+  const HttpSession session(group, {}, {.group = "kv", .session = {7}}, numbers);
   std::make_shared<LockRequest>(call, session, Duration::seconds(60))->begin();
   loop.run_posted();
   net::test::FakeLink& link = network.link("a:1");
