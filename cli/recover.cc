@@ -101,8 +101,8 @@ std::string warning_of_former_nodes(const directories::GroupCopy& copy) {
   for (const raft::Member& member : copy.membership.members) {
     if (member.id == copy.entry.self) continue;
     const std::string node = net::name_in(member.peer);
-    text += "zraft: the certificate of " + node + " is still an admin; if that node does not return, run: zraft role set " +
-            node + " none\n";
+    text += "zraft: the certificate of " + node + " is still an admin; if that node does not return, run: ";
+    text += "zraft role set " + node + " none\n";
   }
   return text;
 }

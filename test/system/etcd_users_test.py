@@ -87,7 +87,8 @@ class InEtcdsPlace(SystemTest):
         self.assertEqual(told, ["done", "done", "etcdserver: revision of auth store is old"])
         post(f"{member.url}/v3/lease/grant", token, ID=7, TTL=600)
         for call in ("revoke", "timetolive", "leases", "keepalive"):
-            self.assertIn("revision of auth store is old", str(post(f"{member.url}/v3/lease/{call}", token, ID=7)), call)
+            answer = post(f"{member.url}/v3/lease/{call}", token, ID=7)
+            self.assertIn("revision of auth store is old", str(answer), call)
 
     def test_a_member_that_lags_takes_no_jwt_with_an_old_password(self):
         (self.place / "key").write_bytes(os.urandom(32))

@@ -97,7 +97,8 @@ class Site:
 
     def etcd_tls_flags(self, name: str) -> list[str]:
         names = {"ca": "trusted-ca-file", "cert": "cert-file", "key": "key-file"}
-        flags = [f"--{side}{names[kind]}={file}" for kind, file in self.files_of(name).items() for side in ("", "peer-")]
+        files = self.files_of(name).items()
+        flags = [f"--{side}{names[kind]}={file}" for kind, file in files for side in ("", "peer-")]
         return flags + [f"--{side}-crl-file={self.place}/tls/revoked.crl" for side in ("client", "peer")] * self.has_tls
 
     def begin(self) -> None:
