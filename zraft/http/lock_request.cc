@@ -87,10 +87,18 @@ void LockRequest::enter() {
 
 void LockRequest::look() {
   has_changed_ = false;
-  read_candidates(session_.group(), call_->requesters(), name_,
+  read_candidates(session_.group(), requesters_, name_,
                   [self = shared_from_this()](const Result<client::Candidates>& queue) {
-                    queue ? self->decide(*queue) : self->end(refusal_of(queue.error()));
+                    queue ? self->decide(*queue) : self->give_up(queue.error());
                   });
+}
+
+// A client that has lost its role gets its refusal, and then the node itself takes it out of the queue.
+void LockRequest::give_up(const Error& why) {
+  if (why.code != Code::denied || requesters_.empty()) return end(refusal_of(why));
+  call_->answer(refusal_of(why));
+  requesters_.clear();
+  look();
 }
 
 void LockRequest::decide(const client::Candidates& queue) {
@@ -109,10 +117,9 @@ void LockRequest::decide(const client::Candidates& queue) {
 // Leaves the queue only if the holder is unchanged. Otherwise another request of the session may have got the lock.
 void LockRequest::leave(const kv::KeyValue& holder, Response refusal) {
   session_.group().commit(
-      call_->requesters(),
-      kv::Transaction().if_version(holder.key, holder.version).if_version(key_, made_).remove(key_),
+      requesters_, kv::Transaction().if_version(holder.key, holder.version).if_version(key_, made_).remove(key_),
       [self = shared_from_this(), refusal = std::move(refusal)](const Result<client::Committed>& left) mutable {
-        if (!left) return self->end(refusal_of(left.error()));
+        if (!left) return self->give_up(left.error());
         left->is_applied ? self->end(std::move(refusal)) : self->look();
       });
 }

@@ -29,6 +29,7 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   void keep_alive_later();
   void enter();
   void look();
+  void give_up(const Error& why);
   void decide(const client::Candidates& queue);
   void leave(const kv::KeyValue& holder, Response refusal);
   void wait();
@@ -36,6 +37,7 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   void end(Response response);
 
   const CallPtr call_;
+  net::Requesters requesters_ = call_->requesters();  // empty after a refusal
   const HttpSession session_;
   node::Loop& loop_;
   const Instant deadline_;
