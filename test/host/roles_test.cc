@@ -253,6 +253,15 @@ TEST_F(Access, ToTheRolesNeedsValidRolesWithTheClientAsAnAdmin) {
   EXPECT_TRUE(check_effect_on_roles(roles_, &host, set("b admin")).has_value());
 }
 
+TEST_F(Access, ANodeLeavesOnlyIfItsNameIsKnownToHaveRoles) {
+  const raft::Membership without_n2 = raft::membership_of({{{101}, "n1@a:1"}});
+  EXPECT_EQ(leaving_admin(roles_, without_n2), "n2");
+  roles_.roles["n2"] = retired_node();
+  EXPECT_EQ(leaving_admin(roles_, without_n2), std::nullopt);
+  roles_.state = KnownRoles::State::unknown;
+  EXPECT_EQ(leaving_admin(roles_, without_n2), "n2") << "the roles on its disk may be outdated";
+}
+
 TEST_F(Access, IsCheckedByAllHostsOfAGroup) {
   net::StartPeer start{.group = "kv", .backend = {}, .self = {101}, .peer = "n1@a:1", .membership = {}};
   start.membership = raft::membership_of({{{101}, "n1@a:1"}, {{102}, "n3@b:1"}});

@@ -310,10 +310,11 @@ std::vector<raft::Member> members_without_roles(const KnownRoles& known, const r
 }
 
 std::optional<std::string> leaving_admin(const KnownRoles& known, const raft::Membership& wanted) {
-  if (known.state != KnownRoles::State::known || known.roles.empty()) return std::nullopt;
+  const bool is_known = known.state == KnownRoles::State::known;
+  if (is_known && known.roles.empty()) return std::nullopt;
   for (const std::string& host : known.hosts) {
     const auto is_there = [&host](const raft::Member& member) { return net::name_in(member.peer) == host; };
-    if (std::ranges::none_of(wanted.members, is_there) && !known.roles.contains(host)) return host;
+    if (std::ranges::none_of(wanted.members, is_there) && !(is_known && known.roles.contains(host))) return host;
   }
   return std::nullopt;
 }

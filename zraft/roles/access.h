@@ -40,7 +40,7 @@ namespace zraft::roles {
 
 // The members whose hosts have no member of the group `_roles`. The leader refuses those that are new in its group.
 [[nodiscard]] std::vector<raft::Member> members_without_roles(const KnownRoles& known, const raft::Membership& wanted);
-// A node that `wanted` drops from the group `_roles`, and whose name has no roles of its own.
+// A node that `wanted` drops from the group `_roles`, and whose name is not known to have roles of its own.
 [[nodiscard]] std::optional<std::string> leaving_admin(const KnownRoles& known, const raft::Membership& wanted);
 [[nodiscard]] Error has_no_roles(const raft::Member& member);
 // Of the group in which the request starts a member. It is empty for other requests.

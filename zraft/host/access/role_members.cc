@@ -66,7 +66,7 @@ void RoleMembers::add_role(const std::string& node, const client::Repeated& read
   const auto* const found = answer ? std::get_if<kv::Found>(&*answer) : nullptr;
   auto all = found == nullptr ? std::unexpected(kv::not_a_store()) : roles::parse_roles(found->value);
   if (!all) return end(node, fail(all), {});
-  all->try_emplace(node, roles::retired_node());
+  if (all->empty() || !all->try_emplace(node, roles::retired_node()).second) return void(in_progress_.erase(node));
   const kv::Command command =
       kv::Transaction().if_version(roles::roles_key, found->version).put(roles::roles_key, roles::text_of(*all));
   client_->repeat({.body = net::Propose{roles::roles_group, kv::encode(command)},
