@@ -246,6 +246,8 @@ class Tls(SystemTest):
                         ("role", "add", "x"), ("user", "list")):
             with self.subTest(command):
                 self.assertIn("permission denied", told(*command))
+        adding = self.etcdctl("client", node, "member", "add", "n4", "--peer-urls", "https://127.0.0.1:1")
+        self.assertIn("run: zraft add kv", adding.communicate(timeout=wait.PATIENCE)[0])
         revision = json.loads(told("get", "app/key", "--write-out", "json"))["kvs"][0]["mod_revision"]
         watch = self.etcdctl("alice", node, "watch", "app/key", "--rev", str(revision))
         self.addCleanup(watch.kill)
@@ -326,6 +328,18 @@ class Tls(SystemTest):
         self.be("alice")
         for group in ("made", "restored"):
             self.assertIn("alice may not", self.expect_denied("--group", group, "get", "--stale", "key"))
+
+    def test_a_node_that_has_left_does_not_become_an_admin_in_silence(self):
+        nodes = self.start_cluster()
+        patient = ("--timeout", str(wait.PATIENCE))
+        self.expect(None, 0, *patient, "role", "set", "client", "admin")
+        for group in (GROUP, "_roles"):
+            self.expect(None, 0, *patient, "remove", group, nodes[2].peer)
+        self.assertIn("zraft role set n3 none", self.expect(None, 0, *patient, "role", "remove", "n3").stderr)
+        for node in nodes:
+            node.kill()
+        recovered = self.expect(None, 0, "recover", "_roles", "--data", str(nodes[0].data), "--apply")
+        self.assertIn("zraft role set n2 none", recovered.stderr)
 
     def test_each_file_of_certificates_has_a_metric_of_its_expiry(self):
         node = self.add_nodes(1)[0]

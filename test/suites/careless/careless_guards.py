@@ -65,7 +65,8 @@ CALLS: dict[str, Json] = {
     **{f"Maintenance/{name}": {} for name in ("Snapshot", "Hash", "HashKV", "Defragment", "Downgrade")},
     "Lease/LeaseLeases": {},
 }  # fmt: skip
-FOR_ARGUMENTS = "future revision|member not found|URLs are invalid|transferee|role name|root user|election: |downgrade"
+FOR_ARGUMENTS = ("future revision|member not found|URLs are invalid|zraft add|transferee|role name|root user|"
+                 "election: |downgrade")
 ROUTES = {"/v1/watch": "?key=secret", "/v1/kv": "?consistency=stale", "/v1/kv/": "?prefix=s"}
 BODIES = {"/v1/txn": '{"then": [{"delete": "planted"}]}', "/v1/groups/NAME/members": '{"remove": ["x@127.0.0.1:1"]}'}
 ELSEWHERE = {"KV/RangeStream"}  # it has no form in JSON: test/etcd/calls/rights_test.cc

@@ -111,6 +111,13 @@ void change_members(const Roster& roster, const Change& change, const Answer& an
 }
 
 void member_add(const Roster& roster, const pb::MemberAddRequest& request, const Reply<pb::MemberAddResponse>& reply) {
+  const GroupOptions& options = roster.group.options();
+  if (options.guard != nullptr && options.guard->roles()->state == roles::KnownRoles::State::known) {
+    return reply.refuse({Status::Code::failed_precondition,
+                         "a new node must run before it can learn the roles of clients; start it without "
+                         "initial_cluster, and run: zraft add " +
+                             options.name + " NAME@HOST:PORT"});
+  }
   Member member{.id = static_cast<std::uint64_t>(roster.group.draw_lease()),
                 .peer_urls = {request.peerurls().begin(), request.peerurls().end()},
                 .is_learner = request.islearner()};
