@@ -116,9 +116,16 @@ def follow(site: Site, ledger: Ledger, problem: Json) -> bool:
     return True
 
 
+def has_vanished(site: Site, group: str) -> bool:
+    """A node that answers too late may have it."""
+    rows = site.look("status", group).get("members", [])
+    is_silent = any(row["role"] == "unreachable" and site.node_at(row["peer"]) for row in rows)
+    return not is_silent and all(row["role"] == "removed" for row in rows if row.get("backend"))
+
+
 def make_missing_groups(site: Site, ledger: Ledger) -> bool:
     """Health cannot know of a group that is gone altogether."""
-    missing = [group for group in site.groups if all(row["role"] == "removed" for row in site.rows(group))]
+    missing = [group for group in site.groups if has_vanished(site, group)]
     for group in missing if site.way != "etcd" else []:
         ledger.check(group, ledger.expected(group), set(), "the vanished group")
         ledger.note_rival(group)
