@@ -63,7 +63,15 @@ class GuardedHosts : public FiveHosts {
                     .requesters = {std::make_shared<net::Requester>(node::Principal{.names = {name}}, "a port")}});
     return reply;
   }
+  void create_with_version_13() {
+    for (std::size_t n = 0; n < 3; ++n) hosts_[n].end();
+    hosts_[0].options.version = versions::v13;
+    for (std::size_t n = 0; n < 3; ++n) wipe(n);
+    create("kv");
+    ASSERT_EQ(status(1).version, versions::v13);
+  }
   void expect_leases_within_prefixes();
+  void expect_leases_through_a_node_without_a_member();
   void remove_roles(std::size_t n) {
     EXPECT_TRUE(at(0, [&](auto& loop, auto& client, Instant deadline, auto done) {
       client::change_members(loop, client, {.group = roles::roles_group, .gone = {peer(n)}}, deadline, Random(1),
@@ -256,7 +264,7 @@ void GuardedHosts::expect_leases_within_prefixes() {
 
 TEST_F(GuardedHosts, TheStoreDecidesAboutTheLeasesOfAClientWithPrefixes) { expect_leases_within_prefixes(); }
 
-TEST_F(GuardedHosts, SuchAClientUsesItsLeasesThroughANodeWithoutAMember) {
+void GuardedHosts::expect_leases_through_a_node_without_a_member() {
   guard();
   set_roles("ops admin\nalice write:kv/alice/\n");
   const auto put = [](const Bytes& key, std::int64_t lease) {
@@ -269,19 +277,31 @@ TEST_F(GuardedHosts, SuchAClientUsesItsLeasesThroughANodeWithoutAMember) {
   for (const std::int64_t lease : {7, 8}) {
     const auto reply = send(*through, "alice", net::Propose{"kv", put("alice/1", lease)});
     run_seconds(5);
+    if (lease == 8 && reply->error.code == Code::denied) continue;
     ASSERT_EQ(reply->error.code, Code::ok) << reply->error.text;
     const auto outcome = kv::decode_revision_outcome(std::get<net::Data>(reply->body).data);
     EXPECT_EQ(std::holds_alternative<kv::Denied>(outcome.value()), lease == 8);
   }
 }
 
+TEST_F(GuardedHosts, SuchAClientUsesItsLeasesThroughANodeWithoutAMember) {
+  expect_leases_through_a_node_without_a_member();
+}
+
 TEST_F(GuardedHosts, BeforeVersion14TheOwnMemberDecidesAboutSuchLeases) {
-  for (std::size_t n = 0; n < 3; ++n) hosts_[n].end();
-  hosts_[0].options.version = versions::v13;
-  for (std::size_t n = 0; n < 3; ++n) wipe(n);
-  create("kv");
-  ASSERT_EQ(status(1).version, versions::v13);
+  create_with_version_13();
   expect_leases_within_prefixes();
+}
+
+TEST_F(GuardedHosts, BeforeVersion14TheLeaderDecidesForANodeWithoutAMember) {
+  create_with_version_13();
+  for (std::size_t n = 0; n < 3; ++n) {
+    hosts_[n].options.version = versions::newest;
+    hosts_[n].restart();
+  }
+  run_seconds(3);
+  expect_leases_through_a_node_without_a_member();
+  EXPECT_EQ(status(1).version, versions::v13);
 }
 
 TEST_F(GuardedHosts, TheRolesSurviveAsManyFailuresAsTheGroupsThatGrow) {

@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/base/versions.h"
 #include "zraft/host/links/link_rules.h"
 #include "zraft/host/shard.h"
 #include "zraft/host/store/store_users.h"
@@ -45,6 +46,11 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   const Instant now = loop_.now();
   auto verdict = context_.host.guard->admit(caller, request.body, now, keys);
   if (!verdict) return answer(reply_of(verdict.error()));
+  // A node without a member does not know that the group is too old for the prefixes that it has sent.
+  if (group != nullptr && group->shared_machine()->version() < versions::v14 && roles::is_of_store(keys) &&
+      verdict->lease_keys.empty()) {
+    verdict->lease_keys = take_lease_keys(request.body);
+  }
   // A read takes effect when it is answered.
   if (!caller.requesters().empty() && is_query(request.body)) {
     answer = [guard = context_.host.guard, allowed = *verdict, clients = caller.requesters(),

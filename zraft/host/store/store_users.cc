@@ -176,6 +176,16 @@ void sign_lease_keys(const std::vector<kv::KeyPrefix>& prefixes, net::RequestBod
   message.replace(kv::signed_by(parts.caller, parts.message));
 }
 
+std::vector<kv::KeyPrefix> take_lease_keys(net::RequestBody& request) {
+  const Message message(request);
+  kv::Signed parts = message.exists() ? kv::split_signed(message.bytes()) : kv::Signed();
+  std::vector<kv::KeyPrefix> prefixes = std::exchange(parts.caller.lease_keys, {});
+  if (prefixes.empty()) return {};
+  const bool has_user = parts.caller.kind != kv::Caller::Kind::nobody;
+  message.replace(has_user ? kv::signed_by(parts.caller, parts.message) : Bytes(parts.message));
+  return prefixes;
+}
+
 Result<> verdict_on_leases(const net::Reply& reply, bool is_write) {
   if (reply.error.code == Code::denied) return std::unexpected(reply.error);
   const auto is_foreign = [](const auto& decoded) {

@@ -21,6 +21,8 @@ namespace zraft::host {
 [[nodiscard]] bool may_restrict_users(const net::RequestBody& request);
 // Sets kv::Caller::lease_keys. Requires: the request has a command or a query.
 void sign_lease_keys(const std::vector<kv::KeyPrefix>& prefixes, net::RequestBody& request);
+// The reverse. Returns none if the request has none.
+[[nodiscard]] std::vector<kv::KeyPrefix> take_lease_keys(net::RequestBody& request);
 // The refusal in the reply to a request that has passed StoreUsers::limit_leases(), if any.
 [[nodiscard]] Result<> verdict_on_leases(const net::Reply& reply, bool is_write);
 
