@@ -420,29 +420,33 @@ void add_weak_roles(const std::vector<MemberStatus>& rows, const GroupHealth& of
   }
 }
 
-// An operator expects that a node without other members can be switched off.
+// An operator expects that a node without a vote in another group can be switched off.
 void add_roles_on_former_nodes(const std::vector<MemberStatus>& rows, const GroupHealth& of_roles,
                                std::vector<HealthProblem>& to) {
   const auto is_of_roles = [](const HealthProblem& problem) { return problem.group == roles::roles_group; };
   if (of_roles.led() == nullptr || std::ranges::any_of(to, is_of_roles)) return;
   std::set<std::string> in_use;
-  std::set<std::string> removed;
   for (const MemberStatus& row : rows) {
-    if (row.status.group != roles::roles_group) (is_present(row) ? in_use : removed).insert(net::name_in(row.peer));
+    const raft::Membership& other = row.status.membership;
+    if (row.status.group == roles::roles_group || !is_present(row)) continue;
+    for (const raft::Member& member : other.members) {
+      const bool votes = other.is_voter(member.id) || std::ranges::count(other.promoting, member.id) != 0;
+      if (votes) in_use.insert(net::name_in(member.peer));
+    }
   }
   const raft::Membership& own = of_roles.membership();
   std::vector<std::string> former;
   std::string learner;
   for (const raft::Member& member : own.members) {
     const std::string node = net::name_in(member.peer);
-    if (own.is_voter(member.id) && removed.contains(node) && !in_use.contains(node)) former.push_back(member.peer);
+    if (own.is_voter(member.id) && !in_use.empty() && !in_use.contains(node)) former.push_back(member.peer);
     if (!own.is_voter(member.id) && in_use.contains(node)) learner = member.peer;
   }
   if (2 * former.size() < own.voters.size() || (own.voters.size() < 2 && learner.empty())) return;
   const std::string verb = learner.empty() ? "demote" : "promote";
   const Line arguments{roles::roles_group, learner.empty() ? former.front() : learner};
   to.push_back({roles::roles_group,
-                "it has no majority without nodes that have left their other groups; run: " +
+                "it has no majority without nodes that vote in no other group; run: " +
                     client::shell_line(client::command_of({}, verb, arguments)),
                 {Remedy::run, arguments.back(), client::command_of(of_roles.led()->address, verb, arguments)}});
 }

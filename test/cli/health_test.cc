@@ -174,7 +174,9 @@ TEST(Health, NeedsRolesThatWorkWithoutTheNodesThatHaveLeft) {
     if (row.peer != peer_of(1)) row.status.role = "removed";
   }
   for (const std::uint64_t id : {1, 2, 3}) rows.emplace_back(member(id)).status.group = "_roles";
-  EXPECT_TRUE(health_text(health_problems(rows)).contains("other groups; run: zraft demote _roles n2@h:2\n"));
+  EXPECT_TRUE(health_text(health_problems(rows)).contains("no other group; run: zraft demote _roles n2@h:2\n"));
+  rows.erase(rows.begin() + 1, rows.begin() + 3);
+  EXPECT_TRUE(health_text(health_problems(rows)).contains("zraft demote _roles n2@h:2\n")) << "their data is deleted";
 }
 
 TEST(Health, DoesNotAdviseDeletingTheCopyOfAnotherGroupThatMayBeItsLast) {
