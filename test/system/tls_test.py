@@ -311,7 +311,7 @@ class Tls(SystemTest):
             wait.until("it waits", waiting)
             self.expect(None, 0, "role", "set", "alice", "none")
             self.assertEqual(second.result(), 403)
-        wait.until("it has left the queue", lambda: waiting() == 0)
+        self.assertEqual(waiting(), 0, "it has left the queue before its refusal")
 
     def test_a_new_group_brings_the_roles_to_its_new_nodes(self):
         old = self.start_cluster()[0]

@@ -146,13 +146,14 @@ void Groups::open_to_write(const CallPtr& call, const kv::Command& wanted, Then 
   open(call, group, net::Propose{.group = group, .data = kv::encode(wanted)}, std::move(then));
 }
 
-void Groups::follow_roles(const CallPtr& call, net::RequestBody wanted, void (*end)(Call&, const Error&)) {
+void Groups::follow_roles(const CallPtr& call, net::RequestBody wanted, std::function<void(Call&, const Error&)> end) {
   if (call->requesters().empty()) return;
-  call->keep(followers_.add([this, weak = std::weak_ptr(call), wanted = std::move(wanted), end](const auto& has_lost) {
-    const CallPtr here = weak.lock();
-    if (here == nullptr || !has_lost(here->requesters().front()->certificate)) return;
-    if (const Result<> may = check(*here, wanted); !may) end(*here, may.error());
-  }));
+  call->keep(followers_.add(
+      [this, weak = std::weak_ptr(call), wanted = std::move(wanted), end = std::move(end)](const auto& has_lost) {
+        const CallPtr here = weak.lock();
+        if (here == nullptr || !has_lost(here->requesters().front()->certificate)) return;
+        if (const Result<> may = check(*here, wanted); !may) end(*here, may.error());
+      }));
 }
 
 void Groups::read(const CallPtr& call, const kv::Query& query, net::ReadChoice choice,

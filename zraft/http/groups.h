@@ -83,7 +83,7 @@ class Groups {
   void read(const CallPtr& call, const kv::Query& query, net::ReadChoice choice,
             GroupRequests::Then<const kv::Answer&> then);
   // Calls `end` as soon as the client of a call that waits may no longer send `wanted`.
-  void follow_roles(const CallPtr& call, net::RequestBody wanted, void (*end)(Call& call, const Error& why));
+  void follow_roles(const CallPtr& call, net::RequestBody wanted, std::function<void(Call&, const Error&)> end);
   void on_roles_changed(const roles::HasLost& has_lost) const { followers_.tell(has_lost); }
 
  private:

@@ -93,10 +93,15 @@ void LockRequest::look() {
                   });
 }
 
-// A client that has lost its role gets its refusal, and then the node itself takes it out of the queue.
+void LockRequest::deny(const Error& why) {
+  denial_ = why;
+  wake();
+}
+
+// The node itself takes a client that has lost its role out of the queue.
 void LockRequest::give_up(const Error& why) {
   if (why.code != Code::denied || requesters_.empty()) return end(refusal_of(why));
-  call_->answer(refusal_of(why));
+  denial_ = why;
   requesters_.clear();
   look();
 }
@@ -109,8 +114,9 @@ void LockRequest::decide(const client::Candidates& queue) {
     return end(refusal_of({Code::session_expired, "the session has ended, or has released the lock"}));
   }
   if (own == queue.all().begin()) return end(response_of({{"done", true}, {"token", own->item.version}}));
-  if (loop_.now() < deadline_ && !call_->is_left()) return wait();
-  Response refusal = response_of({{"done", false}, {"holder", holder_json(queue)}}, 409);
+  if (!denial_ && loop_.now() < deadline_ && !call_->is_left()) return wait();
+  Response refusal =
+      denial_ ? refusal_of(*denial_) : response_of({{"done", false}, {"holder", holder_json(queue)}}, 409);
   own->item.version == made_ ? leave(queue.all().front().item, std::move(refusal)) : end(std::move(refusal));
 }
 

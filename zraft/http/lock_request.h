@@ -6,6 +6,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "zraft/client/lock_queue.h"
@@ -24,6 +25,8 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   LockRequest(CallPtr call, HttpSession session, Duration wait);
 
   void begin();
+  // The client has lost its role. It gets this error when it has left the queue, unless it has the lock by then.
+  void deny(const Error& why);
 
  private:
   void keep_alive_later();
@@ -44,6 +47,7 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   const std::string name_;
   const Bytes key_;         // this candidate's key in the queue
   std::uint64_t made_ = 0;  // the version of the key, if this request has written it
+  std::optional<Error> denial_;
   client::WatchNumber watch_;
   node::TimerId timer_;
   bool is_waiting_ = false;

@@ -144,9 +144,12 @@ void SessionApi::acquire(const CallPtr& call, const HttpSession& session) {
   if (!call->may_wait()) return;
   const Duration wait = Duration::seconds(static_cast<std::int64_t>(std::min(*seconds, wait_seconds_max)));
   const kv::Command entry = kv::Transaction().put(client::Candidates::key_of(call->request().name, session.id()), "");
+  const auto request = std::make_shared<LockRequest>(call, session, wait);
   groups_.follow_roles(call, net::Propose{group_in(call->request()), kv::encode(entry)},
-                       [](Call& ended, const Error& why) { ended.refuse(why); });
-  std::make_shared<LockRequest>(call, session, wait)->begin();
+                       [weak = std::weak_ptr(request)](Call& /*call*/, const Error& why) {
+                         if (const auto waiting = weak.lock()) waiting->deny(why);
+                       });
+  request->begin();
 }
 
 // A repeated request can arrive after the session has the lock again. Its token then protects the new lock.
