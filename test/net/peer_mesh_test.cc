@@ -653,9 +653,16 @@ TEST_F(PeerMeshTest, HoldsRequestsWhileTheLinkIsBehindAndLetsTheirSendersTakeTur
   loop_.advance(Duration::seconds(2));
   EXPECT_EQ(sent(), "a") << "entries alone hold nothing up";
   EXPECT_EQ(answers, std::vector<Code>{Code::timeout});
+  Result<> may;
+  forwarder.send(
+      2, Forwarder::Lane::entries, {.body = Propose{"!", "x"}},
+      [&](const Reply& reply) { answers.push_back(reply.error.code); }, [&may] { return may; });
+  may = fail(Code::busy, "its client has lost a role");
   link.queued = 0;
   forwarder.release();
+  loop_.run_posted();
   EXPECT_EQ(sent(), "acXYZd") << "a turn counts bytes";
+  EXPECT_EQ(answers.back(), Code::busy);
   forwarder.close("the test is over");
   loop_.run_posted();
 }

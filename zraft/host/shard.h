@@ -111,7 +111,7 @@ class Shard {
   // --- shard_forwarding.cc ---
   [[nodiscard]] bool may_forward(const net::Request& request, const node::Principal* sender) const;
   [[nodiscard]] Result<> check_carriage(std::size_t command_bytes) const;
-  void forward(Group& group, net::Request&& request, Instant deadline, Answer answer);
+  void forward(Group& group, Admitted&& call, const net::Requesters& clients);
 
   // --- shard_admission.cc ---
   using Step = void (Shard::*)(Admitted&&, const roles::Caller&);

@@ -84,7 +84,7 @@ void Shard::dispatch(Admitted&& call, const roles::Caller& caller) {
     Group* const own = members_.running(roles::group_of(request.body));
     if (own != nullptr && !own->node().core().is_leader() && !own->node().stopped()) {
       request.is_of_outsider = is_outsider;
-      return forward(*own, std::move(request), call.deadline, std::move(call.answer));
+      return forward(*own, std::move(call), caller.requesters());
     }
   }
   if (auto* asked = std::get_if<net::GetStatus>(&request.body); asked != nullptr && is_outsider) asked->doomed = {};

@@ -68,7 +68,10 @@ bool Shard::may_forward(const net::Request& request, const node::Principal* send
   return request.is_for_leader && is_inside && !std::holds_alternative<net::Watch>(request.body);
 }
 
-void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answer answer) {
+void Shard::forward(Group& group, Admitted&& call, const net::Requesters& clients) {
+  net::Request& request = call.request;
+  Answer& answer = call.answer;
+  const Instant deadline = call.deadline;
   const std::optional<raft::NodeId> leader = group.node().core().leader();
   const directories::PeerKey key{group.entry().group_id, group.entry().self};
   if (!leader || !context_.mesh->can_forward(key, *leader)) {
@@ -99,7 +102,13 @@ void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answ
   // Otherwise a session would expire while its keep-alive waits behind large writes.
   const bool is_urgent = std::holds_alternative<net::KeepAlive>(request.body) || group.rules().is_urgent(request.body);
   const net::Forwarder::Lane lane = is_urgent ? net::Forwarder::Lane::control : net::Forwarder::Lane::entries;
-  context_.mesh->forward(key, *leader, lane, std::move(request), std::move(on_reply));
+  net::Forwarder::Confirm confirm;
+  if (!clients.empty()) {
+    confirm = [guard = context_.host.guard, verdict = std::move(call.verdict), clients] {
+      return guard->confirm(verdict, clients);
+    };
+  }
+  context_.mesh->forward(key, *leader, lane, std::move(request), std::move(on_reply), std::move(confirm));
 }
 
 }  // namespace zraft::host

@@ -41,7 +41,7 @@ node::Link& Forwarder::link_for(const Request& request, Lane lane) {
   return *client.link;
 }
 
-void Forwarder::send(Sender sender, Lane lane, Request&& request, Answer answer) {
+void Forwarder::send(Sender sender, Lane lane, Request&& request, Answer answer, Confirm confirm) {
   node::Link& link = link_for(request, lane);
   if (link.queued_bytes() + (lane == Lane::control ? 0 : held_bytes_) > queue_bytes_max_) {
     return refuse(std::move(answer), {Code::busy, "the connection to " + address_ + " is too slow: send less"});
@@ -52,7 +52,11 @@ void Forwarder::send(Sender sender, Lane lane, Request&& request, Answer answer)
   if (body.size() > frame_body_max) return refuse(std::move(answer), too_large_for_frame(body.size()));
   const Instant deadline =
       request.timeout_ms == 0 ? Instant::never() : loop_.now() + Duration::milliseconds(request.timeout_ms);
-  Held held{.answer = std::move(answer), .body = std::move(body), .link = &link, .deadline = deadline};
+  Held held{.answer = std::move(answer),
+            .body = std::move(body),
+            .link = &link,
+            .deadline = deadline,
+            .confirm = std::move(confirm)};
   if (lane == Lane::control || (held_.empty() && !is_behind(link))) return pass_on(request.id, std::move(held));
   held_bytes_ += held.body.size();
   held_.emplace(request.id, std::move(held));
@@ -83,8 +87,10 @@ void Forwarder::release() {
     }
     auto request = held_.extract(next);
     held_bytes_ -= request.mapped().body.size();
-    if (is_late) {
-      refuse(std::move(request.mapped().answer), {Code::timeout, "the connection to " + address_ + " is too slow"});
+    Result<> may = request.mapped().confirm ? request.mapped().confirm() : Result<>();
+    if (is_late) may = fail(Code::timeout, "the connection to " + address_ + " is too slow");
+    if (!may) {
+      refuse(std::move(request.mapped().answer), std::move(may.error()));
       continue;
     }
     const Sender sender = sender_of(request.key());

@@ -27,6 +27,7 @@ namespace zraft::net {
 class Forwarder {
  public:
   using Answer = MoveOnlyFunction<void(Reply)>;         // also gets early replies
+  using Confirm = MoveOnlyFunction<Result<>()>;         // whether a held request may still be sent; null: it may
   using Sender = std::uint32_t;                         // a number for each member
   enum class Lane : std::uint8_t { entries, control };  // control: only for small requests that must not wait
 
@@ -44,7 +45,7 @@ class Forwarder {
   void close(const std::string& why);  // ends all requests
 
   // Errors, besides those of the other host: busy, too_large, timeout, timeout_unknown_outcome. Requires: open().
-  void send(Sender sender, Lane lane, Request&& request, Answer answer);
+  void send(Sender sender, Lane lane, Request&& request, Answer answer, Confirm confirm = nullptr);
   // Call with the replies that arrive on the link. Errors: corrupt.
   [[nodiscard]] Result<> take(const SharedBytes& body);
   void release();  // call it when a link has sent something
@@ -61,6 +62,7 @@ class Forwarder {
     Bytes body;
     node::Link* link = nullptr;
     Instant deadline;
+    Confirm confirm;
   };
 
   // A link to an older host.

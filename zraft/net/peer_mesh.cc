@@ -92,9 +92,10 @@ class PeerMesh::HostLink {
   HostLink& operator=(const HostLink&) = delete;
 
   void send(PeerFrame&& frame);
-  void forward(Forwarder::Sender sender, Forwarder::Lane lane, Request&& request, Forwarder::Answer answer) {
+  void forward(Forwarder::Sender sender, Forwarder::Lane lane, Request&& request, Forwarder::Answer answer,
+               Forwarder::Confirm confirm) {
     (lane == Forwarder::Lane::entries ? entries_ : control_).silence.has_sent = true;
-    forwarder_.send(sender, lane, std::move(request), std::move(answer));
+    forwarder_.send(sender, lane, std::move(request), std::move(answer), std::move(confirm));
   }
   void give_up(Forwarder::Sender sender, const char* why) { forwarder_.give_up(sender, why); }
   void retry_now();
@@ -462,7 +463,8 @@ class PeerMesh::GroupTransport final : public node::Transport {
   void follow(raft::NodeId leader) override {
     if (forwarded_to_ != leader) give_up_forwarded("the leader has changed before it answered");
   }
-  void forward(raft::NodeId leader, Forwarder::Lane lane, Request&& request, Forwarder::Answer answer);
+  void forward(raft::NodeId leader, Forwarder::Lane lane, Request&& request, Forwarder::Answer answer,
+               Forwarder::Confirm confirm);
   [[nodiscard]] HostLink* link_to(raft::NodeId member) const;
   [[nodiscard]] raft::NodeId id() const { return self_.second; }
   [[nodiscard]] const Deliver& deliver() const { return deliver_; }
@@ -524,10 +526,10 @@ void PeerMesh::GroupTransport::send(raft::Message message) {
 }
 
 void PeerMesh::GroupTransport::forward(raft::NodeId leader, Forwarder::Lane lane, Request&& request,
-                                       Forwarder::Answer answer) {
+                                       Forwarder::Answer answer, Forwarder::Confirm confirm) {
   follow(leader);
   forwarded_to_ = leader;
-  link_to(leader)->forward(sender_, lane, std::move(request), std::move(answer));
+  link_to(leader)->forward(sender_, lane, std::move(request), std::move(answer), std::move(confirm));
 }
 
 // The route to the leader may have changed since.
@@ -654,8 +656,8 @@ bool PeerMesh::can_forward(MemberKey from, raft::NodeId leader) const {
 }
 
 void PeerMesh::forward(MemberKey from, raft::NodeId leader, Forwarder::Lane lane, Request&& request,
-                       Forwarder::Answer answer) {
-  find(from)->forward(leader, lane, std::move(request), std::move(answer));
+                       Forwarder::Answer answer, Forwarder::Confirm confirm) {
+  find(from)->forward(leader, lane, std::move(request), std::move(answer), std::move(confirm));
 }
 
 std::optional<std::uint16_t> PeerMesh::version_at(const std::string& address) const {

@@ -117,7 +117,8 @@ class PeerMesh {
   [[nodiscard]] bool can_forward(MemberKey from, raft::NodeId leader) const;
   // Sends a request to the host of `leader`. It ends with timeout_unknown_outcome if the link breaks, if the member
   // follows another leader, or if it stops. Requires: can_forward().
-  void forward(MemberKey from, raft::NodeId leader, Forwarder::Lane lane, Request&& request, Forwarder::Answer answer);
+  void forward(MemberKey from, raft::NodeId leader, Forwarder::Lane lane, Request&& request, Forwarder::Answer answer,
+               Forwarder::Confirm confirm = nullptr);
 
   // The latest version that the host with this address supports. Empty: no link to it is up.
   [[nodiscard]] std::optional<std::uint16_t> version_at(const std::string& address) const;
