@@ -43,14 +43,16 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   Result<KeyFinder> keys = group == nullptr ? KeyFinder() : group->keys();
   const bool concerns_keys = is_for_member(request.body) || std::holds_alternative<net::Watch>(request.body);
   if (group == nullptr && !caller.requesters().empty() && concerns_keys) keys = std::unexpected(not_here(name));
+  // A node without a member does not know that the group is too old for the prefixes that it has sent. They go before
+  // the guard, which must see the bytes that take effect.
+  const bool is_too_old = group != nullptr && group->shared_machine()->version() < versions::v14;
+  const bool is_of_node = caller.sender() != nullptr && caller.sender()->may_be_host;
+  std::vector<kv::KeyPrefix> sent_prefixes;
+  if (is_too_old && is_of_node && roles::is_of_store(keys)) sent_prefixes = take_lease_keys(request.body);
   const Instant now = loop_.now();
   auto verdict = context_.host.guard->admit(caller, request.body, now, keys);
   if (!verdict) return answer(reply_of(verdict.error()));
-  // A node without a member does not know that the group is too old for the prefixes that it has sent.
-  if (group != nullptr && group->shared_machine()->version() < versions::v14 && roles::is_of_store(keys) &&
-      verdict->lease_keys.empty()) {
-    verdict->lease_keys = take_lease_keys(request.body);
-  }
+  if (verdict->lease_keys.empty()) verdict->lease_keys = std::move(sent_prefixes);
   // A read takes effect when it is answered.
   if (!caller.requesters().empty() && is_query(request.body)) {
     answer = [guard = context_.host.guard, allowed = *verdict, clients = caller.requesters(),

@@ -42,7 +42,11 @@ std::vector<KeyAccess> keys_of_query(BytesView bytes) {
   return keys_in(decode_query(bytes), false, CountsLeases);
 }
 
-bool changes_accounts(BytesView command) { return is_account_command(split_signed(command).message); }
+// A second signature may hide anything.
+bool changes_accounts(BytesView command) {
+  const BytesView message = split_signed(command).message;
+  return is_account_command(message) || is_signed(message);
+}
 
 }  // namespace
 
