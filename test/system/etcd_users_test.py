@@ -111,6 +111,18 @@ class InEtcdsPlace(SystemTest):
             lagging.process.send_signal(signal.SIGCONT)
         self.assertIn("revision of auth store is old", connection.getresponse().read().decode())
 
+    def test_a_jwt_keeps_working_when_the_majority_has_just_been_lost(self):
+        (self.place / "key").write_bytes(os.urandom(32))
+        members = self.cluster(3, "--bcrypt-cost=4", f"--auth-token=jwt,sign-method=HS256,priv-key={self.place}/key")
+        self.start_all(members)
+        for words in (["user", "add", ROOT], ["auth", "enable", "-w", "simple"]):
+            self.assertEqual(members[0].run(*words).returncode, 0)
+        token = post(f"{members[0].url}/v3/auth/authenticate", name="root", password="the secret of root")["token"]
+        self.assertIn("hash", post(f"{members[0].url}/v3/maintenance/hashkv", token))
+        for member in members[1:]:
+            member.process.kill()
+        self.assertIn("hash", post(f"{members[0].url}/v3/maintenance/hashkv", token))
+
 
 class BesideZraftsClients(SystemTest):
     create_certs, files, be, flags = (getattr(tls_test.Tls, name) for name in ("create_certs", "files", "be", "flags"))

@@ -99,7 +99,7 @@ Jwt::Claims Credentials::claims_for(const kv::Admitted& login, BytesView hash) c
           .password = claim_of_password(hash)};
 }
 
-void Credentials::check_password_of_jwt(const Answers& call, bool asks_leader, Then<void> then) {
+void Credentials::check_password_of_jwt(const Answers& call, Judge who, Then<void> then) {
   if (!jwt_ || !caller_of(call).revision) return then({});
   const Jwt::Claims claims = verified_.at(call.token());
   auto judge = [this, claims, then = std::move(then)](const StoreAnswer& read) mutable {
@@ -111,8 +111,16 @@ void Credentials::check_password_of_jwt(const Answers& call, bool asks_leader, T
     if (claims.password == claim_of_password(now.users.front().hash.value_or(""))) return then({});
     then(std::unexpected(status_of(kv::Denial::old_revision)));
   };
-  group_.read_by(asks_leader ? &MemberReads::ask_newest : &MemberReads::ask_local, nullptr,
-                 kv::ReadAccounts{kv::ReadAccounts::Part::password, claims.user}, std::move(judge));
+  const kv::RevisionQuery query = kv::ReadAccounts{kv::ReadAccounts::Part::password, claims.user};
+  if (who != Judge::leader_if_any) {
+    const auto ask = who == Judge::leader ? &MemberReads::ask_newest : &MemberReads::ask_local;
+    return group_.read_by(ask, nullptr, query, std::move(judge));
+  }
+  group_.callers().ask_as(Sender::this_node(), encode(query), group_.loop().now() + group_.options().patience(),
+                          &MemberReads::ask_newest,
+                          [&group = group_, query, judge = std::move(judge)](const StoreAnswer& read) mutable {
+                            read ? judge(read) : group.read_here(nullptr, query, std::move(judge));
+                          });
 }
 
 // --- simple tokens ---

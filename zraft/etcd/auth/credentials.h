@@ -38,9 +38,11 @@ class Credentials {
   // Returns a new simple token, and puts its digest into `login`. Returns nothing if the system has no random numbers.
   [[nodiscard]] std::optional<std::string> draw_token(kv::LogIn& login) const;
   [[nodiscard]] Jwt::Claims claims_for(const kv::Admitted& login, BytesView hash) const;
+  // Whose state counts. leader_if_any: that of this node's member, if no leader answers soon.
+  enum class Judge : std::uint8_t { leader, leader_if_any, own_member };
   // As in etcd, the store takes an outdated JWT for all that needs no key, so one login can make several changes of
   // users. This refuses a JWT whose password has changed since.
-  void check_password_of_jwt(const Answers& call, bool asks_leader, Then<void> then);
+  void check_password_of_jwt(const Answers& call, Judge who, Then<void> then);
 
  private:
   [[nodiscard]] kv::Caller caller_of_jwt(const std::string& token);

@@ -61,8 +61,10 @@ class GatedCall final : public Call {
   // This node's member may lack the new password. But a snapshot must be possible without a leader.
   void check_token() {
     if (right_.user == roles::User::any) return ask_store();
-    const bool asks_leader = right_.need != roles::Need::read_group || !group_.client.status().member().leader.empty();
-    group_.credentials.check_password_of_jwt(*answers_, asks_leader, then<void>(&GatedCall::ask_store));
+    using enum Credentials::Judge;
+    const auto for_reads = group_.client.status().member().leader.empty() ? own_member : leader_if_any;
+    group_.credentials.check_password_of_jwt(*answers_, right_.need == roles::Need::read_group ? for_reads : leader,
+                                             then<void>(&GatedCall::ask_store));
   }
   void ask_store() {
     if (!needs_store_first(right_)) return pass();

@@ -155,7 +155,7 @@ class KeepAliveCall final : public Call {
   void renew_alone(std::int64_t id, const node::Allowance::Share& share) {
     is_alone_ = true;
     group_.credentials.check_password_of_jwt(
-        *answers_, /*asks_leader=*/false, [this, life = lifetime_.watch(), id, share](const auto& is_current) {
+        *answers_, Credentials::Judge::own_member, [this, life = lifetime_.watch(), id, share](const auto& is_current) {
           if (!life.is_over()) is_current ? renew(own_, id, share) : answers_->finish(is_current.error());
         });
   }
