@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See role.h. The first `zraft role set` creates the group `_roles` with a member on each node.
+// See role.h. The first `zraft role set` creates the group `_roles` with a member on each node. That votes if the node
+// votes in another group.
 #include "cli/role.h"
 
 #include <CLI/CLI.hpp>
@@ -45,11 +46,13 @@ Result<std::set<std::string>> prepare(const Command& command) {
   if (!client) return fail(client);
   std::map<std::string, std::string> peers;  // by the name of the node
   std::set<std::string> covered;
+  std::set<std::string> voting;
   const std::vector<client::MemberStatus> rows = (*client)->status(command.timeout);
   for (const client::MemberStatus& row : rows) {
     const auto peer = net::parse_peer(row.peer);
     if (!peer || row.status.is(net::MemberRole::removed)) continue;
     peers.emplace(peer->name, row.peer);
+    if (!row.status.is(net::MemberRole::learner)) voting.insert(peer->name);
     if (row.status.group != roles::roles_group) continue;
     for (const raft::Member& member : row.status.membership.members) {
       if (const auto other = net::parse_peer(member.peer)) covered.insert(other->name);
@@ -63,11 +66,14 @@ Result<std::set<std::string>> prepare(const Command& command) {
   }
   if (covered.empty()) {
     client::NewGroup created{.name = group, .peers = {}};
+    client::MemberChange others{.group = group};
     for (const auto& [name, peer] : peers) {
-      created.peers.push_back(peer);
+      (voting.empty() || voting.contains(name) ? created.peers : others.learners).push_back(peer);
       covered.insert(name);
     }
-    if (const Result<> made = (*client)->create_group(created, command.timeout); !made) return fail(made);
+    Result<> made = (*client)->create_group(created, command.timeout);
+    if (made && !others.learners.empty()) made = (*client)->change_members(others, nullptr, command.timeout);
+    if (!made) return fail(made);
   }
   for (const auto& [name, peer] : peers) {
     if (covered.contains(name)) continue;

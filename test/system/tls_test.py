@@ -329,6 +329,15 @@ class Tls(SystemTest):
         for group in ("made", "restored"):
             self.assertIn("alice may not", self.expect_denied("--group", group, "get", "--stale", "key"))
 
+    def test_the_first_role_gives_no_vote_to_a_node_that_has_none(self):
+        nodes = self.start_cluster()
+        patient = ("--timeout", str(wait.PATIENCE))
+        for node in nodes[1:]:
+            self.expect(None, 0, *patient, "demote", GROUP, node.peer)
+        self.expect(None, 0, *patient, "role", "set", "client", "admin")
+        members = json.loads(self.expect(None, 0, *patient, "--output", "json", "members", "_roles").stdout)["members"]
+        self.assertEqual(sorted(one["member"] for one in members), ["learner", "learner", "voter"])
+
     def test_a_node_that_has_left_does_not_become_an_admin_in_silence(self):
         nodes = self.start_cluster()
         patient = ("--timeout", str(wait.PATIENCE))
