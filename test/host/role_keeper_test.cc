@@ -209,6 +209,16 @@ TEST_F(GuardedHosts, ANodeThatIsToJoinKnowsNoRolesUntilAMajorityHasAnswered) {
   EXPECT_EQ(of_admin->error.code, Code::ok) << of_admin->error.text;
 }
 
+TEST(Guard, LetsARequestWaitWhileItsNodeFormsButDoesNotAllowIt) {
+  roles::Guard guard({});
+  const net::Requesters clients{std::make_shared<net::Requester>(node::Principal{.names = {"alice"}}, "a port")};
+  net::RequestBody request = net::Query{.group = "kv"};
+  EXPECT_FALSE(guard.refuse_early(clients, request, {}));
+  guard.set_roles({.state = roles::KnownRoles::State::unknown, .is_forming = true});
+  EXPECT_TRUE(guard.refuse_early(clients, request, {}));
+  EXPECT_FALSE(guard.admit({nullptr, clients}, request, {}));
+}
+
 TEST_F(GuardedHosts, ANodeThatIsToJoinIsOpenIfAMajorityHasNoRoles) {
   hosts_[0].end();
   hosts_[2].options.initial_nodes = {"n1:1", "n2:1"};
@@ -291,6 +301,15 @@ TEST_F(GuardedHosts, SuchAClientUsesItsLeasesThroughANodeWithoutAMember) {
 TEST_F(GuardedHosts, BeforeVersion14TheOwnMemberDecidesAboutSuchLeases) {
   create_with_version_13();
   expect_leases_within_prefixes();
+}
+
+TEST_F(GuardedHosts, TwoSignaturesHideNoChangeOfUsers) {
+  create_with_version_13();
+  guard();
+  set_roles("ops admin\nalice write:kv\n");
+  const Bytes change = encode(kv::RevisionCommand(kv::ChangeAccounts{kv::AddUser{"root", "r"}}));
+  const Bytes twice = kv::signed_by({.lease_keys = {{.start = "a"}}}, kv::signed_by({}, change));
+  for (std::size_t n = 0; n < 3; ++n) EXPECT_EQ(over_link(n, "alice", net::Propose{"kv", twice}), Code::denied);
 }
 
 TEST_F(GuardedHosts, BeforeVersion14TheLeaderDecidesForANodeWithoutAMember) {

@@ -127,18 +127,14 @@ GroupRequests& Groups::group(const std::string& name) {
 void Groups::open(const CallPtr& call, const std::string& name, net::RequestBody wanted, Then then) {
   if (call->request().has_param("group") && name.empty()) return call->refuse(client::check_group_name(name).error());
   for (const auto& client : call->requesters()) {
-    if (const Result<> may = check(*call, wanted); !may) return call->refuse(may.error());
+    if (const Result<> may = guard_.refuse_early(call->requesters(), wanted, loop_.now()); !may)
+      return call->refuse(may.error());
     if (roles::Audited audited = guard_.audited(*client, wanted)) call->audit(std::move(audited));
     roles::limit_to_own_sessions(client->certificate, wanted);
   }
   GroupRequests& found = group(name);
   call->keep(found.presence());
   then(found, wanted);
-}
-
-Result<> Groups::check(const Call& call, net::RequestBody wanted) {
-  const auto verdict = guard_.admit({nullptr, call.requesters()}, wanted, loop_.now());
-  return verdict ? Result<>() : fail(verdict);
 }
 
 void Groups::open_to_write(const CallPtr& call, const kv::Command& wanted, Then then) {
@@ -152,7 +148,8 @@ void Groups::follow_roles(const CallPtr& call, net::RequestBody wanted, std::fun
       [this, weak = std::weak_ptr(call), wanted = std::move(wanted), end = std::move(end)](const auto& has_lost) {
         const CallPtr here = weak.lock();
         if (here == nullptr || !has_lost(here->requesters().front()->certificate)) return;
-        if (const Result<> may = check(*here, wanted); !may) end(*here, may.error());
+        if (const Result<> may = guard_.refuse_early(here->requesters(), wanted, loop_.now()); !may)
+          end(*here, may.error());
       }));
 }
 

@@ -92,7 +92,6 @@ class Groups {
     std::uint64_t used = 0;  // the value of `uses_` at the last use
   };
   [[nodiscard]] GroupRequests& group(const std::string& name);
-  [[nodiscard]] Result<> check(const Call& call, net::RequestBody wanted);
 
   node::Loop& loop_;
   node::Network& network_;

@@ -131,6 +131,13 @@ Result<> Guard::check_peers_only(const Caller& caller) const {
                                 " serves only other nodes (peers_only); use etcdctl with a client URL");
 }
 
+Result<> Guard::refuse_early(const net::Requesters& clients, net::RequestBody request, Instant now) {
+  const std::shared_ptr<const KnownRoles> known = roles();
+  const auto verdict = admit({nullptr, clients}, request, now);
+  const bool may_wait = !verdict && verdict.error().code == Code::loading && (known->is_starting || known->is_forming);
+  return verdict || may_wait ? Result<>() : fail(verdict);
+}
+
 bool Guard::may_write_all(const net::Requester& client, const std::string& group) const {
   return check_right(rights_of(*roles(), client), &client.certificate, of_all_keys, group).has_value();
 }

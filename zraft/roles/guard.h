@@ -88,6 +88,8 @@ class Guard {
 
   // --- for front ends ---
 
+  // Refuses what admit() refuses now. Passes while the host starts or forms, because the request can wait for that.
+  [[nodiscard]] Result<> refuse_early(const net::Requesters& clients, net::RequestBody request, Instant now);
   // True while all reads and writes outside of the group `_roles` are allowed, and none of them is logged.
   [[nodiscard]] bool is_open() const { return is_open_; }
   // True if the client may write every key of the group, so that its requests can be joined with those of others.

@@ -72,6 +72,7 @@ struct KnownRoles {
   bool has_left = false;       // the group has roles, and its leader lists no member of this host
   bool has_no_leader = false;  // this host has asked the others, so it may need a repair
   bool is_starting = false;    // this host has loaded its groups, and is asking the others for the first time
+  bool is_forming = false;     // this host is empty, and waits for a majority of its first nodes
   friend bool operator==(const KnownRoles&, const KnownRoles&) = default;
 };
 

@@ -28,13 +28,11 @@ bool Callers::may_refuse_early(const Sender& sender) const {
   return !sender.requesters.empty() && options_.guard != nullptr && !options_.guard->is_open();
 }
 
-Result<Audited> Callers::refuse_early(const Sender& sender, net::RequestBody request) const {
+Result<Audited> Callers::refuse_early(const Sender& sender, const net::RequestBody& request) const {
   if (sender.requesters.empty() || options_.guard == nullptr) return nullptr;
-  roles::Guard& guard = *options_.guard;
-  const bool is_starting = guard.roles()->is_starting;
-  const auto verdict = guard.admit({nullptr, sender.requesters}, request, loop_.now());
-  if (!verdict && (verdict.error().code != Code::loading || !is_starting)) return fail(verdict);
-  return guard.audited(*sender.requesters.front(), request);
+  if (const Result<> may = options_.guard->refuse_early(sender.requesters, request, loop_.now()); !may)
+    return fail(may);
+  return options_.guard->audited(*sender.requesters.front(), request);
 }
 
 Result<> Callers::decide(const Answers& caller, net::RequestBody request) const {

@@ -24,8 +24,8 @@ class Callers {
 
   // --- roles ---
 
-  // Refuses early what the guard refuses now. Passes while the node starts, because the request can wait for that.
-  [[nodiscard]] Result<Audited> refuse_early(const Sender& sender, net::RequestBody request) const;
+  // See Guard::refuse_early().
+  [[nodiscard]] Result<Audited> refuse_early(const Sender& sender, const net::RequestBody& request) const;
   [[nodiscard]] bool may_refuse_early(const Sender& sender) const;  // false: not a read or write of keys
   // Callers expect no answer within their call.
   template <class Value>

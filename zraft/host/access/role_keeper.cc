@@ -361,6 +361,7 @@ void RoleKeeper::publish() {
     if (!told_.hosts.empty()) now.hosts = told_.hosts;
     now.has_no_leader = told_.has_no_leader;
     now.is_starting = is_starting();
+    now.is_forming = !awaited_.empty();
   }
   if (now.state == State::off) now = {};
   if (rival_) now = *rival_;
