@@ -114,6 +114,14 @@ TEST_F(OrderedWrites, AcknowledgeAWriteThatHasFailed) {
   EXPECT_EQ(again[0].body<net::SessionWrite>().acknowledged, 1U);
 }
 
+TEST_F(OrderedWrites, GoOnAfterOneThatTheMachineRefusesWithACodeOfSessions) {
+  const Asks asks = begin("ab");
+  reply(asks[0], Error{Code::session_expired, "log in again"}, {}, net::Data{});
+  reply(asks[1], Error{Code::busy, "too early"});
+  EXPECT_EQ(rounds(), "b");
+  EXPECT_EQ(told(0), "a: session_expired");
+}
+
 TEST_F(OrderedWrites, SkipThoseThatHaveTimedOut) {
   for (const char letter : std::string_view("aXXbXc")) put({letter}, letter == 'X' ? 100 : 5'000);
   wait_ms(110);

@@ -271,6 +271,40 @@ TEST_F(SessionLifeTest, RepeatsUnansweredWritesWithTheirSequenceNumbers) {
   EXPECT_EQ(long_->reserve(), 41U);
 }
 
+TEST_F(SessionLifeTest, NeverSaysThatAWriteOfAnEarlierProcessHasChangedNothing) {
+  start({.timeout = Duration::seconds(3),
+         .resume = SessionOptions::Known{.id = {9}, .last_sequence = 5, .unanswered = {1, 2, 3, 4, 5}}});
+  reply(only(), net::Nothing{});
+  Words answers;
+  const auto write_as = [&](std::uint64_t sequence) {
+    long_->write_as(sequence, "again", false, in_ms(20),
+                    [&answers](const Outcome& outcome) { answers.emplace_back(name_of(outcome.error.code)); });
+  };
+  write_as(1);
+  reply(only(), Error{Code::bad_request, "admit() refuses it now"}, {}, net::Data{});
+  write_as(2);
+  reply(only(), Error{Code::timeout, "not applied"});
+  wait_ms(40);
+  for (const Ask& again : fresh()) reply(again, Error{Code::busy, "later"});
+  write_as(3);
+  long_->cancel_write(3);
+  write_as(4);
+  reply(only(), expired);
+  write_as(5);
+  loop_.run_posted();
+  EXPECT_EQ(answers, Words(5, "timeout_unknown_outcome"));
+}
+
+TEST_F(SessionLifeTest, DoesNotEndWithACodeOfTheStateMachine) {
+  open();
+  write("a");
+  reply(only(), Error{Code::session_expired, "log in again"}, {}, net::Data{});
+  EXPECT_EQ(told(0), "a: session_expired");
+  long_->watch({.query = "q"}, in_ms(1'000), on_event());
+  reply(only(), Error{Code::session_expired, "log in again"}, {}, net::Data{});
+  EXPECT_EQ(states_, Words{"connected"});
+}
+
 TEST_F(SessionLifeTest, ReportsThatTheSessionToResumeHasExpired) {
   start({.timeout = Duration::seconds(3), .resume = SessionOptions::Known{.id = {9}, .last_sequence = 40}});
   write("x");

@@ -183,10 +183,32 @@ TEST_F(SharedWrites, AreInDoubtIfTheirResultsDoNotFitIntoAFrame) {
 TEST_F(SharedWrites, OutliveTheCancellationOfOne) {
   begin();
   write_all("abc");
-  EXPECT_EQ(shown(fresh()), "abc");
+  const Ask shared = only();
   long_->cancel_write(2);
-  EXPECT_EQ(shown(fresh()), "a c");
-  EXPECT_EQ(all_told(), "b: timeout_unknown_outcome");
+  EXPECT_EQ(shown(fresh()), "");
+  reply(shared, net::Results{{{"A", {7}}, {"B", {8}}, {}}});
+  reply(only(), Error{Code::bad_request, "no"});
+  EXPECT_EQ(all_told(), "b: timeout_unknown_outcome, a: A, c: bad_request");
+}
+
+TEST_F(SharedWrites, GetNoDoubtFromTheDeadlineOfANeighbour) {
+  begin();
+  write("a", 150);
+  write("b", 250);
+  const Ask shared = only();
+  EXPECT_EQ(shared.request.timeout_ms, 250U);
+  wait_ms(200);
+  reply(shared, net::Results{{{"A", {7}}, {}}});
+  reply(only(), Error{Code::bad_request, "no"});
+  EXPECT_EQ(all_told(), "a: timeout_unknown_outcome, b: bad_request");
+}
+
+TEST_F(SharedWrites, HaveSimilarDeadlines) {
+  begin();
+  write("a", 100);
+  write("b", 5'000);
+  write("c", 7'000);
+  EXPECT_EQ(shown(fresh()), "a bc");
 }
 
 TEST_F(SharedWrites, GoBeforeACloseOfTheSameTurn) {

@@ -168,6 +168,16 @@ TEST_F(Sessions, InvalidEntriesAreRefusedBeforeAndInTheLog) {
   EXPECT_TRUE(machine_->admit(raft::EntryType::session, without_command, "a"));
 }
 
+TEST_F(Sessions, NoCodeOfAdmitMeansAnEffectOrARetry) {
+  const auto told_for = [this](Code given) {
+    return machine_->admit(raft::EntryType::command, "code " + Bytes(1, static_cast<char>(given)), {}).error().code;
+  };
+  EXPECT_EQ(told_for(Code::ok), Code::bad_request);
+  EXPECT_EQ(told_for(Code::timeout_unknown_outcome), Code::bad_request);
+  EXPECT_EQ(told_for(Code::loading), Code::busy);
+  EXPECT_EQ(told_for(Code::denied), Code::denied);
+}
+
 // --- the life of a session ---
 
 TEST_F(Sessions, W24_OnlyALogEntryEndsASession) {

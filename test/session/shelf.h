@@ -43,6 +43,7 @@ class Shelf final : public node::StateMachine {
     return applied;
   }
   [[nodiscard]] Result<> admit(BytesView command) const override {
+    if (command.starts_with("code ")) return fail(static_cast<Code>(command.back()), "no");
     return command == "bad" ? fail(Code::bad_request, "that is bad") : Result<>();
   }
   [[nodiscard]] Result<node::Queried> query(BytesView query) const override { return node::Queried{Bytes(query)}; }

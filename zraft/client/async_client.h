@@ -166,6 +166,7 @@ class AsyncClient {
   void forget_term() { term_ = {}; }
   // The version of the group in the latest status of a leader, or of the member at home. 0: unknown.
   [[nodiscard]] raft::Version group_version() const { return group_version_; }
+  [[nodiscard]] std::size_t requests_max() const { return settings_.requests_max; }
   // Name of the cluster of a host, from its newest hello. Empty: any cluster, or the host has not answered yet.
   [[nodiscard]] const std::string& cluster_of(const std::string& host);
   // Name of the node that has answered at this address last. Empty: none has.

@@ -135,7 +135,10 @@ void Watches::ask(WatchNumber number) {
 
 void Watches::on_answer(WatchNumber number, Repeated answer) {
   Watch& watch = watches_.at(number);
-  if (answer.reply.error.code != Code::ok) return on_refusal(number, std::move(answer.reply.error));
+  if (answer.reply.error.code != Code::ok) {
+    const bool is_of_machine = std::holds_alternative<net::Data>(answer.reply.body);
+    return on_refusal(number, std::move(answer.reply.error), is_of_machine);
+  }
   auto* watching = std::get_if<net::Watching>(&answer.reply.body);
   if (watching == nullptr) {
     return close(number, Event::What::closed, {Code::corrupt, answer.host + " sent an invalid answer to a watch"});
@@ -156,9 +159,9 @@ void Watches::on_answer(WatchNumber number, Repeated answer) {
   tell(number, {.what = Event::What::set, .index = watch.position->after, .data = std::move(watching->data)});
 }
 
-void Watches::on_refusal(WatchNumber number, Error error) {
+void Watches::on_refusal(WatchNumber number, Error error, bool is_of_machine) {
   const Watch& watch = watches_.at(number);
-  if (error.code == Code::session_expired && on_expired_) on_expired_(error);
+  if (error.code == Code::session_expired && !is_of_machine && on_expired_) on_expired_(error);
   if (!watches_.contains(number)) return;  // the end of the session has closed it
   // A watch changes nothing, so its outcome is never in doubt for the caller.
   if (error.code == Code::timeout_unknown_outcome) error.code = Code::timeout;

@@ -57,7 +57,7 @@ class Watches final : private EventSink {
   void on_link_lost(const std::string& host, const Error& why) override;
   void ask(WatchNumber number);
   void on_answer(WatchNumber number, Repeated answer);
-  void on_refusal(WatchNumber number, Error error);
+  void on_refusal(WatchNumber number, Error error, bool is_of_machine);
   void on_changed(WatchNumber number, net::WatchEvent& event);
   void on_gone(WatchNumber number, const Error& why);
   void ask_later(WatchNumber number);

@@ -186,8 +186,9 @@ class StateMachine : public OwnStorage {
   // --- optional ---
 
   // Checks a command at the leader before it enters the log. An error or an exception rejects the command, which then
-  // has no effect. Limits that are settings of one process belong here and not into apply(), because they may differ
-  // between members. This function may run at the same time as any other, so it must not use anything that
+  // has no effect. The caller gets the error, with `busy` in place of `loading`, and bad_request in place of the codes
+  // that would mean an effect. Limits that are settings of one process belong here and not into apply(), because they
+  // may differ between members. This function may run at the same time as any other, so it must not use anything that
   // apply() changes.
   [[nodiscard]] virtual Result<> admit(BytesView command) const {
     static_cast<void>(command);

@@ -53,6 +53,12 @@ bool is_too_large_to_keep(const node::Applied& applied, const SessionTable& tabl
          table.reply_bytes() + bytes > few_replies_bytes;
 }
 
+// These codes would tell the client that the command is applied, that it may be, and that it is to be sent again.
+Code code_of_refusal(Code given) {
+  if (given == Code::ok || given == Code::timeout_unknown_outcome) return Code::bad_request;
+  return given == Code::loading ? Code::busy : given;
+}
+
 Result<> take(node::Applied&& applied, node::Outcome& outcome) {
   if (applied.failure) return std::unexpected(*applied.failure);
   if (!applied.result.empty()) outcome.result = std::move(applied.result);
@@ -180,9 +186,19 @@ bool SessionMachine::is_vital(raft::EntryType type, BytesView data, BytesView co
 // A new leader may not have applied the entry with the version yet, so the client tries again.
 Result<> SessionMachine::admit_command(BytesView command) const {
   const raft::Version needed = machine_->version_needed(command);
-  if (needed <= version()) return machine_->admit(command);
+  if (needed <= version()) {
+    Result<> admitted = machine_->admit(command);
+    if (!admitted) admitted.error().code = code_of_refusal(admitted.error().code);
+    return admitted;
+  }
   return fail(Code::loading, "the group has version " + std::to_string(version()) + ", and the command needs version " +
                                  std::to_string(needed) + "; upgrade all its nodes, then run `zraft upgrade`");
+}
+
+Result<node::Queried> SessionMachine::query(BytesView query) const {
+  Result<node::Queried> answer = machine_->query(query);
+  if (!answer && answer.error().code == Code::ok) answer.error().code = Code::bad_request;
+  return answer;
 }
 
 // --- entries ---

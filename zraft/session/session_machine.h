@@ -50,7 +50,7 @@ class SessionMachine final : public node::Machine {
   Result<> apply_batch(const raft::Record& record, node::Outcomes& outcomes) override;
   [[nodiscard]] Result<> admit(raft::EntryType type, BytesView data, BytesView command) const override;
   void admit_batch(raft::EntryType type, const raft::Batch& batch, std::size_t& admitted) const override;
-  [[nodiscard]] Result<node::Queried> query(BytesView query) const override { return machine_->query(query); }
+  [[nodiscard]] Result<node::Queried> query(BytesView query) const override;
   // Encodes the table immediately: about 80 bytes per session, plus the unacknowledged replies.
   Result<node::SnapshotTask> snapshot() override;
   Result<> restore(node::SnapshotReader& reader) override;

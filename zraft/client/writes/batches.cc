@@ -14,6 +14,7 @@ namespace zraft::client {
 namespace {
 
 constexpr std::size_t batch_bytes_max = std::size_t{64} << 10;
+constexpr Duration same_deadline = Duration::milliseconds(1);
 
 }  // namespace
 
@@ -87,6 +88,13 @@ bool Proposer::may_share(const Write& write) const {
          !write.traits.is_single && !writes_singly_ && client_.group_version() >= versions::v11;
 }
 
+// A request lasts until the latest deadline of its writes. Only a leader with a busy state machine holds it back so
+// long. It could have refused a write with an earlier deadline, whose outcome is now unknown.
+bool Proposer::are_close(Instant deadline, Instant other, Instant now) const {
+  const auto [earlier, later] = std::minmax(deadline, other);
+  return later - earlier <= same_deadline || (limit_.window() == SIZE_MAX && later - earlier <= earlier - now);
+}
+
 // Makes the next attempt from the write `first`, and from those before `end` that can share its request.
 Proposer::Attempt Proposer::gather(std::uint64_t first, std::uint64_t end, Instant now, std::size_t& bytes) {
   auto next = writes_.from(first);
@@ -94,20 +102,21 @@ Proposer::Attempt Proposer::gather(std::uint64_t first, std::uint64_t end, Insta
   const bool was_sent = head.was_sent;
   const bool shares = may_share(head);
   end = std::min<std::uint64_t>(end, first + (shares ? net::SessionWrites::count_max : 1));
-  Attempt attempt{.first = first, .count = 0, .sent = now, .deadline = Instant::never()};
+  Attempt attempt{.first = first, .count = 0, .sent = now, .deadline = head.deadline};
   ++last_attempt_;
   for (; first + attempt.count < end && next != writes_.end(); ++next) {
     const auto [sequence, write] = *next;
     const bool joins = sequence == first + attempt.count && sequence + write.count() <= end && write.attempt == 0 &&
                        !write.is_reserved() && write.was_sent == was_sent &&
                        write.traits.is_ephemeral == head.traits.is_ephemeral && may_share(write) &&
-                       (!was_sent || (write.not_before <= now && now < write.deadline)) && bytes < batch_bytes_max;
+                       (!was_sent || (write.not_before <= now && now < write.deadline)) && bytes < batch_bytes_max &&
+                       are_close(head.deadline, write.deadline, now);
     if (attempt.count > 0 && !joins) break;
     write.was_sent = true;
     write.attempt = last_attempt_;
     bytes += write.run != nullptr ? write.run->commands.packed().bytes.size()
                                   : raft::Commands::length_size + write.command.size();
-    attempt.deadline = std::min(attempt.deadline, write.deadline);
+    attempt.deadline = std::max(attempt.deadline, write.deadline);
     attempt.count += write.count();
   }
   return attempt;
@@ -242,7 +251,6 @@ void Proposer::on_results(const Attempt& attempt, Repeated&& answer) {
   tell_results(attempt, 0, each, answer.reply.is_machine_busy);
 }
 
-// A refusal concerns only one attempt. Another one may have applied the write, even if the session has ended since.
 void Proposer::on_result(const Attempt& attempt, Repeated&& answer) {
   Error& error = answer.reply.error;
   auto* const data = std::get_if<net::Data>(&answer.reply.body);
@@ -253,21 +261,20 @@ void Proposer::on_result(const Attempt& attempt, Repeated&& answer) {
   Write* const write = writes_.find(attempt.first);
   if (write == nullptr) return;
   const Error refusal = error;
-  if (error.code == Code::ok) {
+  const bool has_expired = error.code == Code::session_expired && data == nullptr;  // not just a code of the machine
+  if (error.code == Code::ok)
     error = {Code::timeout_unknown_outcome, answer.host + " sent an invalid answer to a write"};
-  } else if (write->may_be_applied && answer.reply.cause != node::Cause::answer_is_too_large) {
-    error = {Code::timeout_unknown_outcome,
-             "an attempt was not answered, and the write may have been applied; the last answer was: " + error.text};
-  }
+  if (answer.reply.cause == node::Cause::answer_is_too_large)
+    write->may_be_applied = false;  // the error tells its fate
   backoff_.has_refusal = true;
   Ended ended;
-  if (opens_sessions_ && error.code == Code::session_expired) {
+  if (opens_sessions_ && has_expired && !write->may_be_applied) {
     send_alone_again(attempt.first, /*may_be_applied=*/false);
   } else {
     end_with(attempt.first, std::move(error), ended);
   }
   const auto life = lifetime_.watch();
-  if (refusal.code == Code::session_expired) session_->on_expired(refusal);
+  if (has_expired) session_->on_expired(refusal);
   if (!life.is_over()) tell(ended);
 }
 

@@ -28,7 +28,7 @@ Proposer::Proposer(node::Loop& loop, AsyncClient& client, Random random, Propose
       random_(random),
       options_(options),
       opens_sessions_(true),
-      writes_max_(SessionOptions().writes_max) {
+      writes_max_(std::max(SessionOptions().writes_max, client.requests_max())) {
   if (options_.is_patient) limit_.be_patient();
 }
 
@@ -43,7 +43,9 @@ Proposer::Proposer(node::Loop& loop, AsyncClient& client, Random random, const S
       on_ending_(std::move(on_ending)),
       last_sequence_(options.resume ? options.resume->last_sequence : 0) {
   if (options.resume) {
-    for (const std::uint64_t sequence : options.resume->unanswered) writes_.insert(sequence);
+    for (const std::uint64_t sequence : options.resume->unanswered) {
+      if (!writes_.contains(sequence)) writes_.insert(sequence).may_be_applied = true;
+    }
   }
   session_ = std::make_unique<SessionLease>(loop_, client_, static_cast<Owner&>(*this), options, random_.fork(),
                                             std::move(on_state), SessionLease::Opens::by_request);
@@ -111,16 +113,16 @@ std::uint64_t Proposer::reserve() {
 
 void Proposer::write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral, Instant deadline, Done done) {
   Write* const write = writes_.find(sequence);
-  if (has_ended_for_good()) {
-    refuse(session_->why_over(), std::move(done));
-  } else if (write == nullptr || !write->is_reserved()) {
-    refuse({Code::bad_request, "the sequence number " + std::to_string(sequence) + " is not reserved"},
-           std::move(done));
-  } else {
-    // It is vital, because an earlier process may have sent it.
-    *write = {std::move(command), deadline, std::move(done), {.is_ephemeral = is_ephemeral, .is_vital = true}};
-    begin(sequence, 1, deadline);
+  if (write == nullptr || !write->is_reserved()) {
+    const Error unknown{Code::bad_request, "the sequence number " + std::to_string(sequence) +
+                                               " is not reserved, or its write was made already"};
+    return void(refuse(sequence == 0 && has_ended_for_good() ? session_->why_over() : unknown, std::move(done)));
   }
+  write->command = std::move(command);
+  write->deadline = deadline;
+  write->done = std::move(done);
+  write->traits = {.is_ephemeral = is_ephemeral, .is_vital = true};  // an earlier process may have sent it
+  has_ended_for_good() ? end_soon(sequence, session_->why_over()) : begin(sequence, 1, deadline);
 }
 
 void Proposer::begin(std::uint64_t sequence, std::size_t count, Instant deadline) {
@@ -142,15 +144,12 @@ void Proposer::cancel(std::uint64_t sequence) {
   Write* const write = writes_.find(sequence);
   if (write == nullptr) return;
   if (write->attempt != 0 && !attempts_.contains(write->attempt)) return;  // its result is about to be told
-  if (write->attempt != 0) withdraw(write->attempt);
-  const Error error =
-      write->may_be_applied
-          ? Error{Code::timeout_unknown_outcome, "cancelled before the answer: it may have been applied"}
-          : Error{Code::cancelled,
-                  write->was_sent ? "it was cancelled; nothing was changed" : "it was cancelled before it was sent"};
-  Ended ended;
-  end_with(sequence, error, ended);
-  for (auto& [done, why] : ended) refuse(std::move(why), std::move(done));
+  if (write->attempt != 0) leave_attempt(*write);
+  if (write->may_be_applied) {
+    return end_soon(sequence, {Code::timeout_unknown_outcome, "cancelled before the answer: it may have been applied"});
+  }
+  end_soon(sequence, {Code::cancelled, write->was_sent ? "it was cancelled; nothing was changed"
+                                                       : "it was cancelled before it was sent"});
 }
 
 void Proposer::abandon(const std::string& why) {
@@ -166,9 +165,14 @@ void Proposer::abandon(const std::string& why) {
   tell(ended);
 }
 
+// Each failure of a write passes here. A refusal concerns only one attempt, so it never says more than the write knows.
 // A callback may do anything, so it waits in `ended` until this object is consistent again.
 void Proposer::end_with(std::uint64_t sequence, Error error, Ended& ended) {
   Write& write = *writes_.find(sequence);
+  if (write.may_be_applied && error.code != Code::timeout_unknown_outcome) {
+    error = {Code::timeout_unknown_outcome,
+             "an attempt was not answered, and the write may have been applied; the last answer was: " + error.text};
+  }
   if (error.code == Code::timeout_unknown_outcome) unknown_ = std::max(unknown_, sequence + write.count() - 1);
   packed_ -= write.count() - 1;
   if (write.run != nullptr) {
@@ -178,6 +182,12 @@ void Proposer::end_with(std::uint64_t sequence, Error error, Ended& ended) {
   writes_.erase(sequence);
   backoff_.has_progress = true;
   send_soon();
+}
+
+void Proposer::end_soon(std::uint64_t sequence, Error error) {
+  Ended ended;
+  end_with(sequence, std::move(error), ended);
+  for (auto& [done, why] : ended) refuse(std::move(why), std::move(done));
 }
 
 void Proposer::tell(Ended& ended) {
@@ -202,7 +212,7 @@ void Proposer::on_ended(const Error& why) {
   if (opens_sessions_ && is_worth_another_session(why.code)) return;
   std::vector<std::uint64_t> unsent;
   for (const auto& [sequence, write] : writes_) {
-    if (!write.was_sent) unsent.push_back(sequence);
+    if (!write.was_sent && !write.is_reserved()) unsent.push_back(sequence);
   }
   Ended ended;
   for (const std::uint64_t sequence : unsent) end_with(sequence, why, ended);

@@ -77,7 +77,8 @@ class Proposer final : private SessionLease::Owner {
   // Reserves a sequence number for write_as(), so that the program can store it before it writes; see client_session.h.
   // 0: the session has ended, or too many writes are in flight. Requires, for both: it has one session.
   std::uint64_t reserve();
-  // Errors, besides those of write(): bad_request (the number was not reserved).
+  // A write of SessionOptions::Known::unanswered gets its answer, or timeout_unknown_outcome. Errors, besides those of
+  // write(): bad_request (the number was not reserved).
   void write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral, Instant deadline, Done done);
   // Ends a write soon: with timeout_unknown_outcome if it may be applied, otherwise with `cancelled`. Does nothing if
   // it has ended.
@@ -106,7 +107,7 @@ class Proposer final : private SessionLease::Owner {
     Done done;
     WriteTraits traits = {};
     bool was_sent = false;        // in this session
-    bool may_be_applied = false;  // by an attempt that was not answered
+    bool may_be_applied = false;  // by an attempt that was not answered, or by an earlier process; see end_with()
     bool goes_alone = false;      // a batch has brought no result for it
     std::uint64_t attempt = 0;    // the one in flight; 0: it waits
     Instant not_before = {};
@@ -124,7 +125,7 @@ class Proposer final : private SessionLease::Owner {
     std::uint64_t first = 0;
     std::size_t count = 0;
     Instant sent;
-    Instant deadline;            // the earliest of its writes
+    Instant deadline;            // the latest of its writes; the others end without it
     RequestNumber request = {};  // 0: the node of this process has it
   };
   // After a failure of writes that must stay in order, nothing is sent for a while (retries.cc).
@@ -149,6 +150,7 @@ class Proposer final : private SessionLease::Owner {
   void renew_session(Ended& ended);
   void rest_later();
   void end_with(std::uint64_t sequence, Error error, Ended& ended);
+  void end_soon(std::uint64_t sequence, Error error);
   void tell(Ended& ended);
 
   // --- batches.cc: requests and their results ---
@@ -156,6 +158,7 @@ class Proposer final : private SessionLease::Owner {
   void send_again_from(std::uint64_t sequence);
   void send_waiting(Instant now, Ended& ended);
   [[nodiscard]] bool may_share(const Write& write) const;
+  [[nodiscard]] bool are_close(Instant deadline, Instant other, Instant now) const;
   [[nodiscard]] Attempt gather(std::uint64_t first, std::uint64_t end, Instant now, std::size_t& bytes);
   void send(const Attempt& attempt, std::size_t bytes);
   [[nodiscard]] net::Requesters requesters_of(const Attempt& attempt) const;
@@ -171,6 +174,7 @@ class Proposer final : private SessionLease::Owner {
   void retry(const Attempt& attempt, Repeated&& answer);
   void send_alone_again(std::uint64_t sequence, bool may_be_applied);
   void withdraw(std::uint64_t number);
+  void leave_attempt(Write& write);
   void count_ended_attempt();
   [[nodiscard]] bool is_backing_off(Instant now);
   void send_at(Instant when);

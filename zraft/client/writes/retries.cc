@@ -58,7 +58,7 @@ void Proposer::send_alone_again(std::uint64_t sequence, bool may_be_applied) {
   send_again_from(sequence);
 }
 
-// Gives up waiting for an attempt, because one of its writes ends. The others then have their own deadlines.
+// Gives up waiting for an attempt.
 void Proposer::withdraw(std::uint64_t number) {
   const Attempt attempt = *attempts_.find(number);
   attempts_.erase(number);
@@ -72,6 +72,15 @@ void Proposer::withdraw(std::uint64_t number) {
       write->failures = failures;
   }
   count_ended_attempt();
+}
+
+// For a write that is about to end. The others of its attempt still get their answers, and so no doubt.
+void Proposer::leave_attempt(Write& write) {
+  const Attempt& attempt = *attempts_.find(write.attempt);
+  if (attempt.count == write.count() || !client_.may_be_done(attempt.request)) return withdraw(write.attempt);
+  write.attempt = 0;
+  write.may_be_applied = true;
+  write.failures = std::make_shared<const Failures>(client_.failures_of(attempt.request));
 }
 
 void Proposer::count_ended_attempt() {
@@ -115,13 +124,14 @@ void Proposer::end_late() {
   const Instant now = loop_.now();
   deadline_timer_ = {{}, Instant::never()};
   std::vector<std::uint64_t> late;
+  Instant next = Instant::never();
   for (const auto& [number, attempt] : attempts_) {
-    if (attempt.deadline <= now - answer_grace) late.push_back(number);
+    attempt.deadline <= now - answer_grace ? late.push_back(number) : void(next = std::min(next, attempt.deadline));
   }
   for (const std::uint64_t number : std::exchange(late, {})) withdraw(number);
-  Instant next = Instant::never();
-  for (const auto& [sequence, write] : writes_) {
+  for (auto [sequence, write] : writes_) {
     if (write.is_reserved()) continue;
+    if (write.deadline <= now - answer_grace && attempts_.contains(write.attempt)) leave_attempt(write);
     write.attempt == 0 && write.deadline <= now ? late.push_back(sequence)
                                                 : void(next = std::min(next, write.deadline));
     if (late.size() == ended_in_turn_max) break;
