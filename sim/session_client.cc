@@ -78,6 +78,11 @@ void SessionClient::calm() {
 void SessionClient::come_up() {
   life_ = std::make_unique<Life>(world_, fabric_, host_, options_, random_.fork());
   open(std::exchange(left_, std::nullopt));
+  for (const auto& [id, op] : under_way_) {
+    ++counts_["session writes repeated after a crash"];
+    life_->session->write_as(op.sequence, encoded(history_.at(id)), op.is_ephemeral, draw_deadline(true),
+                             [this, id](const client::Outcome& outcome) { on_written(id, outcome); });
+  }
   think();
 }
 
@@ -90,7 +95,14 @@ void SessionClient::crash() {
   if (is_known && random_.chance(options_.resume_ppm)) left_ = {session.id(), session.last_sequence()};
   leave();
   const std::map<std::uint64_t, UnderWay> lost = std::exchange(under_way_, {});
-  for (const auto& [id, op] : lost) history_.end(id, {}, world_.now());
+  for (const auto& [id, op] : lost) {
+    if (left_ && op.sequence != 0 && random_.chance(options_.resume_ppm)) {
+      left_->unanswered.push_back(op.sequence);
+      under_way_[id] = op;
+    } else {
+      history_.end(id, {}, world_.now());
+    }
+  }
   const Duration away = draw_exponential(random_, session_timeout_ / 2);
   world_.after(away, the_world, EventKind::world, host_.value, [this] { come_up(); });
 }
@@ -196,18 +208,23 @@ void SessionClient::write() {
   const Operation op = draw_write();
   const bool is_ephemeral = random_.chance(options_.ephemeral_ppm);
   const std::uint64_t id = history_.call(op, world_.now());
-  // A write that ends before earlier ones leaves a gap in the order.
-  const bool is_short = options_.keeps_order && !is_calm_ && random_.below(4) == 0;
-  const Instant deadline =
-      life_->loop.now() + (is_short ? draw_exponential(random_, options_.timeout / 32) : options_.timeout);
+  const Instant deadline = draw_deadline(options_.keeps_order);  // a write that ends early leaves a gap in the order
   UnderWay& here = under_way_[id];
-  here.is_write = true;
+  here = {.is_write = true, .is_ephemeral = is_ephemeral};
   client::Session* const session = life_->session.get();
   here.sequence = session->write(encoded(op), is_ephemeral, deadline,
                                  [this, id](const client::Outcome& outcome) { on_written(id, outcome); });
   draw_cancel([this, session, sequence = here.sequence, id] {
     if (under_way_.contains(id)) session->cancel_write(sequence);
   });
+}
+
+// A short one may still be close enough to the others to share their request.
+Instant SessionClient::draw_deadline(bool may_be_short) {
+  const std::uint64_t kind = is_calm_ ? 3 : random_.below(4);
+  if (kind == 0 && may_be_short) return life_->loop.now() + draw_exponential(random_, options_.timeout / 32);
+  if (kind == 1) return life_->loop.now() + draw_between(random_, options_.timeout / 2, options_.timeout);
+  return life_->loop.now() + options_.timeout;
 }
 
 void SessionClient::read() {

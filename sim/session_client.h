@@ -3,7 +3,7 @@
 // A client of a simulated cluster that uses the production session, and a workload. It opens a session and performs
 // several operations in it at the same time: writes, some of them ephemeral, and reads. At times it is paused for
 // longer than the session timeout, or closes the session and opens another. It also crashes without closing its
-// session, and then opens a new one or resumes the old one.
+// session, and then opens a new one, or resumes the old one and repeats its unanswered writes.
 // Every result is compared with the checker at once:
 //   I27 an answer matches the only effect of the write
 //   I29 the client gets session_expired only after the session has ended, and safe_until is never later than that
@@ -96,6 +96,7 @@ class SessionClient {
   struct UnderWay {
     bool is_write = false;
     std::uint64_t sequence = 0;
+    bool is_ephemeral = false;
   };
 
   void come_up();
@@ -106,6 +107,7 @@ class SessionClient {
   void act();
   void close();
   void write();
+  [[nodiscard]] Instant draw_deadline(bool may_be_short);
   void read();
   void draw_cancel(MoveOnlyFunction<void()> cancel);
   void on_written(std::uint64_t id, const client::Outcome& outcome);
