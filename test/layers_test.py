@@ -47,7 +47,8 @@ MAY_TOUCH_WORLD = [
     "zraft/host/local_member.h",  # blocks the caller's thread
     # the way from other threads to the shards, and the threads of a program's LocalMember handles
     "zraft/host/local/*",
-    "zraft/client/blocking*", "zraft/client/client.h", "zraft/client/client_session.h",  # block the caller's thread
+    "zraft/client/blocking*", "zraft/client/client.h", "zraft/client/client_session.*",  # block the caller's thread
+    "zraft/c/node_outcome.h",  # blocks the caller's thread
     "zraft/c/zraft_c_node.cc",  # runs the blocking functions of a node on a thread, for a caller with a callback
     "zraft/admin/leader_lines.cc",  # formats times
     "zraft/http/*",  # the sockets and the loop of the admin port, and the sockets of the etcd API

@@ -309,5 +309,19 @@ TEST_F(ClientTest, RequestsInProgressEndWithStoppedWhenTheirSessionIsDestroyed) 
   EXPECT_EQ(result.error().code, Code::stopped);
 }
 
+TEST_F(ClientTest, AllCallbacksOfASessionHaveRunWhenItIsDestroyed) {
+  auto nobody = *Client::connect({.hosts = {"127.0.0.1:1"}});
+  std::optional<ClientSession> session(std::in_place, *nobody, SessionOptions{});
+  std::stop_source stop;
+  stop.request_stop();
+  std::atomic<int> ended = 0;
+  const auto count = [&ended](const Outcome&) { ++ended; };
+  session->query("q", {}, soon, count);
+  session->write("x", false, soon, count, stop.get_token());
+  session->write("x", false, soon, [&, ending = &*session](const Outcome&) { ending->write("y", false, soon, count); });
+  session.reset();
+  EXPECT_EQ(ended, 3);
+}
+
 }  // namespace
 }  // namespace zraft::client::test

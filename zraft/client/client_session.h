@@ -27,7 +27,6 @@
 namespace zraft::client {
 
 class Client;
-class Session;
 
 class ClientSession {
  public:
@@ -62,7 +61,7 @@ class ClientSession {
 
   // To know after a crash which writes were applied: reserve a sequence number, store it with known() and the command,
   // then write. After the crash, open a session with SessionOptions::resume, list the unanswered sequence numbers
-  // there, and repeat these writes. Each is applied once, and returns its first answer.
+  // there, and repeat these writes. Each is applied once, and returns its first answer or timeout_unknown_outcome.
   [[nodiscard]] std::uint64_t reserve();  // 0: the session has ended, or too many writes are in flight
   // Errors: those of write(), and bad_request (the sequence number was not reserved).
   [[nodiscard]] Result<Bytes> write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral, Duration timeout);
@@ -85,9 +84,10 @@ class ClientSession {
   [[nodiscard]] SessionOptions::Known known();  // for SessionOptions::resume
 
  private:
+  struct State;
+
   Client& client_;
-  // Created, used and destroyed on the client's thread. Shared, so that a late cancellation detects that it is gone.
-  std::shared_ptr<Session> session_;
+  std::shared_ptr<State> state_;  // shared with the requests in progress
 };
 
 }  // namespace zraft::client
