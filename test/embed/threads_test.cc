@@ -237,6 +237,24 @@ TEST_F(ThreadsOfAHost, ASignalEndsAStartThatWaitsForAStateMachine) {
   host_->stop();
 }
 
+TEST_F(ThreadsOfAHost, GiveTheProgramItsHandlersBack) {
+  const auto action_of = [](int signal) {
+    struct sigaction action{};
+    ::sigaction(signal, nullptr, &action);
+    return action;
+  };
+  void (*const own)(int) = [](int) {};
+  const auto term_before = std::signal(SIGTERM, own);
+  EmbedOptions wanted = options();
+  wanted.catch_signals = true;
+  start(wanted);
+  EXPECT_NE(action_of(SIGTERM).sa_flags & SA_ONSTACK, 0) << "Go demands it";
+  std::signal(SIGINT, own);
+  host_.reset();
+  EXPECT_EQ(std::signal(SIGTERM, term_before), own) << "the one from before the start";
+  EXPECT_EQ(std::signal(SIGINT, SIG_DFL), own) << "the one from after the start";
+}
+
 TEST_F(ThreadsOfAHost, SignalsAndCallsOfAChildProcessAreItsOwn) {
 #if defined(__has_feature)
 #if __has_feature(thread_sanitizer)

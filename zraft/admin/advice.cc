@@ -4,7 +4,7 @@
 #include "zraft/admin/advice.h"
 
 #include <algorithm>
-#include <cctype>
+#include <locale>
 #include <string_view>
 
 namespace zraft::client {
@@ -29,7 +29,7 @@ CommandWords renewal_of(const std::string& host, const std::string& group, const
 
 std::string shell_line(const CommandWords& words) {
   const auto is_plain = [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 || std::string_view("@%+=:,./_-").contains(c);
+    return std::isalnum(c, std::locale::classic()) || std::string_view("@%+=:,./_-").contains(c);
   };
   std::string line;
   for (const std::string& word : words) {

@@ -3,8 +3,9 @@
 // Writes metrics in the text format 0.0.4 of Prometheus.
 #pragma once
 
+#include <array>
+#include <charconv>
 #include <cstdint>
-#include <cstdio>
 #include <set>
 #include <string>
 #include <string_view>
@@ -59,9 +60,8 @@ class Metrics {
 
   static double seconds(Duration duration) { return static_cast<double>(duration.ns) / 1e9; }
   static std::string decimal(double value) {
-    char text[64];
-    std::snprintf(text, sizeof text, "%.6f", value);
-    return text;
+    std::array<char, 320> text{};  // for any double; unlike printf, to_chars ignores the locale
+    return {text.data(), std::to_chars(text.data(), text.data() + text.size(), value, std::chars_format::fixed, 6).ptr};
   }
   void add(std::string_view suffix, const Labels& labels, const std::string& value) {
     out_ += name_ + std::string(suffix);

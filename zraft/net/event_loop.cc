@@ -66,11 +66,27 @@ std::uint64_t count_forks() {
 std::atomic<int> signal_pipe = -1;       // of the one loop that handles signals
 std::atomic<::pid_t> signal_process = 0;  // that of this loop
 
+constexpr std::array caught_signals{SIGTERM, SIGINT};
+std::array<struct sigaction, caught_signals.size()> actions_of_program;
+
+void write_signal(int signal);
+
+// A handler that the program has set meanwhile stays.
+void give_signals_back() {
+  for (std::size_t at = 0; at < caught_signals.size(); ++at) {
+    struct sigaction present {};
+    if (::sigaction(caught_signals[at], nullptr, &present) != 0 || present.sa_handler != write_signal) continue;
+    static_cast<void>(::sigaction(caught_signals[at], &actions_of_program[at], nullptr));
+  }
+}
+
 // A child of fork() inherits the handler and the pipe. A signal for the child must not reach its parent's loop, so the
-// child then acts as if it had no handler.
+// child then acts as if the loop had never caught it. A later handler of the program may call this one at any time.
 void write_signal(int signal) {
   if (signal_process != ::getpid()) {
-    static_cast<void>(std::signal(signal, SIG_DFL));
+    struct sigaction present {};
+    if (::sigaction(signal, nullptr, &present) != 0 || present.sa_handler != write_signal) return;
+    give_signals_back();
     static_cast<void>(std::raise(signal));  // delivered when this function has returned
     return;
   }
@@ -143,7 +159,7 @@ struct EventLoop::Impl {
 
 EventLoop::Impl::~Impl() {
   if (signals[1] >= 0) {
-    for (const int signal : {SIGTERM, SIGINT}) static_cast<void>(std::signal(signal, SIG_DFL));
+    give_signals_back();
     signal_pipe = -1;
   }
   for (const int descriptor : {epoll, waker, signals[0], signals[1]}) {
@@ -392,9 +408,10 @@ Result<> EventLoop::on_signal(std::function<void(int signal)> callback) {
   signal_process = ::getpid();
   struct sigaction action {};
   action.sa_handler = write_signal;
-  action.sa_flags = SA_RESTART;
-  for (const int signal : {SIGTERM, SIGINT}) {
-    if (::sigaction(signal, &action, nullptr) != 0) return failed("cannot handle signal " + std::to_string(signal));
+  action.sa_flags = SA_RESTART | SA_ONSTACK;  // the stacks of goroutines have no room for a handler
+  give_signals_back();                        // in a child of fork(), those of its parent's loop
+  for (std::size_t at = 0; at < caught_signals.size(); ++at) {
+    if (::sigaction(caught_signals[at], &action, &actions_of_program[at]) != 0) return failed("cannot handle signals");
   }
   return {};
 }

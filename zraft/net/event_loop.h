@@ -50,7 +50,8 @@ class EventLoop final : public node::Loop {
   void report_ready(int descriptor, bool to_read, bool to_write);
 
   // Calls `callback` on the loop for each SIGTERM and SIGINT. These signals then no longer end the process. Errors:
-  // bad_request (another loop of this process already does so), io. In a child of fork(), both end the process again.
+  // bad_request (another loop of this process already does so), io. The earlier handlers return with the end of the
+  // loop, and in a child of fork().
   Result<> on_signal(std::function<void(int signal)> callback);
 
   // Whether this is a child of fork(). The thread of the loop exists only in the process that has opened the loop, so

@@ -32,20 +32,23 @@ ssize_t write_pieces(int socket, const SendQueue& queue) {
   return ::sendmsg(socket, &message, next.flags);
 }
 
-// sendfile(2) has no MSG_NOSIGNAL, so SIGPIPE is blocked on this thread.
-void keep_broken_pipes_quiet() {
-  static thread_local bool is_done = false;
-  if (std::exchange(is_done, true)) return;
-  sigset_t signals;
-  sigemptyset(&signals);
-  sigaddset(&signals, SIGPIPE);
-  static_cast<void>(::pthread_sigmask(SIG_BLOCK, &signals, nullptr));
-}
-
+// sendfile(2) has no MSG_NOSIGNAL, so SIGPIPE is blocked and taken. The mask returns, because code of the program runs
+// on this thread too, and its child processes would inherit it.
 ssize_t write_file(int socket, const SendQueue::FileBytes& bytes) {
-  keep_broken_pipes_quiet();
+  sigset_t broken_pipe;
+  sigset_t before;
+  sigemptyset(&broken_pipe);
+  sigaddset(&broken_pipe, SIGPIPE);
+  static_cast<void>(::pthread_sigmask(SIG_BLOCK, &broken_pipe, &before));
   auto offset = static_cast<off_t>(bytes.offset);
-  return ::sendfile(socket, bytes.file->descriptor(), &offset, std::min(bytes.length, file_bytes_per_write));
+  const std::size_t length = std::min(bytes.length, file_bytes_per_write);
+  const ssize_t sent = ::sendfile(socket, bytes.file->descriptor(), &offset, length);
+  const int cause = errno;
+  const timespec at_once{};
+  if (std::cmp_not_equal(sent, length)) static_cast<void>(::sigtimedwait(&broken_pipe, nullptr, &at_once));
+  static_cast<void>(::pthread_sigmask(SIG_SETMASK, &before, nullptr));
+  errno = cause;
+  return sent;
 }
 
 // Moves bytes from the queue to the output of TLS. Small pieces share a record.

@@ -14,16 +14,15 @@
 #include <atomic>
 #include <ctime>
 #include <filesystem>
-#include <fstream>
 #include <mutex>
 #include <optional>
-#include <sstream>
 #include <utility>
 
 #include "zraft/base/check.h"
 #include "zraft/net/tls_errors.h"
 #include "zraft/net/tls/go_certificate.h"
 #include "zraft/net/tls/loading.h"
+#include "zraft/net/tls/pem.h"
 #include "zraft/net/tls_rules.h"
 #include "zraft/node/absolute_path.h"
 #include "zraft/node/loop.h"
@@ -88,14 +87,13 @@ struct Revocations {
 
 // Changes with the content. The time of a file may stay the same: `cp -p`, rsync and images of containers set it.
 std::size_t digest_of(std::initializer_list<std::string> paths) {
-  std::ostringstream all;
+  std::string all;
   for (const std::string& path : paths) {
     std::error_code missing;
-    if (std::filesystem::is_regular_file(path, missing)) all << std::ifstream(path).rdbuf();  // a pipe has one reader
-    all.clear();
-    all << '\0';
+    if (std::filesystem::is_regular_file(path, missing)) all += read_tls_file({}, path).value_or("");  // not a pipe
+    all += '\0';
   }
-  return std::hash<std::string>()(all.str());
+  return std::hash<std::string>()(all);
 }
 
 }  // namespace

@@ -6,11 +6,12 @@
 #include <openssl/evp.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
-#include <fstream>
+#include <cstdio>
+#include <memory>
 #include <optional>
 #include <ranges>
-#include <sstream>
 #include <system_error>
 #include <utility>
 
@@ -97,14 +98,18 @@ PemFile parse_pem(BytesView text) {
 
 Result<Bytes> read_tls_file(const std::string& setting, const std::string& path) {
   if (path.empty()) return fail(Code::bad_request, setting + " is missing; TLS needs tls_cert, tls_key and tls_ca");
-  const std::ifstream file(path, std::ios::binary);
+  // With `e`, a process that another thread starts meanwhile does not inherit the file of a private key.
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rbe"), std::fclose);
   if (!file) {
     const std::string why = std::system_category().message(errno);
     return fail(Code::bad_request, setting + ": cannot read " + printable(path) + ": " + why);
   }
-  std::ostringstream text;
-  text << file.rdbuf();
-  return text.str();
+  Bytes text;
+  std::array<char, 4096> chunk{};
+  while (std::feof(file.get()) == 0 && std::ferror(file.get()) == 0) {
+    text.append(chunk.data(), std::fread(chunk.data(), 1, chunk.size(), file.get()));
+  }
+  return text;
 }
 
 Result<std::vector<PemBlock>> read_pem(const std::string& setting, const std::string& path) {
