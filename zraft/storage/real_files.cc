@@ -516,6 +516,20 @@ Result<Space> RealFiles::space() {
                .free = std::uint64_t{about.f_bavail} * about.f_frsize};
 }
 
+namespace {
+
+bool is_open_in_this_process(const std::string& path) {
+  std::error_code error;
+  std::filesystem::directory_iterator open("/proc/self/fd", error);
+  for (; !error && open != std::filesystem::directory_iterator(); open.increment(error)) {
+    std::error_code closed;
+    if (std::filesystem::equivalent(open->path(), path, closed)) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
 Result<> RealFiles::lock(const std::string& path) {
   const std::string name = full(path);
   int fd = uninterrupted([&] { return ::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600); });
@@ -528,6 +542,10 @@ Result<> RealFiles::lock(const std::string& path) {
   if (uninterrupted([&] { return ::flock(fd, LOCK_EX | LOCK_NB); }) != 0) {
     const int number = errno;
     ::close(fd);
+    if (number == EWOULDBLOCK && is_open_in_this_process(name)) {
+      return fail(Code::busy, name + " is held by a node of this process, or of the one from which it was forked: stop "
+                                     "that node, or choose another directory");
+    }
     if (number == EWOULDBLOCK) {
       return fail(Code::busy, name + " is held by another process: stop that process, or choose another directory");
     }
