@@ -33,6 +33,7 @@ set(ZRAFT_PUBLIC_HEADERS
   zraft/host/local_member.h
   zraft/host/options.h
   zraft/host/recovery.h
+  zraft/host/replica.h
   zraft/kv/messages.h
   zraft/machines/kv_limits.h
   zraft/machines/kv_wire.h

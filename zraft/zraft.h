@@ -3,7 +3,8 @@
 // Includes everything that most programs need, and defines short names in the namespace zraft:
 //
 //   StateMachine, DiskStateMachine   what you implement (node/state_machine.h, node/disk_state_machine.h)
-//   Node                             runs members of groups in your process (host/embed.h, host/recovery.h)
+//   Replica                          runs a member of one group in your process (host/replica.h)
+//   Node                             runs members of several groups (host/embed.h, host/recovery.h)
 //   LocalMember, GroupView           write, read and administer a group from inside (host/local_member.h)
 //   Client                           the same from another process (client/client.h)
 //   KvClient, Lock, Election         use the key-value store of a cluster (client/kv_client.h, client/lock.h)
@@ -19,6 +20,7 @@
 #include "zraft/host/embed.h"
 #include "zraft/host/local_member.h"
 #include "zraft/host/recovery.h"
+#include "zraft/host/replica.h"
 #include "zraft/node/disk_state_machine.h"
 #include "zraft/node/state_machine.h"
 
@@ -38,6 +40,8 @@ using host::LocalMember;
 using host::MemberCallbacks;
 using host::MemberEvent;
 using host::Proposed;
+using host::Replica;
+using host::ReplicaOptions;
 
 using node::Applied;
 using node::Command;

@@ -261,4 +261,58 @@ TEST_F(NodeInC, AMachineCannotWaitForItsNodeAndItsFailureIsInTheView) {
   zraft_member_free(watcher);
 }
 
+TEST_F(NodeInC, TakesABackendOfAnEarlierRelease) {
+  backend_.size = offsetof(zraft_backend, snapshot_begin);
+  backend_.snapshot_end = [](void*) { ADD_FAILURE() << "this field is beyond its size"; };
+  start_group();
+  EXPECT_EQ(zraft_member_take_snapshot(member_, patience, outcome_), ZRAFT_OK) << text();
+}
+
+TEST_F(NodeInC, WritesASnapshotInPiecesAndTakesManyCommandsInOneCall) {
+  backend_.snapshot = nullptr;
+  backend_.snapshot_begin = [](void* machine, void** task, zraft_answer*) {
+    *task = new std::string(Journal::of(machine).all);
+    return ZRAFT_OK;
+  };
+  backend_.snapshot_next = [](void* task, zraft_answer* answer) {
+    std::string& rest = *static_cast<std::string*>(task);
+    zraft_answer_append(answer, bytes(std::string_view(rest).substr(0, 1)));
+    rest.erase(0, 1);
+    return ZRAFT_OK;
+  };
+  backend_.snapshot_end = [](void* task) { delete static_cast<std::string*>(task); };
+  start_group();
+  const std::string large(std::size_t{3} << 20, 'x');
+  const std::array commands{bytes("a"), bytes(large), bytes("b")};
+  ASSERT_EQ(zraft_member_propose_many(member_, commands.data(), commands.size(), patience, outcome_), ZRAFT_OK);
+  EXPECT_EQ(zraft_outcome_number(outcome_), 1U);
+  EXPECT_EQ(zraft_outcome_code(zraft_outcome_item(outcome_, 1)), ZRAFT_TOO_LARGE);
+  EXPECT_EQ(text_of(zraft_outcome_value(zraft_outcome_item(outcome_, 2))), "ab");
+  EXPECT_EQ(zraft_outcome_item(outcome_, 3), nullptr);
+  ASSERT_EQ(zraft_member_take_snapshot(member_, patience, outcome_), ZRAFT_OK) << text();
+  stop();
+  start_group();
+  const std::array<const char*, 5> options{"hosts", address_.c_str(), "group", "g", nullptr};
+  const std::unique_ptr<zraft_remote, void (*)(zraft_remote*)> remote(zraft_remote_connect(options.data(), outcome_),
+                                                                      zraft_remote_free);
+  ASSERT_EQ(zraft_remote_propose(remote.get(), bytes("c"), patience, outcome_), ZRAFT_OK) << text();
+  ASSERT_EQ(zraft_remote_query(remote.get(), {}, patience, outcome_), ZRAFT_OK) << text();
+  EXPECT_EQ(text_of(zraft_outcome_value(outcome_)), "restored abc");
+}
+
+TEST_F(NodeInC, AStopFromTheLogOfItsStartOnlyEndsTheWait) {
+  std::promise<zraft_node*> made;
+  std::shared_future<zraft_node*> node = made.get_future();
+  const auto on_log = [](void* user, zraft_level, const char*) {
+    zraft_node_stop(static_cast<std::shared_future<zraft_node*>*>(user)->get(), nullptr);
+  };
+  const std::array<const char*, 7> options{"name", "n", "listen", "127.0.0.1:0", "data_dir", directory_.c_str(),
+                                           nullptr};
+  Later started;
+  made.set_value(node_ = zraft_node_start(options.data(), nullptr, on_log, &node, started.callback()));
+  EXPECT_EQ(started.get(), "ok ");
+  EXPECT_EQ(zraft_node_wait(node_, outcome_), ZRAFT_OK) << text();
+  stop();
+}
+
 }  // namespace

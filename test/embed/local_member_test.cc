@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The handle of a local member, and how a program learns of a failure, with real nodes in this process.
-// docs/local_member.md quotes this file.
 #include <gtest/gtest.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -21,6 +20,7 @@
 #include "zraft/host/embed.h"
 #include "zraft/host/host.h"
 #include "zraft/host/recovery.h"
+#include "zraft/host/replica.h"
 #include "zraft/kv/messages.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/roles/roles.h"
@@ -34,11 +34,7 @@ using Lines = std::vector<std::string>;
 constexpr Duration timeout = 60s;
 
 std::future<Result<Proposed>> begin_propose(LocalMember& member, Bytes command) {
-  std::promise<Result<Proposed>> promise;
-  auto future = promise.get_future();
-  member.propose(std::move(command), timeout,
-                 [promise = std::move(promise)](auto result) mutable { promise.set_value(std::move(result)); });
-  return future;
+  return member.begin_propose(std::move(command), timeout);
 }
 
 class Proposal {  // Result<Proposed> result = co_await Proposal(member, command);
@@ -277,6 +273,65 @@ TEST_F(Handles, WithoutAMajorityRequestsTimeOutOrFillTheHandle) {
   EXPECT_TRUE(told.front() == "stopped" || told.front() == "timeout_unknown_outcome") << "it may have been on its way";
   EXPECT_EQ(told[parts - 1], "stopped") << "it was never sent";
   EXPECT_EQ(told.back(), "stopped");
+}
+
+TEST_F(Handles, MayWaitForRoomInTheOrderOfTheCalls) {
+  std::promise<void> opened;
+  on_command_ = [gate = opened.get_future().share()](BytesView) { gate.wait(); };
+  const auto member = alone();
+  member->wait_for_room();
+  constexpr int count = LocalMember::requests_max + 1'000;
+  propose_many(*member, 0, count, told_);
+  EXPECT_EQ(outcome_of(member->propose("late", 50ms)), "timeout");
+  auto answer = member->begin_query("", timeout);
+  opened.set_value();
+  expect_numbers(told_.first(count));
+  EXPECT_EQ(outcome_of(answer.get()), "ok");
+  EXPECT_EQ(applied_[0].all().size(), count);
+}
+
+TEST_F(Handles, RequestsThatWaitForRoomEndWithTheirHandle) {
+  start(2);
+  create();
+  auto member = handle(1);
+  nodes_[0].reset();
+  member->wait_for_room();
+  auto first = member->begin_query(Bytes(LocalMember::bytes_max, 'x'), timeout);
+  auto waiting = member->begin_propose("x", timeout);
+  member.reset();
+  EXPECT_EQ(outcome_of(waiting.get()), "stopped");
+}
+
+TEST_F(Handles, ANodeThatTheGroupDoesNotListFailsOrJoinsAsItIsTold) {
+  using IfUnlisted = client::NewGroup::IfUnlisted;
+  start(2);
+  ASSERT_EQ(outcome_of(handle(0)->ensure_group({.peers = {peers_[0]}, .backend = "journal"}, timeout)), "ok");
+  const auto member = handle(1);
+  const auto ensure = [&](IfUnlisted how) {
+    return outcome_of(member->ensure_group({.peers = peers_, .backend = "journal", .if_unlisted = how}, timeout));
+  };
+  EXPECT_EQ(ensure(IfUnlisted::succeed), "ok");
+  EXPECT_EQ(ensure(IfUnlisted::fail), "not_found");
+  EXPECT_EQ(ensure(IfUnlisted::join), "ok");
+  EXPECT_EQ(ensure(IfUnlisted::fail), "ok");
+  EXPECT_EQ(member->status().value().membership.voters.size(), 2U);
+}
+
+TEST_F(Handles, AReplicaStartsWithOneCallAndTellsIfItsMachineCannot) {
+  ReplicaOptions options{.name = "a", .peers = {"b@127.0.0.1:1"}, .data_dir = (place_ / "a").string(), .log = {}};
+  EXPECT_EQ(outcome_of(Replica::start<machines::MemoryKv>(options)), "bad_request");
+  start(1);
+  options.peers = {"a@" + nodes_[0]->address()};
+  nodes_.clear();
+  const auto journal = [this] { return std::make_unique<Journal>(applied_[0], on_command_); };
+  EXPECT_EQ(Replica::start(options, journal).value()->propose("x", timeout).value().result, "x");
+  EXPECT_EQ(outcome_of(Replica::start(options, journal).value()->read_barrier(timeout)), "ok");
+  EXPECT_EQ(applied_[0].all().size(), 2U) << "the second start has applied it again";
+  const Factory broken = []() -> std::unique_ptr<Journal> { throw std::runtime_error("a file is missing"); };
+  EXPECT_TRUE(Replica::start(options, broken).error().text.contains("a file is missing"));
+  const auto node = EmbeddedHost::start({.host = {.name = "a", .listen = "127.0.0.1:0"}, .data_dir = options.data_dir},
+                                        {{"main", broken}}, {});
+  EXPECT_TRUE(node.value()->wait().error().text.contains("a file is missing"));
 }
 
 TEST_F(Handles, ABarrierAtAFollowerWaitsForALeaderAndForEarlierWrites) {

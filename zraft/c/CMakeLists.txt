@@ -18,7 +18,7 @@ function(zraft_c_library name layer)
 endfunction()
 
 zraft_c_library(c zraft_client zraft_c.cc)
-zraft_c_library(c_node zraft_host zraft_c_node.cc node_machine.cc node_options.cc)
+zraft_c_library(c_node zraft_host zraft_c_node.cc node_machine.cc node_options.cc node_outcome.cc node_remote.cc)
 # Threads of the library may still be ending when a program unloads it.
 target_link_options(zraft_c_node PRIVATE -Wl,-z,nodelete)
 

@@ -3,6 +3,9 @@
 // See node_machine.h. A snapshot has the form of node::snapshot_of(), so members in C++ can share a group.
 #include "zraft/c/node_machine.h"
 
+#include <algorithm>
+#include <cstddef>
+#include <cstring>
 #include <string>
 #include <utility>
 
@@ -55,6 +58,7 @@ class MachineInC final : public node::StateMachine {
   }
 
   Result<node::SnapshotTask> snapshot() override {
+    if (backend_.snapshot_begin != nullptr) return snapshot_in_pieces();
     if (backend_.snapshot == nullptr) return StateMachine::snapshot();
     Result<Bytes> state = answer_of("snapshot", backend_.snapshot, machine_);
     if (!state) return fail(state);
@@ -74,17 +78,41 @@ class MachineInC final : public node::StateMachine {
   }
 
  private:
+  Result<node::SnapshotTask> snapshot_in_pieces() {
+    void* begun = nullptr;
+    if (const Result<Bytes> how = answer_of("snapshot_begin", backend_.snapshot_begin, machine_, &begun); !how) {
+      return fail(how);
+    }
+    return [task = std::shared_ptr<void>(begun, backend_.snapshot_end),
+            next = backend_.snapshot_next](node::SnapshotWriter& writer) mutable {
+      const std::shared_ptr<void> own = std::move(task);  // so that it ends on this thread
+      Result<> written = node::snapshot_of({})(writer);
+      while (written) {
+        const Result<Bytes> piece = answer_of("snapshot_next", next, own.get());
+        if (!piece) return Result<>(fail(piece));
+        if (piece->empty()) break;
+        written = writer.append(*piece);
+      }
+      return written;
+    };
+  }
+
   const zraft_backend backend_;
   void* const machine_;
 };
 
 // Why the backend cannot be used, or null.
 const char* flaw_of(const zraft_backend& backend) {
-  if (backend.size < sizeof backend) return "set its field size to sizeof(zraft_backend)";
+  if (backend.size < offsetof(zraft_backend, snapshot_begin)) return "set its field size to sizeof(zraft_backend)";
   if (backend.size > sizeof backend) return "the program was built for a later zraft: install that library";
   if (backend.name == nullptr) return "give it a name";
   if (!backend.create || !backend.apply || !backend.query) return "give it the functions create, apply and query";
-  if (!backend.snapshot != !backend.restore) return "give it both of the functions snapshot and restore, or neither";
+  if (!backend.snapshot_begin != !backend.snapshot_next || !backend.snapshot_begin != !backend.snapshot_end) {
+    return "give it all of the functions snapshot_begin, snapshot_next and snapshot_end, or none";
+  }
+  if ((!backend.snapshot && !backend.snapshot_begin) != !backend.restore) {
+    return "give it both of the functions snapshot and restore, or neither";
+  }
   return nullptr;
 }
 
@@ -93,12 +121,14 @@ const char* flaw_of(const zraft_backend& backend) {
 Result<host::Backends> backends_of(const zraft_backend* const* backends) {
   host::Backends all;
   for (; backends != nullptr && *backends != nullptr; ++backends) {
-    const char* flaw = flaw_of(**backends);
+    zraft_backend backend{};  // that of an earlier release is shorter
+    std::memcpy(&backend, *backends, std::min((*backends)->size, sizeof backend));
+    const char* flaw = flaw_of(backend);
     if (flaw == nullptr && all.contains((*backends)->name)) flaw = "give it a name that no other one has";
     if (flaw != nullptr) {
       return fail(Code::bad_request, "backends[" + std::to_string(all.size()) + "] is invalid: " + flaw);
     }
-    all[(*backends)->name] = [backend = **backends](const node::MachinePlace& place) -> host::Factory::Made {
+    all[(*backends)->name] = [backend](const node::MachinePlace& place) -> host::Factory::Made {
       void* machine = nullptr;
       const Result<Bytes> made = answer_of("create", backend.create, backend.user, place.group.c_str(), &machine);
       if (!made) return fail(made);

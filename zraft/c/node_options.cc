@@ -83,6 +83,10 @@ Result<> read(std::string_view text, node::SyncMode& to) {
 
 Result<> read(std::string_view text, host::Audit& to) { return choose(text, to, {"none", "admin", "writes"}); }
 
+Result<> read(std::string_view text, client::NewGroup::IfUnlisted& to) {
+  return choose(text, to, {"succeed", "fail", "join"});
+}
+
 struct Option {
   template <class Field>
   Option(const char* its_name, Field& field)
@@ -150,7 +154,8 @@ Result<client::NewGroup> new_group_of(const char* const* options) {
                                          {"backend", group.backend},
                                          {"priorities", group.priorities},
                                          {"notes", group.notes},
-                                         {"founds_with_majority", group.founds_with_majority}});
+                                         {"founds_with_majority", group.founds_with_majority},
+                                         {"if_unlisted", group.if_unlisted}});
   if (!set) return fail(set);
   if (group.backend.empty()) return advice("the option backend is missing: name one of this node's backends");
   return group;
@@ -171,6 +176,21 @@ Result<client::MemberChange> member_change_of(const char* const* options) {
                                          {"is_dry_run", change.is_dry_run}});
   if (!set) return fail(set);
   return change;
+}
+
+Result<client::Settings> client_settings_of(const char* const* options) {
+  client::Settings settings{.group = {}};
+  const Result<> set = set_all(options, {{"hosts", settings.hosts},
+                                         {"group", settings.group},
+                                         {"tls_cert", settings.tls.cert},
+                                         {"tls_key", settings.tls.key},
+                                         {"tls_ca", settings.tls.ca},
+                                         {"attempt_timeout", settings.attempt_timeout},
+                                         {"requests_max", settings.requests_max}});
+  if (!set) return fail(set);
+  if (settings.group.empty()) return advice("the option group is missing: name the group");
+  if (settings.attempt_timeout <= Duration{}) return advice("the option attempt_timeout must be positive");
+  return settings;
 }
 
 }  // namespace zraft::c

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "zraft/client/members.h"
+#include "zraft/client/settings.h"
 #include "zraft/host/embed.h"
 
 namespace zraft::c {
@@ -11,5 +12,6 @@ namespace zraft::c {
 [[nodiscard]] Result<host::EmbedOptions> node_options_of(const char* const* options);
 [[nodiscard]] Result<client::NewGroup> new_group_of(const char* const* options);
 [[nodiscard]] Result<client::MemberChange> member_change_of(const char* const* options);
+[[nodiscard]] Result<client::Settings> client_settings_of(const char* const* options);
 
 }  // namespace zraft::c

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Each function converts its arguments, calls Node or LocalMember, and converts the result. What allocates memory runs
-// inside a function that is noexcept, so std::bad_alloc ends the process and does not reach a caller in C.
+// Each function converts its arguments, calls Node or LocalMember, and converts the result.
 #include "zraft/c/zraft_c_node.h"
 
 #include <unistd.h>
@@ -16,23 +15,22 @@
 
 #include "zraft/c/node_machine.h"
 #include "zraft/c/node_options.h"
+#include "zraft/c/node_outcome.h"
 
 using namespace zraft;
+using c::duration_of;
+using c::give;
+using c::is_callback;
+using c::without_exceptions;
 using host::LocalMember;
 
-struct zraft_outcome {
-  Error error = {};
-  Bytes value = {};
-  std::uint64_t number = 0;
-  zraft_done done = nullptr;  // not null: it comes from zraft_callback()
-  void* user = nullptr;
-};
 struct zraft_node {
   using Started = Result<std::unique_ptr<host::EmbeddedHost>>;
   std::shared_future<Started> started;
   // The threads of its requests, until their callbacks have returned. One of them may free the node.
   const std::shared_ptr<std::atomic<int>> threads = std::make_shared<std::atomic<int>>(0);
   const ::pid_t process = ::getpid();
+  std::atomic<bool> is_told_to_stop = false;  // perhaps while it was starting
 };
 struct zraft_member {
   std::unique_ptr<LocalMember> handle;
@@ -44,39 +42,6 @@ static_assert(ZRAFT_ERROR == static_cast<int>(LogLevel::error));
 static_assert(ZRAFT_MEMBER_STOPPED == static_cast<int>(host::GroupView::State::stopped));
 
 namespace {
-
-template <class Call>
-auto without_exceptions(Call call) noexcept {
-  return call();
-}
-
-// --- outcomes ---
-
-void store(zraft_outcome& to, Bytes&& value) { to.value = std::move(value); }
-void store(zraft_outcome& to, raft::Index index) { to.number = index.value; }
-void store(zraft_outcome& to, std::uint32_t version) { to.number = version; }
-void store(zraft_outcome& to, host::Proposed&& proposed) {
-  to.value = std::move(proposed.result);
-  to.number = proposed.index.value;
-}
-
-bool is_callback(const zraft_outcome* outcome) { return outcome != nullptr && outcome->done != nullptr; }
-
-// Ends a request, and returns what its function returns.
-template <class T>
-zraft_code give(zraft_outcome* outcome, Result<T> result) {
-  const zraft_code code = result ? ZRAFT_OK : static_cast<zraft_code>(result.error().code);
-  if (outcome == nullptr) return code;
-  if (!is_callback(outcome)) *outcome = {};
-  if (!result) outcome->error = std::move(result.error());
-  if constexpr (!std::is_void_v<T>) {
-    if (result) store(*outcome, std::move(*result));
-  }
-  if (!is_callback(outcome)) return code;
-  outcome->done(outcome->user, outcome);
-  delete outcome;
-  return ZRAFT_OK;
-}
 
 // --- nodes ---
 
@@ -142,18 +107,16 @@ class Start {
 
 // --- members ---
 
-Duration duration_of(std::int64_t ms) {
-  return Duration::milliseconds(std::clamp(ms, std::int64_t{1}, std::int64_t{86'400'000}));
-}
-
 // Turns bytes of the program into an argument, inside ask().
 struct Copied {
   BytesView bytes;
   operator Bytes() const { return Bytes(bytes); }
 };
 
-template <class Request, class... Arguments>
-zraft_code ask(zraft_member* member, zraft_outcome* outcome, Request request, Arguments&&... arguments) noexcept {
+// The type of `request` selects the form with a callback.
+template <class... Parameters, class... Arguments>
+zraft_code ask(zraft_member* member, zraft_outcome* outcome, void (LocalMember::*request)(Parameters...),
+               Arguments&&... arguments) noexcept {
   LocalMember& handle = *member->handle;
   if (!is_callback(outcome)) return give(outcome, handle.wait_for(request, std::forward<Arguments>(arguments)...));
   (handle.*request)(std::forward<Arguments>(arguments)...,
@@ -161,9 +124,9 @@ zraft_code ask(zraft_member* member, zraft_outcome* outcome, Request request, Ar
   return ZRAFT_OK;
 }
 
-template <class Request, class Read>
-zraft_code ask_with(zraft_member* member, zraft_outcome* outcome, Request request, Read read,
-                    const char* const* options, std::int64_t timeout_ms) noexcept {
+template <class... Parameters, class Read>
+zraft_code ask_with(zraft_member* member, zraft_outcome* outcome, void (LocalMember::*request)(Parameters...),
+                    Read read, const char* const* options, std::int64_t timeout_ms) noexcept {
   auto wanted = read(options);
   if (!wanted) return give<void>(outcome, fail(wanted));
   return ask(member, outcome, request, std::move(*wanted), duration_of(timeout_ms));
@@ -197,22 +160,6 @@ struct WholeView : zraft_view {
 
 }  // namespace
 
-zraft_outcome* zraft_outcome_new() {
-  return without_exceptions([] { return new zraft_outcome(); });
-}
-void zraft_outcome_free(zraft_outcome* outcome) { delete outcome; }
-
-zraft_outcome* zraft_callback(zraft_done done, void* user) {
-  if (done == nullptr) done = [](void*, const zraft_outcome*) {};
-  return without_exceptions([&] { return new zraft_outcome{.done = done, .user = user}; });
-}
-
-zraft_code zraft_outcome_code(const zraft_outcome* outcome) { return static_cast<zraft_code>(outcome->error.code); }
-const char* zraft_outcome_name(const zraft_outcome* outcome) { return name_of(outcome->error.code).data(); }
-const char* zraft_outcome_text(const zraft_outcome* outcome) { return outcome->error.text.c_str(); }
-zraft_bytes zraft_outcome_value(const zraft_outcome* outcome) { return c::bytes_for_c(outcome->value); }
-uint64_t zraft_outcome_number(const zraft_outcome* outcome) { return outcome->number; }
-
 zraft_node* zraft_node_start(const char* const* options, const zraft_backend* const* backends, zraft_on_log on_log,
                              void* user, zraft_outcome* outcome) {
   return without_exceptions([&] {
@@ -243,7 +190,10 @@ zraft_code zraft_node_metrics(zraft_node* node, zraft_outcome* outcome) {
 }
 
 zraft_code zraft_node_wait(zraft_node* node, zraft_outcome* outcome) {
-  return ask_node(node, outcome, [](host::EmbeddedHost& host) { return host.wait(); });
+  return ask_node(node, outcome, [node](host::EmbeddedHost& host) {
+    if (node->is_told_to_stop) host.stop();
+    return host.wait();
+  });
 }
 
 zraft_code zraft_node_drain(zraft_node* node, int64_t timeout_ms, zraft_outcome* outcome) {
@@ -251,11 +201,12 @@ zraft_code zraft_node_drain(zraft_node* node, int64_t timeout_ms, zraft_outcome*
 }
 
 zraft_code zraft_node_stop(zraft_node* node, zraft_outcome* outcome) {
-  return run(*node, outcome, [node]() -> Result<> {
-    if (node_of_thread == node) node->started.wait();
+  return run(*node, outcome, [node, has_own_thread = is_callback(outcome)]() -> Result<> {
+    if (has_own_thread && node->process == ::getpid()) node->started.wait();
+    node->is_told_to_stop = true;
     const Result<host::EmbeddedHost*> host = host_of(*node);
     if (host) (*host)->stop();
-    return host || host.error().code != Code::loading ? Result<>() : fail(host);
+    return {};
   });
 }
 
@@ -293,6 +244,8 @@ zraft_view* zraft_member_view(const zraft_member* member) {
 }
 void zraft_view_free(zraft_view* view) { delete static_cast<WholeView*>(view); }
 
+void zraft_member_wait_for_room(zraft_member* member) { member->handle->wait_for_room(); }
+
 zraft_code zraft_member_ensure_group(zraft_member* member, const char* const* options, int64_t timeout_ms,
                                      zraft_outcome* outcome) {
   return ask_with(member, outcome, &LocalMember::ensure_group, c::new_group_of, options, timeout_ms);
@@ -300,6 +253,15 @@ zraft_code zraft_member_ensure_group(zraft_member* member, const char* const* op
 
 zraft_code zraft_member_propose(zraft_member* member, zraft_bytes command, int64_t timeout_ms, zraft_outcome* outcome) {
   return ask(member, outcome, &LocalMember::propose, Copied{c::bytes_from_c(command)}, duration_of(timeout_ms));
+}
+
+zraft_code zraft_member_propose_many(zraft_member* member, const zraft_bytes* commands, size_t count,
+                                     int64_t timeout_ms, zraft_outcome* outcome) {
+  LocalMember& handle = *member->handle;
+  const auto propose = [&](Bytes&& command, auto done) {
+    handle.propose(std::move(command), duration_of(timeout_ms), std::move(done));
+  };
+  return without_exceptions([&] { return c::propose_many(commands, count, outcome, handle.may_block(), propose); });
 }
 
 zraft_code zraft_member_propose_in_term(zraft_member* member, uint64_t term, uint64_t group_id, zraft_bytes command,

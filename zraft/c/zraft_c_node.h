@@ -61,6 +61,8 @@ const char* zraft_outcome_text(const zraft_outcome* outcome);
 zraft_bytes zraft_outcome_value(const zraft_outcome* outcome);
 // Returns the request's numeric result, or 0 if it has none.
 uint64_t zraft_outcome_number(const zraft_outcome* outcome);
+// After a request for several commands: returns the outcome of the one at this place, or NULL if there is none.
+const zraft_outcome* zraft_outcome_item(const zraft_outcome* outcome, size_t place);
 
 // --- the state machine ---
 
@@ -105,6 +107,13 @@ typedef struct zraft_backend {
   // first call can take a lock, and this function can release it. It may also be called when no such call preceded it.
   // May be NULL.
   void (*after_batch)(void* machine);
+  // Instead of `snapshot`, for a large state: quickly captures the state, and sets `*task`. May be NULL, like the next
+  // two functions. They may run at the same time as any function of the machine, and after its end.
+  zraft_code (*snapshot_begin)(void* machine, void** task, zraft_answer* answer);
+  // Writes the next piece of the captured state to `answer`, or nothing after the last one. `restore` gets all in one.
+  zraft_code (*snapshot_next)(void* task, zraft_answer* answer);
+  // Frees a task, even if it has pieces left.
+  void (*snapshot_end)(void* task);
 } zraft_backend;
 
 // --- the node: its threads, its port and its data directory ---
@@ -117,7 +126,7 @@ typedef enum zraft_level { ZRAFT_DEBUG = 0, ZRAFT_INFO = 1, ZRAFT_WARNING = 2, Z
 // that sends heartbeats.
 typedef void (*zraft_on_log)(void* user, zraft_level level, const char* text);
 
-// Starts a node. The request ends when all the node's members run. Returns NULL on failure. With zraft_callback, it
+// Starts a node. The request ends when each member runs or has failed. Returns NULL on failure. With zraft_callback, it
 // always returns a node, which you must free. Requests to that node end with ZRAFT_LOADING while it starts, and with
 // the error of the start if the start has failed.
 //   options        "name", "listen" and "data_dir" are needed. Others are the plain fields of host::EmbedOptions and
@@ -195,10 +204,13 @@ void zraft_member_free(zraft_member* member);
 zraft_view* zraft_member_view(const zraft_member* member);
 // Frees a view of zraft_member_view.
 void zraft_view_free(zraft_view* view);
+// A handle refuses writes and reads with ZRAFT_BUSY while it has too many in flight. After this call, they wait for
+// room instead, until their timeout.
+void zraft_member_wait_for_room(zraft_member* member);
 
 // Forms the group, or joins it, also after a lost disk; call it at every start. Ends when the group has a leader.
 //   options   of client::NewGroup: "peers" (each "name@host:port") and "backend" are needed. Others: "priorities" and
-//             "notes" (see zraft_member_change_members), "founds_with_majority"
+//             "notes" (see zraft_member_change_members), "founds_with_majority", "if_unlisted"
 zraft_code zraft_member_ensure_group(zraft_member* member, const char* const* options, int64_t timeout_ms,
                                      zraft_outcome* outcome);
 // Sends a command to the leader, and retries until the timeout. The group applies commands at most once, in the order
@@ -207,6 +219,10 @@ zraft_code zraft_member_ensure_group(zraft_member* member, const char* const* op
 // exception: ZRAFT_TOO_LARGE can also mean that its result has 64 MiB or more.
 // A command must be slightly smaller than 2 MiB, unless the option "command_bytes_max" allows more.
 zraft_code zraft_member_propose(zraft_member* member, zraft_bytes command, int64_t timeout_ms, zraft_outcome* outcome);
+// Proposes `count` commands, each by itself, and ends when all have ended. zraft_outcome_item has their outcomes, and
+// the number says how many have failed. The request itself always succeeds, unless it may not block.
+zraft_code zraft_member_propose_many(zraft_member* member, const zraft_bytes* commands, size_t count,
+                                     int64_t timeout_ms, zraft_outcome* outcome);
 // Like zraft_member_propose, for a command that is valid only while this member is the leader. Pass the `term` and
 // `group_id` of the view in which the member leads. The command takes effect before any command of a later leader, or
 // ends with ZRAFT_NOT_LEADER.
@@ -235,6 +251,26 @@ zraft_code zraft_member_take_snapshot(zraft_member* member, int64_t timeout_ms, 
 // Raises the group's zraft version and its program version to the latest that all members support. The outcome's number
 // is the program version.
 zraft_code zraft_member_upgrade(zraft_member* member, int64_t timeout_ms, zraft_outcome* outcome);
+
+// --- remote groups: write and read from a process without a member ---
+
+// A client of one group; see client/client.h. Unlike that of zraft_c.h, it takes callbacks. They run on its own thread.
+typedef struct zraft_remote zraft_remote;
+// Returns a client, or NULL on failure. It connects when the first request needs it. If `outcome` comes from
+// zraft_callback, the callback runs inside this call.
+//   options   "hosts" (each "host:port") and "group" are needed. Others: "tls_cert", "tls_key", "tls_ca",
+//             "attempt_timeout", "requests_max"
+zraft_remote* zraft_remote_connect(const char* const* options, zraft_outcome* outcome);
+// Frees a client. Its commands in flight end with ZRAFT_TIMEOUT_UNKNOWN_OUTCOME. Requires: no other call uses it, and
+// the caller is none of its callbacks.
+void zraft_remote_free(zraft_remote* remote);
+// Like zraft_member_propose, but commands that are in flight together may take effect in any order.
+zraft_code zraft_remote_propose(zraft_remote* remote, zraft_bytes command, int64_t timeout_ms, zraft_outcome* outcome);
+// Like zraft_member_propose_many, in any order.
+zraft_code zraft_remote_propose_many(zraft_remote* remote, const zraft_bytes* commands, size_t count,
+                                     int64_t timeout_ms, zraft_outcome* outcome);
+// Like zraft_member_query.
+zraft_code zraft_remote_query(zraft_remote* remote, zraft_bytes query, int64_t timeout_ms, zraft_outcome* outcome);
 
 #ifdef __cplusplus
 }

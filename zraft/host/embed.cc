@@ -159,6 +159,7 @@ struct HostInside::World {
   [[nodiscard]] Result<> start(const EmbedOptions& options, const Backends& backends, const LogSink& sink);
   [[nodiscard]] Options with_callbacks(const Options& given);
   void on_failure(const MemberEvent& event, const std::function<void(const Error&)>& on_failed);
+  void end_if_all_are_down(const Error& why);
   void call_back(const char* name, const std::function<void()>& callback) const;
   [[nodiscard]] Result<> listen_also(const std::vector<std::string>& addresses);
   [[nodiscard]] Result<> run_loops();
@@ -176,11 +177,13 @@ struct HostInside::World {
   std::shared_ptr<LocalPort> port;
 
   std::mutex stopping;               // held by the call that stops the host; others wait for it
-  std::mutex mutex;                  // guards the next four members
+  std::mutex mutex;                  // guards the next six members
   std::condition_variable has_news;  // about `loading` or `ending`
   bool has_loop = false;
   std::optional<Result<>> loading;  // how it went
   std::optional<Result<>> ending;
+  bool is_waited_for = false;
+  std::optional<Error> failed_start;  // of a member, before wait(); a handle may still come and hear of it
 
   std::mutex speaking;  // for the log sink, which gets one line at a time
   std::vector<ShardWorld> shards;
@@ -280,7 +283,13 @@ Options HostInside::World::with_callbacks(const Options& given) {
 void HostInside::World::on_failure(const MemberEvent& event, const std::function<void(const Error&)>& on_failed) {
   const Error why{event.why.code, "the member of the group " + event.group + " has failed: " + event.why.text};
   if (on_failed) return call_back("on_failed", [&] { on_failed(why); });
-  if (!event.was_running || event.is_retried || hub->hears_failures()) return;
+  if (event.is_retried && (event.was_running || event.why.code != Code::bad_request)) return;
+  if (const std::lock_guard lock(mutex); !event.was_running && !is_waited_for) return void(failed_start = why);
+  end_if_all_are_down(why);
+}
+
+void HostInside::World::end_if_all_are_down(const Error& why) {
+  if (hub->hears_failures()) return;
   port->submit({.body = net::GetStatus{}}, [this, why](const net::Reply& reply) {
     const auto is_down = [](const net::PeerStatus& member) {
       return member.is(net::MemberRole::stopped, net::MemberRole::damaged, net::MemberRole::removed);
@@ -304,9 +313,7 @@ Result<> HostInside::World::listen_also(const std::vector<std::string>& addresse
   return {};
 }
 
-// The threads keep the policy and priority of the process. SCHED_BATCH makes puts 6 to 8 % faster, but 43 to 76 %
-// slower when other programs use the processor; shorter time slices have no effect. A lower priority for the threads
-// that write snapshots gains 2 to 4 % with 400,000 keys.
+// The threads keep the policy and priority of the process. SCHED_BATCH would slow them beside other busy programs.
 Result<> HostInside::World::run_loops() {
   const std::lock_guard lock(mutex);
   for (std::size_t number = 0; number < shards.size(); ++number) {
@@ -510,6 +517,12 @@ Result<> EmbeddedHost::drain(Duration timeout) {
 Result<> EmbeddedHost::wait() {
   if (Result<> good = world_->check_wait(!world_->is_own_thread()); !good) return good;
   std::unique_lock lock(world_->mutex);
+  world_->is_waited_for = true;
+  if (const std::optional<Error> why = std::exchange(world_->failed_start, std::nullopt)) {
+    lock.unlock();
+    world_->end_if_all_are_down(*why);
+    lock.lock();
+  }
   world_->has_news.wait(lock, [this] { return world_->ending.has_value(); });
   return *world_->ending;
 }

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Runs a zraft host inside your own process, with its threads, files and sockets. zraftd is built on this class.
+// Runs a zraft host inside your own process, with its threads, files and sockets. zraftd is built on this class. For a
+// single group, Replica (replica.h) is shorter.
 //
 //   auto host = EmbeddedHost::start({.host = {.name = "n1", .listen = "127.0.0.1:7101"}, .data_dir = "data/n1"},
-//                                   {{"counter", [] { return std::make_unique<Counter>(); }}}, log_sink);
+//                                   {{"counter", [] { return std::make_unique<Counter>(); }}});
 //
 // All functions are thread-safe. Callbacks and state machines run on the threads of the host, so a call that blocks
 // there would wait for itself: it fails with bad_request. An exception of a callback is logged. The log sink is called
 // by one thread at a time.
+//
+// The host changes nothing in the process, unless you set `catch_signals`. Its threads inherit the signal mask, like
+// threads of your own. So a program that uses sigwait(3) or signalfd(2) must block its signals before the start.
 //
 // The threads do not exist in a child of fork(). There, all calls fail with `stopped`, and the destructor does nothing.
 // The child keeps the port and the data directory in use until it ends or calls exec(3).
@@ -46,7 +50,7 @@ struct EmbedOptions {
   // Above it, the connection that uses the most memory is closed.
   std::size_t inbound_bytes_max = std::size_t{256} << 20;
   // true: SIGTERM and SIGINT make wait() return, and do not end the process. start() then returns as well, although
-  // members may not run yet.
+  // members may not run yet. When the host has stopped, the program's earlier handlers are back.
   bool catch_signals = false;
   // How long start() waits for a data directory that is in use, for example by a process that was just killed.
   Duration busy_patience = Duration::seconds(2);
@@ -58,10 +62,11 @@ struct EmbedOptions {
 
 class EmbeddedHost : public HostInside {
  public:
-  // Opens the port, reads the data directory, and returns when all members of this host run. Errors: bad_request (an
-  // invalid option), busy (another process uses the directory), wrong_owner (the directory belongs to another host),
-  // corrupt, unsupported, no_space, io (for example: the address is in use).
-  static Result<std::unique_ptr<EmbeddedHost>> start(EmbedOptions options, Backends backends, LogSink log_sink);
+  // Opens the port, reads the data directory, and returns when each member of this host runs or has failed. Errors:
+  // bad_request (an invalid option), busy (another node uses the directory), wrong_owner (the directory belongs to
+  // another host), corrupt, unsupported, no_space, io (for example: the address is in use).
+  static Result<std::unique_ptr<EmbeddedHost>> start(EmbedOptions options, Backends backends,
+                                                     LogSink log_sink = log_to_stderr());
   // Calls stop(). In a callback of Options or in a state machine, it logs an error, and another thread stops the host.
   ~EmbeddedHost();
   EmbeddedHost(const EmbeddedHost&) = delete;
@@ -69,8 +74,8 @@ class EmbeddedHost : public HostInside {
 
   [[nodiscard]] const std::string& address() const;  // "host:port", with the actual port if `listen` has port 0
 
-  // Returns a handle for the member of a group on this host: it writes, reads, shows the group and changes it,
-  // without blocking. Errors: bad_request (the name is empty), stopped, io (no thread can be started).
+  // Returns a handle for the member of a group on this host: it writes, reads, shows the group and changes it.
+  // Errors: bad_request (the name is empty), stopped, io (no thread can be started).
   [[nodiscard]] Result<std::unique_ptr<LocalMember>> member(const std::string& group, MemberCallbacks callbacks = {});
 
   // Returns the metrics of this node and of all its members, as one page in the text format of Prometheus. Blocks.
@@ -79,8 +84,8 @@ class EmbeddedHost : public HostInside {
 
   // Blocks until a signal arrives (catch_signals) or another thread calls stop(). Returns an error if the disk fails:
   // the host then acknowledges no more writes, and the process should end. Also returns the error of a member that has
-  // stopped for good, if no other member runs here, and the program has no callback that could tell it: no handle
-  // with on_change, and none of the older forms.
+  // stopped for good or cannot start, if no other member runs here, and the program has no callback that could tell it:
+  // no handle with on_change, and none of the older forms.
   Result<> wait();
 
   // Prepares stop(), and cannot be undone. The handles refuse new proposals with `stopped`, and those in progress get

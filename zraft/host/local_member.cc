@@ -8,6 +8,18 @@
 #include "zraft/host/local/handle.h"
 
 namespace zraft::host {
+namespace {
+
+// A callback that waits for such a future is not stuck for ever: see CallbackQueue.
+template <class T>
+std::future<Result<T>> future_of(const auto& ask) {
+  std::promise<Result<T>> promise;
+  std::future<Result<T>> future = promise.get_future();
+  ask([promise = std::move(promise)](Result<T> result) mutable { promise.set_value(std::move(result)); });
+  return future;
+}
+
+}  // namespace
 
 LocalMember::LocalMember(std::shared_ptr<MemberHub> hub, std::shared_ptr<State> state)
     : hub_(std::move(hub)), state_(std::move(state)) {}
@@ -15,6 +27,7 @@ LocalMember::LocalMember(std::shared_ptr<MemberHub> hub, std::shared_ptr<State> 
 // The threads do not exist in a child of fork(). There the hub keeps the state, and is never destroyed.
 // NOLINTNEXTLINE(bugprone-exception-escape): shared_from_this() has an owner
 LocalMember::~LocalMember() {
+  if (hub_ == nullptr) return;
   if (hub_->is_in_child()) {
     static_cast<void>(std::make_unique<std::shared_ptr<MemberHub>>(std::move(hub_)).release());
   } else {
@@ -34,13 +47,13 @@ void LocalMember::propose_in_term(const GroupView& seen, Bytes command, std::sha
 
 void LocalMember::query(Bytes query, Duration timeout, Done<Bytes> done) {
   const std::size_t bytes = query.size();
-  state_->accept("the callback of query()", bytes, std::move(done), &MemberRequests::query, std::move(query),
-                 state_->deadline_of(timeout));
+  state_->accept_read("the callback of query()", bytes, state_->deadline_of(timeout), std::move(done),
+                      &MemberRequests::query, std::move(query));
 }
 
 void LocalMember::read_barrier(Duration timeout, Done<raft::Index> done) {
-  state_->accept("the callback of read_barrier()", 0, std::move(done), &MemberRequests::read_barrier,
-                 state_->deadline_of(timeout));
+  state_->accept_read("the callback of read_barrier()", 0, state_->deadline_of(timeout), std::move(done),
+                      &MemberRequests::read_barrier);
 }
 
 void LocalMember::ensure_group(client::NewGroup group, Duration timeout, Done<void> done) {
@@ -88,6 +101,72 @@ void LocalMember::upgrade(Duration timeout, Done<std::uint32_t> done) {
   state_->accept("the callback of upgrade()", 0, std::move(with_version), &MemberRequests::upgrade,
                  state_->deadline_of(timeout));
 }
+
+// --- blocking, and with a future ---
+
+Result<Proposed> LocalMember::propose(Bytes command, Duration timeout) {
+  return wait_for(&LocalMember::propose, std::move(command), timeout);
+}
+
+std::future<Result<Proposed>> LocalMember::begin_propose(Bytes command, Duration timeout) {
+  return future_of<Proposed>([&](Done<Proposed> done) { propose(std::move(command), timeout, std::move(done)); });
+}
+
+Result<Proposed> LocalMember::propose_in_term(const GroupView& seen, Bytes command, std::shared_ptr<void> context,
+                                              Duration timeout) {
+  return wait_for(&LocalMember::propose_in_term, seen, std::move(command), std::move(context), timeout);
+}
+
+std::future<Result<Proposed>> LocalMember::begin_propose_in_term(const GroupView& seen, Bytes command,
+                                                                 std::shared_ptr<void> context, Duration timeout) {
+  return future_of<Proposed>([&](Done<Proposed> done) {
+    propose_in_term(seen, std::move(command), std::move(context), timeout, std::move(done));
+  });
+}
+
+Result<Bytes> LocalMember::query(Bytes query, Duration timeout) {
+  return wait_for(&LocalMember::query, std::move(query), timeout);
+}
+
+std::future<Result<Bytes>> LocalMember::begin_query(Bytes query, Duration timeout) {
+  return future_of<Bytes>([&](Done<Bytes> done) { this->query(std::move(query), timeout, std::move(done)); });
+}
+
+Result<raft::Index> LocalMember::read_barrier(Duration timeout) {
+  return wait_for(&LocalMember::read_barrier, timeout);
+}
+
+std::future<Result<raft::Index>> LocalMember::begin_read_barrier(Duration timeout) {
+  return future_of<raft::Index>([&](Done<raft::Index> done) { read_barrier(timeout, std::move(done)); });
+}
+
+Result<> LocalMember::ensure_group(client::NewGroup group, Duration timeout) {
+  return wait_for(&LocalMember::ensure_group, std::move(group), timeout);
+}
+
+Result<> LocalMember::change_members(client::MemberChange change, Duration timeout) {
+  return wait_for(&LocalMember::change_members, std::move(change), timeout);
+}
+
+Result<std::string> LocalMember::transfer_leadership(std::string peer, Duration timeout) {
+  return wait_for(&LocalMember::transfer_leadership, std::move(peer), timeout);
+}
+
+Result<> LocalMember::destroy_member(Duration timeout) { return wait_for(&LocalMember::destroy_member, timeout); }
+
+Result<> LocalMember::destroy_member_by_force(Duration timeout) {
+  return wait_for(&LocalMember::destroy_member_by_force, timeout);
+}
+
+Result<> LocalMember::take_snapshot(Duration timeout) { return wait_for(&LocalMember::take_snapshot, timeout); }
+
+Result<net::PeerStatus> LocalMember::status() { return wait_for(&LocalMember::status); }
+
+Result<std::uint32_t> LocalMember::upgrade(Duration timeout) { return wait_for(&LocalMember::upgrade, timeout); }
+
+// --- the handle itself ---
+
+void LocalMember::wait_for_room() { state_->wait_for_room(); }
 
 // In a child of fork(), the mutex of the handle may be locked for ever.
 GroupView LocalMember::view() const {

@@ -5,8 +5,14 @@
 // restarts. While the member is in the state `failed`, requests that do not need the local member go to the other
 // members.
 //
-// All functions are thread-safe, and only wait_for() and the destructor block. Each `done` callback runs exactly once,
-// and never inside the call that takes it. `done` may be null. The callbacks of a handle run one at a time, on threads
+// A request blocks and returns its result, or takes a callback `done` as its last argument and returns at once:
+//
+//   Result<Proposed> added = member->propose(command, 5s);
+//   std::future<Result<Proposed>> later = member->begin_propose(command, 5s);
+//   member->propose(command, 5s, [](Result<Proposed> added) { ... });
+//
+// All functions are thread-safe. Each `done` callback runs exactly once, and never inside the call that takes it.
+// `done` may be null. The callbacks of a handle run one at a time, on threads
 // that all handles of the node share. A callback may call the handle, and may destroy the handle or the node. Inside a
 // callback, blocking calls fail with bad_request, and Node::stop() only makes Node::wait() return. If a callback
 // throws, the node logs the error. If a callback blocks for two seconds, the node also logs an error. Later `done`
@@ -81,6 +87,11 @@ class LocalMember {
   // `on_change` has received.
   [[nodiscard]] GroupView view() const;
 
+  // From now on, a write or read beyond the limits above waits for room instead, in the order of the calls. If its
+  // timeout passes first, it gets `timeout`, ahead of the results of earlier requests. The handle holds its bytes
+  // meanwhile, so the program must limit how many it begins.
+  void wait_for_room();
+
   // --- writes and reads ---
 
   // Sends a command to the leader, wherever it is, and retries until the timeout. The group applies it at most once.
@@ -93,6 +104,8 @@ class LocalMember {
   // command). All other errors mean that the command is not applied: timeout, busy, too_large, not_found (no such group
   // here), the errors of StateMachine::admit, ...
   // One exception: if the answer has 64 MiB or more, the command is applied but can get too_large. The text says so.
+  [[nodiscard]] Result<Proposed> propose(Bytes command, Duration timeout);
+  [[nodiscard]] std::future<Result<Proposed>> begin_propose(Bytes command, Duration timeout);
   void propose(Bytes command, Duration timeout, Done<Proposed> done);
 
   // Proposes a command that is valid only while this member is the leader that the view `seen` shows. The command
@@ -101,16 +114,24 @@ class LocalMember {
   // commands of propose() that have no result yet. This member's apply() gets `context` as Command::context. `context`
   // may be null, and any thread may release it. The callbacks of propose() and propose_in_term() together run in the
   // order of the calls. Errors: not_leader (the command is not applied), and the errors of propose().
+  [[nodiscard]] Result<Proposed> propose_in_term(const GroupView& seen, Bytes command, std::shared_ptr<void> context,
+                                                 Duration timeout);
+  [[nodiscard]] std::future<Result<Proposed>> begin_propose_in_term(const GroupView& seen, Bytes command,
+                                                                    std::shared_ptr<void> context, Duration timeout);
   void propose_in_term(const GroupView& seen, Bytes command, std::shared_ptr<void> context, Duration timeout,
                        Done<Proposed> done);
 
   // Gives the answer of StateMachine::query() at the leader, which has applied every command that was acknowledged
   // before the call. Errors: timeout, not_found, those of the state machine, ...
+  [[nodiscard]] Result<Bytes> query(Bytes query, Duration timeout);
+  [[nodiscard]] std::future<Result<Bytes>> begin_query(Bytes query, Duration timeout);
   void query(Bytes query, Duration timeout, Done<Bytes> done);
 
   // Waits until this member, leader or not, has applied every command that was acknowledged before the call. Then
   // passes a log index to `done`, and the program can read its own state. Keeps waiting while there is no leader.
   // Errors: timeout, not_found (the group has no member here), stopped (the member has failed).
+  [[nodiscard]] Result<raft::Index> read_barrier(Duration timeout);
+  [[nodiscard]] std::future<Result<raft::Index>> begin_read_barrier(Duration timeout);
   void read_barrier(Duration timeout, Done<raft::Index> done);
 
   // --- administration; after `timeout` or `stopped`, a change may still complete ---
@@ -118,29 +139,35 @@ class LocalMember {
   // Makes sure that the group exists; call it at every start. The group's name may be left empty. Either the nodes form
   // the group, or this node joins the existing group, even after it has lost its disk. The request ends when the group
   // has a leader and, if the group lists a member on this node, that member exists. It also waits for the vote of a new
-  // member that needs no snapshot. After a timeout, the node keeps trying. Errors: those of Client::ensure_group();
+  // member that needs no snapshot. If the group lists none, NewGroup::if_unlisted decides. After a timeout, the node
+  // keeps trying. Errors: those of Client::ensure_group(); the failure of a member whose state machine cannot run;
   // not_found, at the timeout, if an operator has removed or destroyed the member, or the group before this start.
+  [[nodiscard]] Result<> ensure_group(client::NewGroup group, Duration timeout);
   void ensure_group(client::NewGroup group, Duration timeout, Done<void> done);
-  // Client (client/client.h) describes the next two functions. The group's name may be left empty. A node that has no
-  // member finds the group through MemberChange::present, so it can add itself.
-  void change_members(client::MemberChange change, Duration timeout, Done<void> done);   // also sets notes
-  void transfer_leadership(std::string peer, Duration timeout, Done<std::string> done);  // gives the new leader
+  // Changes the members or their notes, like Client::change_members(). The group's name may be left empty. A node that
+  // has no member finds the group through MemberChange::present.
+  [[nodiscard]] Result<> change_members(client::MemberChange change, Duration timeout);
+  void change_members(client::MemberChange change, Duration timeout, Done<void> done);
+  // Like Client::transfer_leadership(). Gives the new leader.
+  [[nodiscard]] Result<std::string> transfer_leadership(std::string peer, Duration timeout);
+  void transfer_leadership(std::string peer, Duration timeout, Done<std::string> done);
   // Stops the member in this process and deletes its data. A node whose member was removed must call this before it can
   // join again. Errors: not_found (this node has no member of the group), conflict (the group has no majority without
   // this member).
+  [[nodiscard]] Result<> destroy_member(Duration timeout);
   void destroy_member(Duration timeout, Done<void> done);
   // Like destroy_member(), but proceeds even if the group loses acknowledged writes or its majority. To delete a whole
   // group, call this on every node.
+  [[nodiscard]] Result<> destroy_member_by_force(Duration timeout);
   void destroy_member_by_force(Duration timeout, Done<void> done);
   // Makes this member write a snapshot, and ends when the snapshot is durable. Errors: those of the state machine and
   // the disk.
+  [[nodiscard]] Result<> take_snapshot(Duration timeout);
   void take_snapshot(Duration timeout, Done<void> done);
 
   // Gives the status of this member, even if the member has failed. Errors: not_found.
+  [[nodiscard]] Result<net::PeerStatus> status();
   void status(Done<net::PeerStatus> done);
-  // An older form of Node::metrics(), for a node with one group: the pages of two members cannot be joined into a valid
-  // one. Errors: not_found.
-  void metrics(Done<std::string> done);
 
   // Returns the Options::program_version that the group has reached, as far as this member knows. All members
   // understand the commands of this version.
@@ -148,12 +175,15 @@ class LocalMember {
   // Raises the group's zraft version and its program version to the latest that all members support. Gives
   // program_version() once this member has applied the upgrade. Errors: those of Client::upgrade_group() and
   // read_barrier().
+  [[nodiscard]] Result<std::uint32_t> upgrade(Duration timeout);
   void upgrade(Duration timeout, Done<std::uint32_t> done);
 
-  // Makes one of the requests above, and blocks until it has ended. Errors: those of the request; bad_request (the
-  // caller is a callback or a state machine of this node).
-  //
-  //   Result<Proposed> done = member->wait_for(&LocalMember::propose, command, 5s);
+  // --- older forms ---
+
+  // Node::metrics() for a node with one group: the pages of two members cannot be joined into a valid one. Errors:
+  // not_found.
+  void metrics(Done<std::string> done);
+  // Makes a request that takes a callback, and blocks until it has ended.
   template <class... Parameters, class... Arguments>
   [[nodiscard]] auto wait_for(void (LocalMember::*request)(Parameters...), Arguments&&... arguments) {
     using Told = decltype(told_to(std::declval<typename decltype((std::type_identity<Parameters>(), ...))::type>()));
@@ -165,13 +195,18 @@ class LocalMember {
     return future.get();
   }
 
+  // --- internal: use Node::member() ---
+
   class State;
-  LocalMember(std::shared_ptr<MemberHub> hub, std::shared_ptr<State> state);  // use Node::member()
+  LocalMember(std::shared_ptr<MemberHub> hub, std::shared_ptr<State> state);
+  [[nodiscard]] Result<> may_block() const;
+
+ protected:
+  LocalMember(LocalMember&& other) noexcept = default;  // only the destructor may follow for `other`
 
  private:
   template <class T>
   static Result<T> told_to(Done<T>&& done);
-  [[nodiscard]] Result<> may_block() const;
 
   std::shared_ptr<MemberHub> hub_;
   std::shared_ptr<State> state_;

@@ -192,6 +192,7 @@ class MachineStart {
   Result<> restore_newest() {
     const raft::Index base = peer_.recovered.snapshot_min();
     std::string why;
+    Code code = Code::corrupt;  // bad_request: the files are intact, and the program has refused them
     // A skipped snapshot is removed from the list. It is not offered to others, and does not count as a backup.
     for (; !peer_.snapshots.empty(); peer_.snapshots.pop_back()) {
       const storage::SnapshotManifest& manifest = peer_.snapshots.back();
@@ -206,6 +207,7 @@ class MachineStart {
         // Another snapshot does not help.
         if (restored.error().code == Code::unsupported || is_cancelled_()) return restored;
         why = name_of(manifest) + " cannot be restored: " + restored.error().text;
+        if (restored.error().code == Code::bad_request) code = Code::bad_request;
         if (restored.error().code == Code::corrupt) peer_.damaged.push_back(manifest.meta.last);
         if (Result<> renewed = renew(); !renewed) return renewed;
       } else {
@@ -219,8 +221,7 @@ class MachineStart {
       return {};
     }
     peer_.lacks_snapshot = true;
-    return fail(Code::corrupt,
-                "the group " + entry_.group + ": " + what_lacks(base, why.empty() ? "" : " (" + why + ")"));
+    return fail(code, "the group " + entry_.group + ": " + what_lacks(base, why.empty() ? "" : " (" + why + ")"));
   }
 
   [[nodiscard]] std::string what_lacks(raft::Index base, const std::string& why) const {

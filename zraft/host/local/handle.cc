@@ -10,6 +10,13 @@ namespace zraft::host {
 namespace {
 
 constexpr std::chrono::seconds shard_patience{1};  // see leave()
+// The rest is for administration. Besides, the Proposer takes a backlog near its limit for an overload.
+constexpr std::size_t requests_before_wait = LocalMember::requests_max / 2;
+constexpr Duration waiting_look_interval = Duration::milliseconds(50);  // at least, between two looks at all of them
+
+Result<> no_room() {
+  return fail(Code::timeout, "earlier requests of the handle left no room in time; nothing was changed");
+}
 
 }  // namespace
 
@@ -38,12 +45,13 @@ LocalMember::State::State(MemberHub& hub, std::string group, MemberCallbacks cal
 void LocalMember::State::on_view(MemberHub::View view) {
   const std::lock_guard lock(mutex_);
   if (closed_) return;
+  const bool had_failed = view_ != nullptr && view_->state == GroupView::State::failed;
   set_view(std::move(view));
   if (view_->state == GroupView::State::runs) {
     const raft::GroupId before = std::exchange(group_id_, view_->group_id);
     if (before != raft::GroupId{} && before != group_id_) retire_pipeline("the group was created again");
   }
-  if (view_->state != GroupView::State::failed) return;
+  if (view_->state != GroupView::State::failed && !had_failed) return;
   show_view_to_pipeline();
   if (!has_others_) return;
   hub_.loop().post([self = shared_from_this(), view = view_] {
@@ -85,10 +93,13 @@ void LocalMember::State::tell_older_forms(const GroupView& before) {
 
 Instant LocalMember::State::deadline_of(Duration timeout) const { return hub_.loop().now() + within_limits(timeout); }
 
+bool LocalMember::State::has_room(std::size_t bytes, std::size_t requests) const {
+  const std::size_t held = bytes_in_ - bytes_out_;
+  return requests_in_ - requests_out_ < requests && (held == 0 || bytes == 0 || held + bytes <= bytes_max);
+}
+
 bool LocalMember::State::take_room(std::size_t bytes) {
-  const std::size_t held = bytes_in_ - bytes_out_.load(std::memory_order_relaxed);
-  if (closed_ || requests_in_ - requests_out_.load(std::memory_order_relaxed) >= requests_max) return false;
-  if (held != 0 && bytes != 0 && held + bytes > bytes_max) return false;
+  if (closed_ || !has_room(bytes, requests_max)) return false;
   ++requests_in_;
   bytes_in_ += bytes;
   return true;
@@ -96,8 +107,48 @@ bool LocalMember::State::take_room(std::size_t bytes) {
 
 // Runs before the callback of the request, so this object still exists: leave() waits for it.
 void LocalMember::State::count_out(std::size_t bytes, std::size_t requests) {
-  requests_out_.fetch_add(requests, std::memory_order_relaxed);
-  bytes_out_.fetch_add(bytes, std::memory_order_relaxed);
+  requests_out_ += requests;
+  bytes_out_ += bytes;
+  if (!has_waiting_) return;
+  const std::lock_guard lock(mutex_);
+  begin_waiting();
+}
+
+// --- waiting for room ---
+
+bool LocalMember::State::must_wait(std::size_t bytes) const {
+  return waits_for_room_ && !closed_ && (!waiting_.empty() || !has_room(bytes, requests_before_wait));
+}
+
+void LocalMember::State::begin_waiting() {
+  while (!waiting_.empty() && (closed_ || has_room(waiting_.front().bytes, requests_before_wait))) {
+    Waiting next = std::move(waiting_.front());
+    waiting_.pop_front();
+    next.go(closed_ ? std::unexpected(*closed_) : next.deadline <= hub_.loop().now() ? no_room() : Result<>());
+  }
+  has_waiting_ = !waiting_.empty();
+}
+
+void LocalMember::State::watch_waiting(Instant deadline) {
+  if (waiting_watched_ <= deadline) return;
+  waiting_watched_ = deadline;
+  hub_.loop().post([&loop = hub_.loop(), weak = weak_from_this(), deadline] {
+    loop.wake_at(deadline, [weak] {
+      if (const auto self = weak.lock()) self->end_late_waiting();
+    });
+  });
+}
+
+void LocalMember::State::end_late_waiting() {
+  const Instant now = hub_.loop().now();
+  const std::lock_guard lock(mutex_);
+  if (now < waiting_watched_) return;
+  waiting_watched_ = Instant::never();
+  Instant next = Instant::never();
+  for (Waiting& one : waiting_) one.deadline <= now ? one.go(no_room()) : void(next = std::min(next, one.deadline));
+  std::erase_if(waiting_, [now](const Waiting& one) { return one.deadline <= now; });
+  if (!waiting_.empty()) watch_waiting(std::max(next, now + waiting_look_interval));
+  begin_waiting();
 }
 
 Error LocalMember::State::why_refused() const {
@@ -142,6 +193,7 @@ void LocalMember::State::close(const std::string& why) {
   if (closed_) return;
   closed_ = Error{Code::stopped, why + "; nothing was changed"};
   late_refusals_.emplace();
+  begin_waiting();
   GroupView last{.state = GroupView::State::stopped, .term = view_->term, .self = view_->self};
   last.program_version = view_->program_version;
   set_view(std::make_shared<const GroupView>(std::move(last)));

@@ -40,6 +40,11 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   // Calls this function of MemberRequests on the loop of the hub, and passes its result on to `done`. Or refuses.
   template <class T, class Request, class... Arguments>
   void accept(const char* name, std::size_t bytes, Done<T> done, Request request, Arguments... arguments);
+  // The same for a read, which may wait for room. The deadline becomes its last argument.
+  template <class T, class Request, class... Arguments>
+  void accept_read(const char* name, std::size_t bytes, Instant deadline, Done<T> done, Request request,
+                   Arguments... arguments);
+  void wait_for_room() { waits_for_room_ = true; }
   [[nodiscard]] Instant deadline_of(Duration timeout) const;
   [[nodiscard]] MemberHub::View view();
   [[nodiscard]] std::uint32_t program_version() const { return program_version_; }
@@ -81,19 +86,36 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
     std::vector<node::Settled> results = {};
   };
 
-  // --- handle.cc; all but the last two require that the mutex is held ---
+  // A request that waits for room. `go` begins it, or ends it with the error. It runs while the mutex is held.
+  struct Waiting {
+    std::size_t bytes = 0;
+    Instant deadline;
+    MoveOnlyFunction<void(const Result<>&)> go;
+  };
+
+  // --- handle.cc; all but the last three require that the mutex is held ---
+  template <class T, class Request, class... Arguments>
+  void begin_request(const char* name, std::size_t bytes, Done<T> done, Request request, Arguments... arguments);
+  template <class T, class Begin>
+  void add_waiting(const char* name, std::size_t bytes, Instant deadline, Done<T> done, Begin begin);
+  [[nodiscard]] bool must_wait(std::size_t bytes) const;
+  void begin_waiting();
+  void watch_waiting(Instant deadline);
   void set_view(MemberHub::View view);
   void tell_older_forms(const GroupView& before);
+  [[nodiscard]] bool has_room(std::size_t bytes, std::size_t requests) const;
   [[nodiscard]] bool take_room(std::size_t bytes);
   [[nodiscard]] Error why_refused() const;
   void refuse(const char* name, node::Task tell);
   void finish_closing();
   [[nodiscard]] MemberRequests& others();
   void count_out(std::size_t bytes, std::size_t requests = 1);
+  void end_late_waiting();
 
   // --- proposals.cc ---
-  [[nodiscard]] bool join_last_batch(
-      BytesView command, Instant deadline);  // this function and the next seven require that the mutex is held
+  // This function and the next eight require that the mutex is held.
+  void add_proposal(Bytes&& command, Instant deadline, Done<Proposed>&& done, std::unique_ptr<node::Binding> binding);
+  [[nodiscard]] bool join_last_batch(BytesView command, Instant deadline);
   void post_inbox();
   void show_view_to_pipeline();
   void retire_pipeline(const std::string& why);
@@ -119,6 +141,8 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   std::atomic<std::uint32_t> program_version_ = 0;  // of the view; a program may ask before each proposal
   std::atomic<std::size_t> requests_out_ = 0;       // whose callbacks have started, and their bytes
   std::atomic<std::size_t> bytes_out_ = 0;
+  std::atomic<bool> waits_for_room_ = false;
+  std::atomic<bool> has_waiting_ = false;
   std::unique_ptr<MemberRequests> others_;  // null until the first request. Only for the loop of the hub
 
   std::mutex mutex_;                 // guards the members below
@@ -133,8 +157,10 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   bool has_others_ = false;  // requests other than proposals were made, and are not ended by close() yet
   std::size_t requests_in_ = 0;
   std::size_t bytes_in_ = 0;
-  std::shared_ptr<Pipeline> pipeline_;  // null: there was no proposal in this group yet
-  std::vector<Batch> inbox_;            // the last batches, which the pipeline has not taken
+  std::deque<Waiting> waiting_;
+  Instant waiting_watched_ = Instant::never();  // when a timer looks at their deadlines
+  std::shared_ptr<Pipeline> pipeline_;          // null: there was no proposal in this group yet
+  std::vector<Batch> inbox_;                    // the last batches, which the pipeline has not taken
   bool is_inbox_posted_ = false;
   bool is_shard_watched_ = false;
   std::uint64_t gathering_ = 0;  // not 0: proposals wait in the inbox; see pass_on()
@@ -153,6 +179,37 @@ void LocalMember::State::accept(const char* name, std::size_t bytes, Done<T> don
   if (done == nullptr) done = [](const Result<T>&) {};
   if (hub_.is_in_child()) return done(std::unexpected(MemberHub::forked()));
   const std::lock_guard lock(mutex_);
+  begin_request(name, bytes, std::move(done), request, std::move(arguments)...);
+}
+
+template <class T, class Request, class... Arguments>
+void LocalMember::State::accept_read(const char* name, std::size_t bytes, Instant deadline, Done<T> done,
+                                     Request request, Arguments... arguments) {
+  if (done == nullptr) done = [](const Result<T>&) {};
+  if (hub_.is_in_child()) return done(std::unexpected(MemberHub::forked()));
+  auto begin = [=, this, ... arguments = std::move(arguments)](Done<T> told) mutable {
+    begin_request(name, bytes, std::move(told), request, std::move(arguments)..., deadline);
+  };
+  const std::lock_guard lock(mutex_);
+  must_wait(bytes) ? add_waiting(name, bytes, deadline, std::move(done), std::move(begin)) : begin(std::move(done));
+}
+
+// What a refused request owns is destroyed with its callback, because that may be code of the program.
+template <class T, class Begin>
+void LocalMember::State::add_waiting(const char* name, std::size_t bytes, Instant deadline, Done<T> done, Begin begin) {
+  auto go = [this, name, done = std::move(done), begin = std::move(begin)](const Result<>& may) mutable {
+    if (may) return begin(std::move(done));
+    refuse(name, [done = std::move(done), unused = std::move(begin), may]() mutable { done(fail(may)); });
+  };
+  waiting_.emplace_back(bytes, deadline, std::move(go));
+  has_waiting_ = true;
+  watch_waiting(deadline);
+  begin_waiting();  // a callback may have made room before it could see `has_waiting_`
+}
+
+template <class T, class Request, class... Arguments>
+void LocalMember::State::begin_request(const char* name, std::size_t bytes, Done<T> done, Request request,
+                                       Arguments... arguments) {
   if (!take_room(bytes)) {
     return refuse(name, [done = std::move(done), why = why_refused()]() mutable { done(std::unexpected(why)); });
   }

@@ -10,6 +10,7 @@
 #include "zraft/admin/async_admin.h"
 #include "zraft/host/host.h"
 #include "zraft/monitoring/host_metrics.h"
+#include "zraft/net/peer_name.h"
 
 namespace zraft::host {
 namespace {
@@ -71,6 +72,18 @@ MemberRequests::Done<T> MemberRequests::tracked(Done<T> done) {
 
 void MemberRequests::end(const std::string& why) {
   while (!open_.empty()) open_.extract(open_.begin()).mapped()({Code::stopped, why});
+}
+
+// Other failures are those of the disk, and the node repairs them.
+void MemberRequests::on_view(const GroupView& view) {
+  tell_hosts(view, *client_);
+  can_run_ = {};
+  const Code code = view.state == GroupView::State::failed ? view.failure.code : Code::ok;
+  if (code != Code::bad_request && code != Code::unsupported && code != Code::stopped) return;
+  can_run_ = fail(code, "the member of the group " + client_->group() + " cannot run: " + view.failure.text);
+  for (const std::uint64_t number : std::exchange(ensuring_, {})) {
+    if (const auto call = open_.extract(number)) call.mapped()(can_run_.error());
+  }
 }
 
 // --- reads ---
@@ -166,8 +179,32 @@ Result<> MemberRequests::take_name(std::string& name) const {
 
 void MemberRequests::ensure_group(client::NewGroup group, Instant deadline, Done<void> done) {
   if (const Result<> named = take_name(group.name); !named) return done(named);
-  client::ensure_group(loop_, *client_, std::move(group), deadline, random_.fork(), tracked(std::move(done)),
+  if (!can_run_) return done(can_run_);
+  Done<void> then = tracked<void>([this, group, deadline, done = std::move(done)](const Result<>& formed) mutable {
+    const bool is_over = !formed || group.if_unlisted == client::NewGroup::IfUnlisted::succeed;
+    is_over ? done(formed) : join_if_unlisted(group, deadline, std::move(done));
+  });
+  std::erase_if(ensuring_, [this](std::uint64_t number) { return !open_.contains(number); });
+  ensuring_.push_back(last_number_);
+  client::ensure_group(loop_, *client_, std::move(group), deadline, random_.fork(), std::move(then),
                        route_->hello().name);
+}
+
+void MemberRequests::join_if_unlisted(const client::NewGroup& group, Instant deadline, Done<void> done) {
+  status([this, group, deadline, done = std::move(done)](const Result<net::PeerStatus>& member) mutable {
+    if (member || member.error().code != Code::not_found) return done(member ? Result<>() : fail(member));
+    const std::string& node = route_->hello().name;
+    const auto self = std::ranges::find(group.peers, node, net::name_in);
+    if (self == group.peers.end() || group.if_unlisted != client::NewGroup::IfUnlisted::join) {
+      return done(fail(Code::not_found, "the group " + group.name + " exists, and has no member on the node " + node +
+                                            ". To add one, list this node among the peers, and set the option "
+                                            "if_unlisted to join"));
+    }
+    for (const std::string& peer : group.peers) {
+      if (peer != *self) learn_peer(peer, *client_);
+    }
+    change_members({.voters = {*self}, .is_only_if_needed = true}, deadline, std::move(done));
+  });
 }
 
 void MemberRequests::change_members(client::MemberChange change, Instant deadline, Done<void> done) {

@@ -39,7 +39,7 @@ class MemberRequests {
   // Requires: the hub outlives this object.
   MemberRequests(MemberHub& hub, const std::string& group);
 
-  void on_view(const GroupView& view) { tell_hosts(view, *client_); }
+  void on_view(const GroupView& view);  // at least each one that begins or ends a failure
   // Ends all requests with `stopped`. Only the destructor may follow.
   void end(const std::string& why);
 
@@ -76,6 +76,7 @@ class MemberRequests {
   template <class T>
   [[nodiscard]] Done<T> tracked(Done<T> done);
   [[nodiscard]] Result<> take_name(std::string& name) const;
+  void join_if_unlisted(const client::NewGroup& group, Instant deadline, Done<void> done);
   void try_barrier(const std::shared_ptr<Barrier>& barrier, Duration pause);
 
   OwnLoop loop_;
@@ -83,6 +84,8 @@ class MemberRequests {
   Random random_;
   std::map<std::uint64_t, MoveOnlyFunction<void(const Error&)>> open_;
   std::uint64_t last_number_ = 0;
+  Result<> can_run_;                     // the member, with this program
+  std::vector<std::uint64_t> ensuring_;  // the numbers of calls of ensure_group()
   const std::unique_ptr<client::AsyncClient> client_;
 };
 

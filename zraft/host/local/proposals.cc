@@ -110,9 +110,20 @@ void LocalMember::State::propose(Bytes&& command, Duration timeout, Done<Propose
   const std::size_t bytes = command.size();
   const Instant deadline = deadline_of(timeout);
   const std::lock_guard lock(mutex_);
+  if (!must_wait(bytes)) return add_proposal(std::move(command), deadline, std::move(done), std::move(binding));
+  add_waiting(
+      proposal_callback, bytes, deadline, std::move(done),
+      [this, command = std::move(command), deadline, binding = std::move(binding)](Done<Proposed> told) mutable {
+        add_proposal(std::move(command), deadline, std::move(told), std::move(binding));
+      });
+}
+
+void LocalMember::State::add_proposal(Bytes&& command, Instant deadline, Done<Proposed>&& done,
+                                      std::unique_ptr<node::Binding> binding) {
+  const std::size_t bytes = command.size();
   if (!take_room(bytes)) {
-    return refuse(proposal_callback,
-                  [done = std::move(done), why = why_refused()]() mutable { done(std::unexpected(why)); });
+    return refuse(proposal_callback, [done = std::move(done), unused = std::move(binding),
+                                      why = why_refused()]() mutable { done(std::unexpected(why)); });
   }
   if (binding != nullptr || !join_last_batch(command, deadline)) {
     inbox_.emplace_back(next_number_, 1, std::move(command), deadline, deadline, std::move(binding));

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See replica.h.
+#include "zraft/host/replica.h"
+
+#include <algorithm>
+
+#include "zraft/net/peer_name.h"
+
+namespace zraft::host {
+
+Result<std::unique_ptr<Replica>> Replica::start(ReplicaOptions options, Factory factory) {
+  const auto self = std::ranges::find(options.peers, options.name, net::name_in);
+  EmbedOptions& wanted = options.node;
+  if (self == options.peers.end() && wanted.host.listen.empty()) {
+    return fail(Code::bad_request,
+                "no peer has the name of this node; add " + options.name + "@HOST:PORT to the peers");
+  }
+  wanted.host.name = options.name;
+  if (!options.data_dir.empty()) wanted.data_dir = options.data_dir;
+  if (wanted.host.listen.empty()) wanted.host.listen = net::address_in(*self);
+  auto node = EmbeddedHost::start(std::move(wanted), {{options.group, std::move(factory)}}, std::move(options.log));
+  if (!node) return fail(node);
+  const auto member = (*node)->member(options.group, std::move(options.callbacks));
+  if (!member) return fail(member);
+  std::unique_ptr<Replica> replica(new Replica(std::move(**member), std::move(*node)));
+  const Result<> formed = replica->ensure_group(
+      {.peers = std::move(options.peers), .backend = options.group, .if_unlisted = options.if_unlisted},
+      options.timeout);
+  if (!formed) return fail(formed);
+  return replica;
+}
+
+}  // namespace zraft::host
