@@ -9,7 +9,14 @@ add_library(zraft_cli STATIC
   literal_words.cc lock.cc monitoring.cc monitoring_report.cc output.cc printing.cc recover.cc role.cc running_client.cc
   scan_printer.cc session_shell.cc store.cc supervised_command.cc temporary_files.cc transaction_words.cc transfers.cc
   watch.cc)
-target_link_libraries(zraft_cli PUBLIC zraft_backup zraft_client zraft_directories zraft_etcd zraft_roles zraft_rocksdb)
+target_link_libraries(zraft_cli
+  PUBLIC zraft_backup zraft_client zraft_directories zraft_etcd_group zraft_machines zraft_roles)
+if(zraft_has_server)
+  target_sources(zraft_cli PRIVATE server_stores.cc)
+  target_link_libraries(zraft_cli PUBLIC zraft_etcd zraft_rocksdb)
+else()
+  target_sources(zraft_cli PRIVATE ../python/no_server_stores.cc)
+endif()
 
 # The program is named zraft. The target has another name, because a target zraft would look like the library.
 add_executable(zraft-cli main.cc)

@@ -19,14 +19,13 @@
 #include "cli/backup_report.h"
 #include "cli/printing.h"
 #include "cli/role.h"
+#include "cli/server_stores.h"
 #include "cli/temporary_files.h"
 #include "cli/transfers.h"
 #include "zraft/admin/json.h"
 #include "zraft/backup/backup.h"
 #include "zraft/client/client.h"
-#include "zraft/etcd/files/snapshot_file.h"
 #include "zraft/machines/memory_kv.h"
-#include "zraft/machines/rocksdb_kv.h"
 
 namespace zraft::cli {
 namespace {
@@ -64,7 +63,7 @@ class TemporaryDirectory {
 };
 
 Result<std::unique_ptr<node::StateMachine>> make_store(const std::string& backend, const std::string& directory) {
-  if (backend == "rocksdb") return machines::RocksKv::open(directory);
+  if (backend == "rocksdb") return open_rocksdb(directory);
   if (backend == "memory") return std::make_unique<machines::MemoryKv>();
   if (backend == "memory-counted")
     return std::make_unique<machines::MemoryKv>(machines::KvLimits{}, machines::Revisions::counted);
@@ -75,7 +74,7 @@ Result<std::unique_ptr<node::StateMachine>> make_store(const std::string& backen
 }  // namespace
 
 Result<bool> restore_for_trial(const std::string& file, const std::string& backend) {
-  if (backend != "memory" && backend != "memory-counted" && backend != "rocksdb") return false;
+  if (backend != "memory" && backend != "memory-counted" && (backend != "rocksdb" || !has_rocksdb())) return false;
   const TemporaryDirectory directory;
   if (directory.path().empty()) {
     return fail(Code::io, file + " was not restored for trial: cannot create a temporary directory; set TMPDIR");
@@ -235,12 +234,8 @@ Outcome run_restore(const Command& command, const Restore& restore) {
                                        .is_dry_run = restore.is_dry_run,
                                        .progress = progress_of(command),
                                        .tls = command.tls};
-  const Result<bool> is_of_etcd = etcd::is_snapshot_file(restore.file);
-  if (!is_of_etcd) return failed(command, is_of_etcd.error());
   const auto tell = [](LogLevel, std::string_view text) { std::cerr << "zraft: " << text << "\n"; };
-  const auto run = [&] {
-    return *is_of_etcd ? etcd::restore_snapshot_file(options, tell) : backup::restore_backup(options);
-  };
+  const auto run = [&] { return restore_file(options, tell); };
   auto restored = create_with_roles(command, restore.peers, run);
   if (!restored && restored.error().code == Code::already_present && command.is_only_if_needed) {
     options.is_dry_run = true;

@@ -178,6 +178,11 @@ else()
   set(zraft_has_server FALSE)
 endif()
 
+set(zraft_has_command_line ${zraft_has_server})
+if(SKBUILD AND ZRAFT_PYTHON)
+  zraft_part(command_line NEEDS backup TARGETS cli HEADERS CLI/CLI.hpp libcli11-dev)
+endif()
+
 if(ZRAFT_SERVER AND NOT zraft_has_server)
   zraft_refuse("The server of zraft needs" "${zraft_lacks_server}")
 elseif(ZRAFT_INSTALL AND NOT zraft_has_host)
