@@ -77,7 +77,30 @@ struct Event {
   const char* code = nullptr;  // the name of the error; null: there is none
   std::string data;            // the value, or the text
   std::uint64_t number = 0;
+  std::optional<std::vector<Event>> items = {};  // instead of `data`, for several commands
 };
+
+Event event_of(const zraft_outcome* outcome, std::uint64_t token = 0) {
+  const zraft_bytes value = zraft_outcome_value(outcome);
+  if (zraft_outcome_code(outcome) != ZRAFT_OK) return {token, zraft_outcome_name(outcome), zraft_outcome_text(outcome)};
+  Event event{token, nullptr, std::string(static_cast<const char*>(value.data), value.size),
+              zraft_outcome_number(outcome)};
+  for (std::size_t at = 0; const zraft_outcome* const item = zraft_outcome_item(outcome, at); ++at) {
+    (event.items ? *event.items : event.items.emplace()).push_back(event_of(item));
+  }
+  return event;
+}
+
+// An item that has succeeded is just its bytes.
+nb::tuple tuple_of(const Event& event) {
+  if (!event.items)
+    return nb::make_tuple(event.token, event.code, nb::bytes(event.data.data(), event.data.size()), event.number);
+  nb::list items;
+  for (const Event& one : *event.items) {
+    one.code == nullptr ? items.append(nb::bytes(one.data.data(), one.data.size())) : items.append(tuple_of(one));
+  }
+  return nb::make_tuple(event.token, event.code, items, event.number);
+}
 
 struct Events {
   Events() = default;
@@ -123,9 +146,7 @@ class Inbox {
     const std::vector<Event> taken = std::exchange(events->waiting, {});
     if (eventfd_t count = 0; events->signal >= 0) ::eventfd_read(events->signal, &count);
     lock.unlock();
-    for (const auto& [token, code, data, number] : taken) {
-      all.append(nb::make_tuple(token, code, nb::bytes(data.data(), data.size()), number));
-    }
+    for (const Event& event : taken) all.append(tuple_of(event));
     return all;
   }
 
@@ -140,13 +161,8 @@ class Inbox {
 
   static void deliver(void* user, const zraft_outcome* outcome) {
     const std::unique_ptr<Ticket> ticket(static_cast<Ticket*>(user));
-    const zraft_bytes value = zraft_outcome_value(outcome);
-    const bool is_ok = zraft_outcome_code(outcome) == ZRAFT_OK;
-    if (is_ok && ticket->is_done != nullptr) *ticket->is_done = true;
-    ticket->events->add({ticket->token, is_ok ? nullptr : zraft_outcome_name(outcome),
-                         is_ok ? std::string(static_cast<const char*>(value.data), value.size)
-                               : std::string(zraft_outcome_text(outcome)),
-                         zraft_outcome_number(outcome)});
+    if (zraft_outcome_code(outcome) == ZRAFT_OK && ticket->is_done != nullptr) *ticket->is_done = true;
+    ticket->events->add(event_of(outcome, ticket->token));
   }
 };
 
@@ -171,36 +187,80 @@ zraft_code answer_with(PyObject* returned, zraft_code failure, zraft_answer* ans
   return is_ok ? ZRAFT_OK : failure;
 }
 
+struct Machine {
+  PyObject* object;
+  PyObject* apply = nullptr;  // its attribute, after the first command. No code of the package runs in between
+};
+
+PyObject* bytes_for_python(zraft_bytes data) {
+  return PyBytes_FromStringAndSize(static_cast<const char*>(data.data), static_cast<Py_ssize_t>(data.size));
+}
+
 zraft_code call_machine(void* machine, const char* method, zraft_bytes data, zraft_code failure, zraft_answer* answer) {
   return with_lock([&] {
-    PyObject* const bytes =
-        PyBytes_FromStringAndSize(static_cast<const char*>(data.data), static_cast<Py_ssize_t>(data.size));
-    return answer_with(PyObject_CallFunction(static_cast<PyObject*>(machine), "sN", method, bytes), failure, answer);
+    PyObject* const object = static_cast<Machine*>(machine)->object;
+    return answer_with(PyObject_CallFunction(object, "sN", method, bytes_for_python(data)), failure, answer);
   });
 }
 
-zraft_code create(void* factory, const char* group, void** machine, zraft_answer* answer) {
-  const zraft_code code = with_lock([&] {
-    PyObject* const made = PyObject_CallFunction(static_cast<PyObject*>(factory), "s", group);
-    if (made == nullptr || PyUnicode_Check(made)) return answer_with(made, ZRAFT_BAD_REQUEST, answer);
-    *machine = made;
+// `made` is a text if the call has failed, and None if there is no such method.
+zraft_code take_object(PyObject* made, PyObject** to, zraft_answer* answer) {
+  if (made == nullptr || made == Py_None || PyUnicode_Check(made)) return answer_with(made, ZRAFT_BAD_REQUEST, answer);
+  *to = made;
+  return ZRAFT_OK;
+}
+
+void drop_object(void* object) {
+  with_lock([object] {
+    Py_XDECREF(static_cast<PyObject*>(object));
     return ZRAFT_OK;
   });
   release_lock();
+}
+
+zraft_code create(void* factory, const char* group, void** machine, zraft_answer* answer) {
+  PyObject* object = nullptr;
+  const zraft_code code = with_lock(
+      [&] { return take_object(PyObject_CallFunction(static_cast<PyObject*>(factory), "s", group), &object, answer); });
+  release_lock();
+  if (code == ZRAFT_OK) *machine = new Machine{object};
   return code;
 }
 
 void destroy(void* machine) {
-  with_lock([machine] {
-    Py_DECREF(static_cast<PyObject*>(machine));
-    return ZRAFT_OK;
-  });
-  release_lock();
+  const std::unique_ptr<Machine> own(static_cast<Machine*>(machine));
+  drop_object(own->apply);
+  drop_object(own->object);
+}
+
+zraft_code apply_directly(const Machine& machine, zraft_bytes command, zraft_answer* answer) {
+  PyObject* const bytes = bytes_for_python(command);
+  PyObject* returned = bytes == nullptr ? nullptr : PyObject_CallFunctionObjArgs(machine.apply, bytes, nullptr);
+  Py_XDECREF(bytes);
+  if (returned == nullptr) {
+    PyObject* type = nullptr;
+    PyObject* trace = nullptr;
+    PyErr_Fetch(&type, &returned, &trace);
+    PyErr_NormalizeException(&type, &returned, &trace);
+    if (trace != nullptr) PyException_SetTraceback(returned, trace);
+    Py_XDECREF(type);
+    Py_XDECREF(trace);
+    returned = PyObject_CallMethod(machine.object, "fail", "sN", "apply", returned);
+  } else if (!PyBytes_CheckExact(returned)) {
+    returned = PyObject_CallMethod(machine.object, "convert", "sN", "apply", returned);
+  }
+  return answer_with(returned, ZRAFT_STOPPED, answer);
 }
 
 zraft_code apply(void* machine, const zraft_command* command, zraft_answer* answer) {
+  Machine& own = *static_cast<Machine*>(machine);
   running_command = command;
-  const zraft_code code = call_machine(machine, "apply", command->data, ZRAFT_STOPPED, answer);
+  const zraft_code code = with_lock([&] {
+    if (own.apply != nullptr) return apply_directly(own, command->data, answer);
+    const zraft_code first = call_machine(machine, "apply", command->data, ZRAFT_STOPPED, answer);
+    own.apply = PyObject_GetAttrString(own.object, "apply");
+    return first;
+  });
   running_command = nullptr;
   return code;
 }
@@ -209,8 +269,20 @@ zraft_code query(void* machine, zraft_bytes data, zraft_answer* answer) {
   return call_machine(machine, "query", data, ZRAFT_BAD_REQUEST, answer);
 }
 
-zraft_code snapshot(void* machine, zraft_answer* answer) {
-  const zraft_code code = call_machine(machine, "snapshot", {}, ZRAFT_BAD_REQUEST, answer);
+// The task is a function that returns the next piece.
+zraft_code snapshot_begin(void* machine, void** task, zraft_answer* answer) {
+  PyObject* next = nullptr;
+  const zraft_code code = with_lock([&] {
+    return take_object(PyObject_CallMethod(static_cast<Machine*>(machine)->object, "snapshot", nullptr), &next, answer);
+  });
+  release_lock();
+  *task = next;
+  return code;
+}
+
+zraft_code snapshot_next(void* task, zraft_answer* answer) {
+  const zraft_code code = with_lock(
+      [&] { return answer_with(PyObject_CallNoArgs(static_cast<PyObject*>(task)), ZRAFT_BAD_REQUEST, answer); });
   release_lock();
   return code;
 }
@@ -270,9 +342,9 @@ struct Node {
     std::deque<zraft_backend> backends;
     std::vector<const zraft_backend*> pointers;
     for (const auto [name, factory] : factories) {
-      pointers.push_back(&backends.emplace_back(zraft_backend{sizeof(zraft_backend), nb::cast<nb::bytes>(name).c_str(),
-                                                              factory.ptr(), create, destroy, apply, query, snapshot,
-                                                              restore, [](void*) { release_lock(); }}));
+      pointers.push_back(&backends.emplace_back(zraft_backend{
+          sizeof(zraft_backend), nb::cast<nb::bytes>(name).c_str(), factory.ptr(), create, destroy, apply, query,
+          nullptr, restore, [](void*) { release_lock(); }, snapshot_begin, snapshot_next, drop_object}));
     }
     pointers.push_back(nullptr);
     const auto on_log = [](void* events, zraft_level level, const char* text) {
@@ -317,6 +389,7 @@ void add_node(nb::module_& module) {
         PyObject* const callback = on_view.size() == 0 ? nullptr : on_view[0].ptr();
         zraft_member* const member =
             zraft_node_member(node.handle, group.c_str(), callback ? show_view : nullptr, callback, to.callback(token));
+        if (member != nullptr) zraft_member_wait_for_room(member);
         return Member{node.members.emplace_back(member)};
       });
 }
@@ -325,9 +398,16 @@ template <auto request>
 void with_timeout(Member& member, To to, Token token, Ms ms) {
   request(member.handle, ms, to.callback(token));
 }
-template <auto request>
-void with_bytes(Member& member, To to, Token token, const nb::bytes& data, Ms ms) {
-  request(member.handle, bytes_of(data), ms, to.callback(token));
+template <auto request, class Handle = Member>
+void with_bytes(Handle& to_group, To to, Token token, const nb::bytes& data, Ms ms) {
+  request(to_group.handle, bytes_of(data), ms, to.callback(token));
+}
+template <auto request, class Handle = Member>
+void with_many(Handle& to_group, To to, Token token, const nb::list& commands, Ms ms) {
+  std::vector<zraft_bytes> all;
+  all.reserve(commands.size());
+  for (const nb::handle command : commands) all.push_back(bytes_of(nb::cast<nb::bytes>(command)));
+  request(to_group.handle, all.data(), all.size(), ms, to.callback(token));
 }
 template <auto request>
 void with_options(Member& member, To to, Token token, const nb::list& options, Ms ms) {
@@ -343,6 +423,7 @@ void add_member(nb::module_& module) {
              return nb::steal(tuple_of(*view));
            })
       .def("propose", with_bytes<zraft_member_propose>)
+      .def("propose_many", with_many<zraft_member_propose_many>)
       .def("propose_in_term",
            [](Member& member, To to, Token token, std::uint64_t term, std::uint64_t group_id, const nb::bytes& command,
               Ms ms) {
@@ -361,6 +442,23 @@ void add_member(nb::module_& module) {
       .def("upgrade", with_timeout<zraft_member_upgrade>);
 }
 
+// Its callbacks never take the interpreter's lock, so its end may wait for them.
+struct Remote {
+  Remote(To to, const nb::list& options) : handle(zraft_remote_connect(options_of(options).data(), to.callback(0))) {}
+  Remote(const Remote&) = delete;
+  ~Remote() { zraft_remote_free(handle); }
+
+  zraft_remote* const handle;  // null: the package calls nothing
+};
+
+void add_remote(nb::module_& module) {
+  nb::class_<Remote>(module, "Remote")
+      .def(nb::init<To, const nb::list&>())
+      .def("propose", with_bytes<zraft_remote_propose, Remote>)
+      .def("propose_many", with_many<zraft_remote_propose_many, Remote>)
+      .def("query", with_bytes<zraft_remote_query, Remote>);
+}
+
 }  // namespace
 
 NB_MODULE(_native, module) {
@@ -373,6 +471,7 @@ NB_MODULE(_native, module) {
   Py_AtExit([] { is_ending = true; });
   add_node(module);
   add_member(module);
+  add_remote(module);
   module.def("is_in_callback", [] { return held_lock && !is_child_of_callback; });
   module.def("end_callbacks", [] { is_ending = true; });
   module.def("running_command", []() -> nb::object {

@@ -124,7 +124,7 @@ add_subdirectory(system)
 if(ZRAFT_PYTHON)
   add_executable(counter_member python/counter_member.cc)
   target_link_libraries(counter_member PRIVATE zraft::host)
-  foreach(name member interpreter processes reports)
+  foreach(name member interpreter processes reports objects testing mistakes)
     add_test(NAME python_${name}
       COMMAND ${ZRAFT_PYTHON} -m pytest -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/python/${name}_test.py)
     set_tests_properties(python_${name} PROPERTIES LABELS python TIMEOUT 300 ENVIRONMENT

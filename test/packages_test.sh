@@ -225,7 +225,7 @@ END
   version=$(chroot "$root" python3 -c 'import sysconfig; print(sysconfig.get_python_version())')
   "$source_dir/build/venv/bin/pip" --quiet download --only-binary :all: --python-version "$version" \
     --dest "$root/root/wheels" "$packages"/zraft-*.whl
-  sed -n '/^```python/,/^```$/ { /^```/d; s/node.wait()/pass/; s/\["1@.*\]/["1@127.0.0.1:7101"]/; p }' \
+  sed -n '/^```python/,/^```$/ { /^```$/q; /^```/d; s/replica.wait()/pass/; s/\["1@.*\]/["1@127.0.0.1:7101"]/; p }' \
     "$source_dir/docs/python.md" >"$root/root/counter.py"
   inside unshare --net <<'END'
 ip link set lo up
@@ -234,6 +234,7 @@ cd /root
 empty/bin/pip --quiet install --no-index wheels/*.whl
 test "$(empty/bin/python counter.py 1)" = 1
 test "$(empty/bin/python counter.py 1)" = 2
+empty/bin/zraft certs create certs n1
 END
 done
 

@@ -14,7 +14,8 @@ tools/install_deps.sh build test clang lint
 added() { git diff --find-renames=40% --diff-filter=A --name-only "$base" -- "$@"; }
 
 python3 -m venv build/lint
-build/lint/bin/pip --quiet install clang-tidy==23.1.7 ruff==0.17.8 mypy==2.5.0 nanobind==3.1.0
+build/lint/bin/pip --quiet install clang-tidy==23.1.7 ruff==0.17.8 mypy==2.5.0 msgpack==1.2.4 nanobind==3.1.0 \
+  pytest==9.2.0
 
 # Reading the headers takes most of the time, so the files of a folder are checked as one. Each folder is one unit of
 # the build too, except for those whose files are programs.

@@ -8,6 +8,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [[ -x build/venv/bin/pip ]] || python3 -m venv build/venv >&2
-build/venv/bin/pip --quiet --disable-pip-version-check install nanobind==3.1.0 nanobind-backend==1.0.0 pytest==9.2.0 \
-  "$@" >&2
+build/venv/bin/pip --quiet --disable-pip-version-check install msgpack==1.2.4 nanobind==3.1.0 nanobind-backend==1.0.0 \
+  pytest==9.2.0 "$@" >&2
 echo "$PWD/build/venv/bin/python"

@@ -8,14 +8,14 @@ import itertools
 import math
 import os
 import weakref
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, cast
 
 from . import _native
 
 SIGNAL_PAUSE = 0.05  # seconds until a blocking call notices Ctrl-C
-TIMES = {"busy_patience", "election_timeout", "heartbeat_interval", "hello_timeout", "machine_patience",
-         "quiesce_after", "request_timeout", "slow_request", "snapshot_backup_age", "spare_after"}
+TIMES = {"attempt_timeout", "busy_patience", "election_timeout", "heartbeat_interval", "hello_timeout",
+         "machine_patience", "quiesce_after", "request_timeout", "slow_request", "snapshot_backup_age", "spare_after"}
 
 
 class Error(Exception):
@@ -41,6 +41,12 @@ class OutcomeUnknown(Error):
     """The command may have been applied, or may still be. If you propose it again, it may be applied twice."""
 
 
+class SomeFailed(Error):
+    """Not all commands of `propose_many` have succeeded. `outcomes` has the result or the `Error` of each."""
+
+    outcomes: list[bytes | Error]
+
+
 def text_of(data: bytes) -> str:
     return data.decode(errors="replace")
 
@@ -51,12 +57,28 @@ def checked(event: _native.Event) -> _native.Event:
     return event
 
 
+def error_of_command(event: _native.Event) -> Error:
+    _, code, text, _ = event
+    assert code is not None
+    is_unknown = code == "timeout_unknown_outcome" or code == "too_large" and text.endswith(b"it was applied")
+    return (OutcomeUnknown if is_unknown else NotLeader if code == "not_leader" else NotApplied)(code, text_of(text))
+
+
 def result_of_command(event: _native.Event) -> bytes:
-    _, code, data, _ = event
-    if code is None:
-        return data
-    is_unknown = code == "timeout_unknown_outcome" or code == "too_large" and data.endswith(b"it was applied")
-    raise (OutcomeUnknown if is_unknown else NotLeader if code == "not_leader" else NotApplied)(code, text_of(data))
+    if event[1] is None:
+        return event[2]
+    raise error_of_command(event)
+
+
+def results_of_commands(event: _native.Event) -> list[bytes]:
+    items: Any = result_of_command(event) or []
+    if event[3] == 0:
+        return cast("list[bytes]", items)
+    outcomes = [one if isinstance(one, bytes) else error_of_command(one) for one in items]
+    first = next(one for one in outcomes if isinstance(one, Error))
+    failure = SomeFailed(first.code, f"{event[3]} of {len(outcomes)} commands have failed; the first: {first}")
+    failure.outcomes = outcomes
+    raise failure
 
 
 def milliseconds(timeout: float) -> int:
@@ -100,12 +122,13 @@ def refuse_in_callback() -> None:
         raise RuntimeError("a state machine or on_change would wait for itself: make this call on another thread")
 
 
-def wait(request: _native.Request, *arguments: Any) -> _native.Event:
+def wait(request: _native.Request, *arguments: Any, meanwhile: Callable[[], None] | None = None) -> _native.Event:
     refuse_in_callback()
     inbox = _native.Inbox()
     request(inbox, 0, *arguments)
     while not (events := inbox.take([], SIGNAL_PAUSE)):
-        pass
+        if meanwhile is not None:
+            meanwhile()
     return events[0]
 
 

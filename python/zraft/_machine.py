@@ -3,20 +3,25 @@
 # The state machine of a program, and how native.cc calls it.
 import contextlib
 import contextvars
+import functools
 import inspect
 import logging
 import os
 import traceback
-from collections.abc import Callable
-from typing import Any, NamedTuple, Protocol
+import weakref
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, Protocol
 
 from . import _native
+from ._objects import ObjectMachine, interface_of
 
 LINE_MAX = 500  # characters in each line of an error
+REUSED = ("the backend has returned an instance that it had returned before, so commands would count twice: let it "
+          "make a new one each time, and read that through Member.machine")
 
 
 class StateMachine(Protocol):
-    """The methods that your class needs. It need not derive from this one.
+    """The methods of a class that encodes its commands itself. It need not derive from this one.
 
     Each member has an instance, and all get the same commands in the same order. So the state and the results must
     follow from the commands alone. At each start, a new instance gets the newest snapshot and the later commands. The
@@ -27,6 +32,9 @@ class StateMachine(Protocol):
 
         def snapshot(self) -> bytes: ...              # returns the whole state
         def restore(self, state: bytes) -> None: ...  # replaces it by one from this or another member
+
+    Commands wait for `snapshot`. If the state is large, copy it there, and return an iterator that encodes the copy in
+    pieces. It runs on another thread, beside later commands. `restore` gets all pieces in one.
     """
 
     def apply(self, command: bytes, /) -> bytes | None:
@@ -40,27 +48,16 @@ class StateMachine(Protocol):
         """Reads the state without changing it. An exception fails only this query."""
 
 
-class Command(NamedTuple):
-    """Where a command stands in the log. It is the same at all members."""
-
-    index: int  # type: ignore[assignment]  # rises with each command, possibly with gaps
-    term: int
-    time: float  # seconds; it never goes back, and is no date
-    program_version: int
-
-
-def current_command() -> Command:
-    """Inside `apply`: describes the command. Its `time` is the only clock that a state machine may use."""
-    if (running := _native.running_command()) is None:
-        raise RuntimeError("current_command() works only inside apply()")
-    index, term, time_ns, program_version = running
-    return Command(index, term, time_ns / 1e9, program_version)
-
-
 def check_methods(machine: Any) -> None:
+    if interface_of(machine if inspect.isclass(machine) else type(machine)) is not None:
+        return
     has = {name: callable(getattr(machine, name, None)) for name in ("apply", "query", "snapshot", "restore")}
     if not has["apply"] or not has["query"] or has["snapshot"] != has["restore"]:
-        raise TypeError(f"{machine!r} needs the methods apply and query, and both or neither of snapshot and restore")
+        raise TypeError(f"{machine!r} needs the methods apply and query, and both or neither of snapshot and restore; "
+                        "or methods that are marked by zraft.command")
+    if inspect.isgeneratorfunction(getattr(machine, "snapshot", None)):
+        raise TypeError(f"snapshot of {machine!r} would run beside later commands: let it copy the state, and return a "
+                        "generator")
     if any(inspect.iscoroutinefunction(getattr(machine, name, None)) for name in has):
         raise TypeError(f"the methods of {machine!r} run on threads of the node: define them without async")
 
@@ -87,30 +84,101 @@ def report(log: logging.Logger, group: str, name: str, error: BaseException) -> 
     return text.encode(errors="backslashreplace").decode().replace("\0", "\\0")
 
 
-class Machine:
-    """A call returns the bytes that a method gives, the text of its exception, or None if there is no such method."""
+def state_machine_of(instance: Any) -> Any:
+    check_methods(instance)
+    interface = interface_of(type(instance))
+    return instance if interface is None else ObjectMachine(instance, interface)
 
-    def __init__(self, factory: Callable[[], StateMachine], group: str, log: logging.Logger) -> None:
-        self.group, self.log = group, log
+
+def bytes_of(name: str, result: Any) -> bytes:
+    if not isinstance(result, (bytes, bytearray, memoryview)):
+        raise TypeError(f"{name}() must return bytes, not {type(result).__name__}")
+    return bytes(result)
+
+
+def pieces_of(snapshot: Any) -> Iterator[bytes]:
+    """Of the result of snapshot(), without empty ones."""
+    is_whole = isinstance(snapshot, (bytes, bytearray, memoryview, str, dict)) or not isinstance(snapshot, Iterable)
+    pieces = [bytes_of("snapshot", snapshot)] if is_whole else snapshot
+    return filter(None, (bytes_of("snapshot", piece) for piece in pieces))
+
+
+class Use:
+    """Remembers that a backend has returned an instance, for as long as that lives."""
+
+    by_id: dict[int, "Use"] = {}  # noqa: RUF012
+
+    def __init__(self, instance: Any) -> None:
+        self.machine: Callable[[], Machine | None] = lambda: None
+        self.has_state = False
+        Use.by_id[id(instance)] = self
+        try:
+            weakref.finalize(instance, Use.by_id.pop, id(instance), None)
+        except TypeError:  # it has __slots__, so it must stay, or another one could get its id
+            self.instance = instance
+
+
+class Machine:
+    """A call returns the bytes that a method gives, the text of its exception, or None if there is no such method.
+
+    After the first command, native.cc calls `apply`, and then `fail` or `convert` if that has not returned bytes.
+    """
+
+    def __init__(self, factory: Callable[[], Any], owner: str, group: str, log: logging.Logger,
+                 run_beside_import: Callable[[Callable[[], Any]], Any]) -> None:
+        self.owner, self.group, self.log, self.run_beside_import = owner, group, log, run_beside_import
         # The state of a thread lasts for one batch, and members have different batches. `decimal` would depend on that.
         self.run = contextvars.Context().run
-        self.instance = self.run(factory)
-        check_methods(self.instance)
+        self.instance = run_beside_import(lambda: self.run(factory))
+        self.use = Use.by_id.get(id(self.instance)) or Use(self.instance)
+        earlier = self.use.machine()
+        if earlier is not None and (earlier.owner, earlier.group) != (owner, group):
+            raise TypeError(REUSED)
+        self.use.machine = weakref.ref(self)
+        self.is_outdated = self.use.has_state  # until a snapshot replaces that
+        self.methods = state_machine_of(self.instance)
+        self.apply = functools.partial(self.run, self.methods.apply)
 
     def __call__(self, name: str, data: bytes) -> bytes | str | None:
         try:
-            if name == "apply":
-                result = self.run(self.instance.apply, data)
-            elif (method := getattr(self.instance, name, None)) is None:
+            if (method := getattr(self.methods, name, None)) is None:
                 return None
-            else:
-                result = self.run(method) if name == "snapshot" else self.run(method, data)
-            if type(result) is bytes:
-                return result
-            if name == "restore" or result is None and name != "snapshot":
-                return b""
-            if not isinstance(result, (bytes, bytearray, memoryview)):
-                raise TypeError(f"{name}() must return bytes, not {type(result).__name__}")
-            return bytes(result)
+            if self.is_outdated and name != "restore":
+                raise TypeError(REUSED)
+            self.use.has_state |= name != "query"
+            if name != "restore":
+                return self.convert(name, self.run(method, data))
+            self.run_beside_import(lambda: self.run(method, data))
+            self.is_outdated = False
+            return b""
         except BaseException as error:  # noqa: BLE001  # also SystemExit, which ends nothing on this thread
-            return report(self.log, self.group, name, error)
+            return self.fail(name, error)
+
+    def snapshot(self) -> Callable[[], bytes | str] | str | None:
+        """Returns a function that gives the next piece, and b"" after the last one."""
+        if (method := getattr(self.methods, "snapshot", None)) is None:
+            return None
+        log, group, run = self.log, self.group, contextvars.Context().run  # the task does not keep the machine alive
+        try:
+            if self.is_outdated:
+                raise TypeError(REUSED)
+            pieces = pieces_of(self.run(method))
+        except BaseException as error:  # noqa: BLE001
+            return self.fail("snapshot", error)
+
+        def next_piece() -> bytes | str:
+            try:
+                return run(next, pieces, b"")
+            except BaseException as error:  # noqa: BLE001
+                return report(log, group, "snapshot", error)
+
+        return next_piece
+
+    def convert(self, name: str, result: Any) -> bytes | str:
+        try:
+            return b"" if result is None else bytes_of(name, result)
+        except BaseException as error:  # noqa: BLE001
+            return self.fail(name, error)
+
+    def fail(self, name: str, error: BaseException) -> str:
+        return report(self.log, self.group, name, error)

@@ -7,7 +7,6 @@ import dataclasses
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Literal
 
-from . import _native
 from ._calls import (
     Error,
     as_bytes,
@@ -20,8 +19,13 @@ from ._calls import (
     text_of,
     wait,
 )
+from ._group import Group
+from ._native import Member as NativeMember
+from ._options import ChangeOptions, GroupOptions
 
 if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
     from ._node import Node
 
 State = Literal["absent", "runs", "failed", "removed", "destroyed", "stopped"]
@@ -67,14 +71,15 @@ def view_of(fields: tuple[Any, ...]) -> View:
                 code and Error(code, text_of(text)), program_version, group_id)
 
 
-class Member:
-    """Writes, reads and administers one group. Get it from `Node.member`.
+class Member(Group):
+    """Writes, reads and administers one group. Get it from `Node.member` or `replicate`.
 
-    Calls raise `Error` if they fail. Blocking ones end at Ctrl-C. A call that is interrupted or cancelled may still
-    take effect, and so may a change of the group after its timeout.
+    Commands take effect in the order of the calls. A change of the group may still complete after its timeout.
     """
 
-    def __init__(self, node: Node, group: str, native: _native.Member) -> None:
+    _native: NativeMember
+
+    def __init__(self, node: Node, group: str, native: NativeMember) -> None:
         self.node, self.group, self._native = node, group, native
 
     @property
@@ -86,30 +91,28 @@ class Member:
     def machine(self) -> Any:
         """The state machine of this member, or None. It changes while you read it, unless you share a lock with it.
 
-        If the member has failed, it is outdated, and may have half of a command. `read_barrier` then raises `Error`.
+        It may lack the latest commands, even your own, until `read_barrier` has returned. If the member has failed, it
+        is outdated, and may have half of a command. `read_barrier` then raises `Error`.
         """
         return getattr(self.node._machines.get(self.group), "instance", None)
 
     def ensure_group(self, peers: Iterable[str], backend: str | None = None, *, timeout: float = 60.0,
-                     **options: Any) -> None:
+                     **options: Unpack[GroupOptions]) -> None:
         """Forms the group or joins it, also after a lost disk, and waits for a leader. Call it at every start.
 
         `peers` are the first members, each "name@host:port"; all must run when the group is formed. `backend` may be
-        left out if the node has only one. Options: `priorities` and `notes` (dictionaries by peer), and the unsafe
-        `founds_with_majority`. After a timeout, the node goes on trying.
+        left out if the node has only one. See `GroupOptions`, also to add this node to a group that exists. After a
+        timeout, the node goes on trying. Raises `Error` if the state machine cannot be made or restored.
         """
         checked(wait(self._native.ensure_group, self._new_group(peers, backend, options), milliseconds(timeout)))
 
     async def ensure_group_async(self, peers: Iterable[str], backend: str | None = None, *, timeout: float = 60.0,
-                                 **options: Any) -> None:
+                                 **options: Unpack[GroupOptions]) -> None:
         """Like `ensure_group`."""
         checked(await send(self._native.ensure_group, self._new_group(peers, backend, options), milliseconds(timeout)))
 
     def propose(self, command: bytes, *, timeout: float = 10.0, in_term: View | None = None) -> bytes:
-        """Lets the group apply a command, and returns its result. It is then on the disks of a majority.
-
-        The command goes to the leader, wherever that is, and is retried until the timeout, but applied at most once.
-        Commands take effect in the order of the calls. Raises `NotApplied` or `OutcomeUnknown`.
+        """See `Group.propose`.
 
         `in_term` is for a command that this member has decided on as the leader in that view. The command then takes
         effect before any command of a later leader, or raises `NotLeader`.
@@ -120,14 +123,6 @@ class Member:
         """Like `propose`. Many calls at a time share their disk writes."""
         return result_of_command(await send(*self._proposal(command, timeout, in_term)))
 
-    def query(self, query: bytes = b"", *, timeout: float = 10.0) -> bytes:
-        """Returns the answer of the leader's state machine, which has every command that was acknowledged before."""
-        return checked(wait(self._native.query, as_bytes(query), milliseconds(timeout)))[2]
-
-    async def query_async(self, query: bytes = b"", *, timeout: float = 10.0) -> bytes:
-        """Like `query`."""
-        return checked(await send(self._native.query, as_bytes(query), milliseconds(timeout)))[2]
-
     def read_barrier(self, *, timeout: float = 10.0) -> int:
         """Waits until `machine` has every command that was acknowledged before, and returns an index of the log."""
         return checked(wait(self._native.read_barrier, milliseconds(timeout)))[3]
@@ -137,16 +132,18 @@ class Member:
         return checked(await send(self._native.read_barrier, milliseconds(timeout)))[3]
 
     def change_members(self, *, voters: Iterable[str] | None = None, learners: Iterable[str] | None = None,
-                       gone: Iterable[str] | None = None, timeout: float = 60.0, **options: Any) -> None:
+                       gone: Iterable[str] | None = None, timeout: float = 60.0,
+                       **options: Unpack[ChangeOptions]) -> None:
         """Adds `voters` and `learners`, whose nodes must run, and removes the peers in `gone`. It can be repeated.
 
-        Options: the other fields of MemberChange in zraft/client/members.h, such as `notes` and `priorities`.
+        See `ChangeOptions`.
         """
         change = options_of(voters=voters, learners=learners, gone=gone, **options)
         checked(wait(self._native.change_members, change, milliseconds(timeout)))
 
     async def change_members_async(self, *, voters: Iterable[str] | None = None, learners: Iterable[str] | None = None,
-                                   gone: Iterable[str] | None = None, timeout: float = 60.0, **options: Any) -> None:
+                                   gone: Iterable[str] | None = None, timeout: float = 60.0,
+                                   **options: Unpack[ChangeOptions]) -> None:
         """Like `change_members`."""
         change = options_of(voters=voters, learners=learners, gone=gone, **options)
         checked(await send(self._native.change_members, change, milliseconds(timeout)))
@@ -183,10 +180,10 @@ class Member:
         """Like `upgrade`."""
         return checked(await send(self._native.upgrade, milliseconds(timeout)))[3]
 
-    def _new_group(self, peers: Iterable[str], backend: str | None, options: dict[str, Any]) -> list[bytes]:
+    def _new_group(self, peers: Iterable[str], backend: str | None, options: GroupOptions) -> list[bytes]:
         if backend is None and len(self.node._factories) == 1:
             backend = text_of(next(iter(self.node._factories)))
-        return options_of(peers=peers, backend=backend, **options)
+        return options_of(peers=peers, backend=backend, **{"if_unlisted": "fail", **options})
 
     def _proposal(self, command: bytes, timeout: float, seen: View | None) -> tuple[Any, ...]:
         if seen is None:

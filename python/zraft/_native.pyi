@@ -4,7 +4,8 @@
 from collections.abc import Callable
 from typing import Any, TypeAlias
 
-# The token, the name of the error or None, the value or the text of the error, and the number.
+# The token, the name of the error or None, the value or the text of the error, and the number. The value of
+# propose_many is a list, with bytes or an Event for each command.
 Event: TypeAlias = tuple[int, str | None, bytes, int]
 Request: TypeAlias = Callable[..., None]
 
@@ -15,6 +16,7 @@ class Inbox:
 class Member:
     def view(self) -> tuple[Any, ...]: ...
     propose: Request
+    propose_many: Request
     propose_in_term: Request
     query: Request
     read_barrier: Request
@@ -24,6 +26,12 @@ class Member:
     destroy: Request
     take_snapshot: Request
     upgrade: Request
+
+class Remote:
+    def __init__(self, inbox: Inbox, options: list[bytes], /) -> None: ...
+    propose: Request
+    propose_many: Request
+    query: Request
 
 class Node:
     process: int

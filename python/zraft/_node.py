@@ -5,22 +5,30 @@ from __future__ import annotations
 
 import asyncio
 import atexit
+import concurrent.futures
 import contextlib
 import functools
 import inspect
 import logging
 import os
+import queue
 import select
+import sys
 import threading
 import time
+import types
 import weakref
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from . import _calls, _native
 from ._calls import as_string, checked, milliseconds, send, text_of, wait
-from ._machine import Machine, StateMachine, check_methods, report
+from ._machine import Machine, check_methods, report
 from ._member import Member, View, view_of
+from ._options import NodeOptions
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
 
 LEVELS = (logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR)
 STOPPED = len(LEVELS)  # the token that ends the lines of a node's log
@@ -42,25 +50,24 @@ class Node:
     name      of this node in "name@host:port"; it cannot change
     listen    "host:port". Without the options `tls_cert`, `tls_key` and `tls_ca`, whoever reaches it can do everything
     data_dir  is created if it does not exist
-    backends  by name: classes, or functions without arguments, that make an empty `StateMachine`
-    options   those of zraft_node_start in zraft/c/zraft_c_node.h, such as `election_timeout=0.3`
-
-    If commands wait for a method of the leader's state machine that has run for `machine_patience`, by default 30
-    seconds, another member takes over.
+    backends  by name: classes, or functions without arguments, that make a new, empty object. That has marked methods
+              (see `command`), or is a `StateMachine`
+    options   see `NodeOptions`
     """
 
     def __init__(self, name: str, listen: str, data_dir: str | os.PathLike[str],
-                 backends: Mapping[str, Callable[[], StateMachine]], *, machine_patience: float | None = None,
-                 **options: Any) -> None:
+                 backends: Mapping[str, Callable[[], object]], **options: Unpack[NodeOptions]) -> None:
         if not isinstance(backends, Mapping) or not all(map(callable, backends.values())):
             raise TypeError('backends must be a dictionary of classes, such as {"counter": Counter}')
         if "catch_signals" in options:
             raise TypeError("catch_signals would hide signals from Python: use the module signal")
         for factory in filter(inspect.isclass, backends.values()):
             check_methods(factory)
-        patience = MACHINE_PATIENCE if machine_patience is None else machine_patience
-        self._options = _calls.options_of(name=name, listen=listen, data_dir=data_dir, machine_patience=patience,
-                                          **options)
+        if options.get("machine_patience") is None:
+            options["machine_patience"] = MACHINE_PATIENCE
+        self._options = _calls.options_of(name=name, listen=listen, data_dir=data_dir, **options)
+        self._directory = os.path.abspath(data_dir)
+        self._importer: Callable[[Callable[[], None]], object] | None = None  # see _run_beside_import
         self._factories = {as_string(key): functools.partial(self._create, one) for key, one in backends.items()}
         self._log = logging.getLogger(f"zraft.{name}")
         self._machines: weakref.WeakValueDictionary[str, Machine] = weakref.WeakValueDictionary()
@@ -70,17 +77,24 @@ class Node:
         self._lines, self._ending = _native.Inbox(), _native.Inbox()
         self._end: list[_native.Event] = []
         self._has_begun = threading.Lock()  # the first start takes it for ever
+        self._is_waited_for = threading.Lock()  # the same, for the first wait
         self._logger = threading.Thread(target=self._write_log, name=f"zraft-log-{name}", daemon=True)
 
     def start(self) -> Node:
-        """Opens the port and the directory, and waits until all members run. A node starts only once."""
-        with self._starting():
-            checked(wait(self._start))
+        """Opens the port and the directory, and waits until each member runs or has failed. A node starts once."""
+        tasks: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
+
+        def run_tasks() -> None:
+            while not tasks.empty():
+                tasks.get()()
+
+        with self._starting(tasks.put):
+            checked(wait(self._start, meanwhile=run_tasks))
         return self
 
     async def start_async(self) -> Node:
         """Like `start`."""
-        with self._starting():
+        with self._starting(asyncio.get_running_loop().call_soon_threadsafe):
             checked(await send(self._start))
         return self
 
@@ -160,16 +174,39 @@ class Node:
         return self._native_node
 
     @contextlib.contextmanager
-    def _starting(self) -> Iterator[None]:
+    def _starting(self, run_here: Callable[[Callable[[], None]], object]) -> Iterator[None]:
         if not self._has_begun.acquire(blocking=False):
             raise RuntimeError("a node starts only once: make a new one")
+        self._importer = run_here if is_importing() else None
         try:
             yield
-            self._handle.wait(self._ending, 0)  # it holds a thread, so all callers share it
         except BaseException:
             self._end.append((0, "stopped", b"the node has not started", 0))
             self._stop_soon()
             raise
+        finally:
+            self._importer = None
+
+    def _run_beside_import(self, task: Callable[[], Any]) -> Any:
+        """A module that starts the node holds its import lock, which `task` may need. So its thread runs that."""
+        future: concurrent.futures.Future[Any] = concurrent.futures.Future()
+
+        def run() -> None:
+            if future.set_running_or_notify_cancel():
+                try:
+                    future.set_result(task())
+                except BaseException as error:
+                    future.set_exception(error)
+                    if isinstance(error, KeyboardInterrupt):
+                        raise
+
+        if (run_there := self._importer) is None:
+            return task()
+        run_there(run)
+        while not concurrent.futures.wait([future], _calls.SIGNAL_PAUSE).done:
+            if self._importer is None and future.cancel():
+                return task()
+        return future.result()
 
     def _start(self, inbox: _native.Inbox, token: int) -> None:
         self._signal = _calls.signal_of(self._lines)
@@ -183,6 +220,8 @@ class Node:
         _calls.refuse_in_callback()
         if self._handle.process != os.getpid():
             checked(wait(self._handle.wait))
+        if not self._end and self._is_waited_for.acquire(blocking=False):
+            self._handle.wait(self._ending, 0)  # it holds a thread, so all callers share it
         return bool(self._ending.take(self._end, 0) and checked(self._end[0]))
 
     def _stop_soon(self) -> bool:
@@ -209,9 +248,10 @@ class Node:
                 elif error is None:
                     running.discard(self)
 
-    def _create(self, factory: Callable[[], StateMachine], group: str) -> Machine | str:
+    def _create(self, factory: Callable[[], object], group: str) -> Machine | str:
         try:
-            machine = self._machines[group] = Machine(factory, group, self._log)
+            machine = self._machines[group] = Machine(factory, self._directory, group, self._log,
+                                                      self._run_beside_import)
         except BaseException as error:  # noqa: BLE001
             return report(self._log, group, getattr(factory, "__name__", "the backend"), error)
         return machine
@@ -221,6 +261,13 @@ class Node:
             on_change(view_of(fields))
         except BaseException as error:  # noqa: BLE001
             report(self._log, group, "on_change", error)
+
+
+def is_importing() -> bool:
+    frame: types.FrameType | None = sys._getframe()
+    while frame is not None and frame.f_globals.get("__name__") not in ("importlib._bootstrap", "_frozen_importlib"):
+        frame = frame.f_back
+    return frame is not None
 
 
 @atexit.register

@@ -26,10 +26,11 @@ def test_threads_at_all_members_get_each_count_once(new_group):
 
 
 def test_every_call_that_waits_has_a_twin_with_the_same_arguments_and_a_docstring():
-    for kind in (zraft.Node, zraft.Member):
+    for kind in (zraft.Node, zraft.Member, zraft.Client):
         calls = {name: call for name, call in inspect.getmembers(kind, inspect.isfunction) if name[0] != "_"}
         assert all(call.__doc__ for call in calls.values())
-        for name in (name for name in calls if not name.endswith("_async") and name != "member"):
+        never_wait = {"member", "proxy", "close" if kind is zraft.Client else ""}
+        for name in (name for name in calls if not name.endswith("_async") and name not in never_wait):
             assert inspect.iscoroutinefunction(calls[f"{name}_async"])
             assert inspect.signature(calls[f"{name}_async"]) == inspect.signature(calls[name])
 
@@ -234,4 +235,4 @@ def test_every_time_is_in_seconds(tmp_path):
         with pytest.raises(zraft.Error) as refused:
             zraft.Node("n", free_address(), tmp_path, {}, **{name: "?", "unknown": 1}).start()
         times |= {name} if "use a time" in str(refused.value) else set()
-    assert times == zraft._calls.TIMES
+    assert times == zraft._calls.TIMES - zraft.ClientOptions.__annotations__.keys()

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# A client for a process without a member. zraft/client/client.h has the exact rules.
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from ._calls import Error, checked, options_of
+from ._group import Group
+from ._native import Inbox, Remote
+from ._options import ClientOptions
+
+if TYPE_CHECKING:
+    from typing_extensions import Self, Unpack
+
+REQUESTS_MAX = 10_000_000
+
+
+class Client(Group):
+    """Writes and reads a group from a process without a member, such as a tool or a worker of a web server.
+
+    It connects when the first call needs it, and again in a child of `fork`. Commands that are in flight together may
+    take effect in any order.
+
+    hosts    each "host:port" or "name@host:port". One node that runs is enough; the client learns the others from it
+    options  see `ClientOptions`
+    """
+
+    def __init__(self, hosts: Iterable[str], group: str = "main", **options: Unpack[ClientOptions]) -> None:
+        addresses = [one.rpartition("@")[2] for one in (hosts.split(",") if isinstance(hosts, str) else hosts)]
+        files = {name: os.path.abspath(str(path)) for name, path in options.items() if name.startswith("tls_") and path}
+        self.group = group
+        self._options = options_of(hosts=addresses, group=group, **{"requests_max": REQUESTS_MAX, **options, **files})
+        self._remotes: dict[int, Remote] | None = {os.getpid(): self._connect()}  # by process; None: closed
+
+    def close(self) -> None:
+        """Commands in flight may then raise `OutcomeUnknown`. A client that nothing refers to closes by itself."""
+        self._remotes = None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    @property
+    def _native(self) -> Remote:  # type: ignore[override]
+        if (remotes := self._remotes) is None:
+            raise Error("stopped", "the client is closed: make a new one")
+        return remotes.get(os.getpid()) or remotes.setdefault(os.getpid(), self._connect())
+
+    def _connect(self) -> Remote:
+        inbox = Inbox()
+        remote = Remote(inbox, self._options)
+        checked(inbox.take([], 0)[0])
+        return remote

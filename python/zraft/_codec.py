@@ -1,0 +1,191 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Turns arguments, results and the state of a replicated object into MessagePack, and back. A value returns with the
+# same types, or is refused. Decoding imports nothing, and calls no constructor of the program.
+#
+# An extension type holds the MessagePack of a list. These numbers are part of stored data, and never change:
+#
+#   1 tuple, 2 set, 3 frozenset   the items; those of a set in the order of their bytes
+#   4 deque                       maxlen, then the items
+#   5 int, 6 Decimal, 7 UUID      its text; that of an int is hexadecimal
+#   8 date, 9 datetime            its text in ISO 8601
+#   10 timedelta                  days, seconds, microseconds
+#   11 a class of the program     its name, then: the fields of a dataclass as a map, the items of a named tuple, or the
+#                                 name of the member of an enum; that of a Flag is a number
+import collections
+import dataclasses
+import datetime
+import decimal
+import enum
+import functools
+import itertools
+import uuid
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any
+
+import msgpack  # type: ignore[import-untyped]
+
+ATOMS = frozenset({type(None), bool, int, float, str, bytes})
+DEPTH_MAX = 32  # of extension types within each other, because each takes room on the stack
+ITEMS_IN_PIECE = 1024
+OWN_CLASS = 11
+# The number, the function that makes the list, and the one that takes its items.
+STANDARD: dict[type, tuple[int, Callable[[Any], list[Any]], Callable[..., Any]]] = {
+    tuple: (1, list, lambda *items: items),
+    set: (2, list, lambda *items: set(items)),
+    frozenset: (3, list, lambda *items: frozenset(items)),
+    collections.deque: (4, lambda all: [all.maxlen, *all], lambda most, *items: collections.deque(items, most)),
+    int: (5, lambda number: [hex(number)], lambda text: int(text, 16)),
+    decimal.Decimal: (6, lambda number: [str(number)], decimal.Decimal),
+    uuid.UUID: (7, lambda name: [str(name)], uuid.UUID),
+    datetime.date: (8, lambda day: [day.isoformat()], datetime.date.fromisoformat),
+    datetime.datetime: (9, lambda time: [time.isoformat()], datetime.datetime.fromisoformat),
+    datetime.timedelta: (10, lambda time: [time.days, time.seconds, time.microseconds], datetime.timedelta),
+}
+BY_NUMBER = {number: make for number, _, make in STANDARD.values()}
+
+
+def is_value_class(kind: object) -> bool:
+    if not isinstance(kind, type):
+        return False
+    is_named_tuple = issubclass(kind, tuple) and hasattr(kind, "_fields")
+    return is_named_tuple or dataclasses.is_dataclass(kind) or issubclass(kind, enum.Enum)
+
+
+def fields_of(value: Any) -> dict[str, Any]:
+    fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if others := getattr(value, "__dict__", fields).keys() - fields.keys():
+        raise TypeError(f"{type(value).__name__}.{min(others)} would be lost: make it a field of the dataclass")
+    return fields
+
+
+def dataclass_of(kind: type, fields: dict[str, Any]) -> Any:
+    """A field that a later release has added gets its default."""
+    value: Any = object.__new__(kind)
+    for field in dataclasses.fields(kind):
+        if field.name not in fields and field.default_factory is not dataclasses.MISSING:
+            fields[field.name] = field.default_factory()
+        if fields.setdefault(field.name, field.default) is dataclasses.MISSING:
+            raise ValueError(f"the value has no {kind.__name__}.{field.name}: give that field a default")
+        object.__setattr__(value, field.name, fields.pop(field.name))
+    if fields:
+        raise ValueError(f"the value has {kind.__name__}.{min(fields)}, which the class lacks")
+    return value
+
+
+def parts_of(value: Any) -> tuple[bool, Iterable[Iterable[Any]]]:
+    """Whether the value can change, and the collections of its parts."""
+    kind = type(value)
+    if kind is dict:
+        return True, (value, value.values())
+    if kind in (list, set, collections.deque):
+        return True, (value,)
+    if isinstance(value, (tuple, frozenset)):
+        return False, (value,)
+    if dataclasses.is_dataclass(value) and not isinstance(value, (type, enum.Enum)):
+        return not kind.__dataclass_params__.frozen, (fields_of(value).values(),)
+    if isinstance(value, (bytearray, memoryview, msgpack.Timestamp)):
+        raise TypeError(f"a {kind.__name__} would return as another type: use bytes")
+    return False, ()
+
+
+def refuse_shared_parts(state: dict[str, Any]) -> set[str]:
+    """A snapshot would make two of them. Returns the attributes that are lists or dictionaries of plain values."""
+    seen: set[int] = set()
+    flat = set()
+    for name, attribute in state.items():
+        level = [] if type(attribute) in ATOMS else [attribute]
+        while level:
+            deeper: list[Any] = []
+            for value in level:
+                can_change, collections_of_parts = parts_of(value)
+                if can_change and id(value) in seen:
+                    raise TypeError(f"a {type(value).__name__} in the attribute {name} is in the state twice, and "
+                                    "would become two: keep it in one place, and its key in the other")
+                if can_change:
+                    seen.add(id(value))
+                for parts in collections_of_parts:
+                    if not ATOMS.issuperset(map(type, parts)):
+                        deeper += [part for part in parts if type(part) not in ATOMS]
+            if level[0] is attribute and not deeper and type(attribute) in (dict, list):
+                flat.add(name)
+            level = deeper
+    return flat
+
+
+class Codec:
+    """For one class of the program. It knows the dataclasses, enums and named tuples that these modules have now."""
+
+    def __init__(self, modules: Iterable[Mapping[str, Any]]) -> None:
+        self.classes = {name: one for names in modules for name, one in list(names.items())
+                        if is_value_class(one) and one.__name__ == name}
+
+    def encode(self, value: Any, depth: int = 0) -> bytes:
+        """Raises TypeError or ValueError."""
+        if depth > DEPTH_MAX:
+            raise ValueError(f"more than {DEPTH_MAX} tuples, sets and dataclasses are within each other")
+        extend = functools.partial(self.extension_of, depth + 1)
+        packed: bytes = msgpack.Packer(default=extend, strict_types=True, buf_size=256).pack(value)
+        return packed
+
+    def decode(self, data: bytes, depth: int = 0) -> Any:
+        if depth > DEPTH_MAX:
+            raise ValueError("the value is too deep")
+        return msgpack.unpackb(data, ext_hook=functools.partial(self.value_of, depth + 1), strict_map_key=False)
+
+    def encode_state(self, state: dict[str, Any]) -> Iterator[bytes]:
+        """Returns the pieces of `encode(state)`. Large, flat attributes are only copied now, and encoded later."""
+        flat = refuse_shared_parts(state)
+        pieces: list[Iterable[bytes]] = [(msgpack.Packer().pack_map_header(len(state)),)]
+        for name, value in sorted(state.items()):
+            is_large = name in flat and len(value) > 1
+            try:
+                pieces += [(self.encode(name),), self.pieces_of(value.copy()) if is_large else (self.encode(value),)]
+            except (TypeError, ValueError) as error:
+                raise TypeError(f"the attribute {name} cannot be in a snapshot: {error}") from None
+        return itertools.chain.from_iterable(pieces)
+
+    def pieces_of(self, whole: dict[Any, Any] | list[Any]) -> Iterator[bytes]:
+        packer = msgpack.Packer()
+        header_of = packer.pack_map_header if isinstance(whole, dict) else packer.pack_array_header
+        items = iter(whole.items() if isinstance(whole, dict) else whole)
+        yield header_of(len(whole))
+        count = 1
+        while some := type(whole)(itertools.islice(items, count)):
+            piece = self.encode(some)[len(header_of(len(some))):]
+            count = max(1, min(ITEMS_IN_PIECE, (len(some) << 20) // len(piece)))
+            yield piece
+
+    def extension_of(self, depth: int, value: Any) -> Any:
+        kind = type(value)
+        if kind is datetime.datetime and (value.fold or not isinstance(value.tzinfo, datetime.timezone | None)):
+            raise TypeError("a datetime would lose its zone: use astimezone(datetime.timezone.utc)")
+        if kind in STANDARD:
+            number, list_of, _ = STANDARD[kind]
+            items = list_of(value)
+            if kind in (set, frozenset):
+                items.sort(key=lambda item: self.encode(item, depth))
+        elif self.classes.get(kind.__name__) is not kind:
+            advice = ("define or import it at the top of the module of the replicated class" if is_value_class(kind)
+                      else "use None, numbers, texts, bytes, the built-in collections, dataclasses and enums")
+            raise TypeError(f"a {kind.__name__} cannot be replicated: {advice}")
+        elif isinstance(value, enum.Enum):
+            number, items = OWN_CLASS, [kind.__name__, value.value if isinstance(value, enum.Flag) else value.name]
+        else:
+            number, items = OWN_CLASS, [kind.__name__, list(value) if isinstance(value, tuple) else fields_of(value)]
+        return msgpack.ExtType(number, self.encode(items, depth))
+
+    def value_of(self, depth: int, number: int, data: bytes) -> Any:
+        items = self.decode(data, depth)
+        if number != OWN_CLASS:
+            return BY_NUMBER[number](*items)
+        name, content = items
+        if (kind := self.classes.get(name)) is None:
+            raise ValueError(f"the value has a {name}, and the module of the replicated class has no such class")
+        if issubclass(kind, enum.Enum):
+            return kind(content) if issubclass(kind, enum.Flag) else kind[content]
+        if not issubclass(kind, tuple):
+            return dataclass_of(kind, content)
+        defaults = kind._field_defaults
+        added = [defaults[field] for field in kind._fields[len(content):]]
+        return kind._make(content + added)

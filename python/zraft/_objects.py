@@ -1,0 +1,244 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Makes a state machine of an object with marked methods, and turns calls of these methods into commands and queries.
+# All is in the encoding of _codec.py:
+#
+#   request    [name, arguments, keywords]
+#   result     [0, value], [1, names of the exception's classes, its arguments, its attributes], or [2, a refusal]
+#   snapshot   [1, attributes that were deleted, all attributes as a map]
+from __future__ import annotations
+
+import collections
+import contextlib
+import dataclasses
+import functools
+import inspect
+import itertools
+import weakref
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple, TypeVar, cast, overload
+
+from ._calls import Error, NotApplied
+from ._codec import Codec
+from ._command import current_command, running_command
+
+F = TypeVar("F", bound=Callable[..., Any])
+RETURNED, RAISED, REFUSED = range(3)
+SNAPSHOT_FORMAT = 1
+UNFIT = (TypeError, ValueError, AttributeError)  # what the codec raises for a value
+CHANGEABLE = (list, dict, set, bytearray, collections.deque)
+
+replicated: set[int] = set()  # the ids of the objects of members
+
+
+class Method(NamedTuple):
+    function: Callable[..., Any]
+    is_command: bool
+    since: int
+
+
+def mark(marked: Any, method: Method) -> Any:
+    tests = (inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction)
+    if not inspect.isfunction(method.function) or any(test(method.function) for test in tests):
+        raise TypeError(f"{method.function!r} must be a plain method, without async and yield")
+    marked._zraft_method = method
+    return marked
+
+
+@overload
+def command(method: F, /) -> F: ...
+@overload
+def command(*, since: int) -> Callable[[F], F]: ...
+def command(method: Any = None, /, *, since: int = 0) -> Any:
+    """Marks a method that changes the object. Each member runs it, in the same order; the caller gets its result.
+
+    The caller also gets its exception, and what it has changed until then stays changed. Exceptions that depend on the
+    process stop the member instead: MemoryError, ImportError, NameError, and OSError with an errno.
+
+    The attributes, arguments and results may be None, numbers, texts, bytes, lists, tuples, dictionaries, sets, deques,
+    Decimal, UUID, dates and times, and the dataclasses, enums and named tuples at the top of the class's module. No
+    list, dictionary or dataclass may be in the state twice. Anything else raises TypeError.
+
+    A method that a later release adds needs `since`, the `program_version` of that release. It is then refused until
+    all members have it, and `Member.upgrade` has run.
+    """
+    if method is None:
+        return functools.partial(command, since=since)
+
+    @functools.wraps(method)
+    def guarded(self: Any, /, *arguments: Any, **keywords: Any) -> Any:
+        if id(self) in replicated and running_command() is None:
+            raise RuntimeError(f"{method.__name__}() would change only this member: call it through `proxy`, or from "
+                               "another command")
+        return method(self, *arguments, **keywords)
+
+    return mark(guarded, Method(method, is_command=True, since=since))
+
+
+def query(method: F, /) -> F:
+    """Marks a method that only reads. The leader runs it, and has every command that was acknowledged before."""
+    return cast("F", mark(method, Method(method, is_command=False, since=0)))
+
+
+class Interface:
+    """What members and callers know of a class."""
+
+    def __init__(self, kind: type, methods: dict[str, Method]) -> None:
+        self.name, self.module, self.methods = kind.__name__, kind.__module__, methods
+        self.codec = Codec(inspect.unwrap(one.function).__globals__ for one in methods.values())
+
+    def name_of(self, exception: type) -> str:
+        """The module of the class may be __main__ in one process, and imported in another."""
+        return f"{'' if exception.__module__ == self.module else exception.__module__}:{exception.__qualname__}"
+
+    def encode_exception(self, error: Exception) -> bytes:
+        def plain(value: Any) -> Any:
+            with contextlib.suppress(*UNFIT):
+                self.codec.encode([[value]], depth=1)
+                return value
+            return f"<{type(value).__name__}>"  # its repr() may have an address
+
+        names = [self.name_of(one) for one in type(error).__mro__]
+        attributes = {name: plain(value) for name, value in vars(error).items()}
+        return self.codec.encode([RAISED, names, [plain(one) for one in error.args], attributes])
+
+    def exception_of(self, names: list[str], arguments: list[Any], attributes: dict[str, Any]) -> Exception:
+        """Takes the first of the classes that this process has."""
+        known: dict[str, type[Exception]] = {}
+        level = [Exception]
+        while level:
+            known.update((self.name_of(one), one) for one in level)
+            level = [below for one in level for below in type.__subclasses__(one)]
+        kind = next((known[name] for name in names if name in known), Exception)
+        error = Exception()
+        with contextlib.suppress(TypeError, ValueError):  # the constructor of a program may take other arguments
+            error = kind.__new__(kind)
+            error = kind(*arguments) if kind.__module__ == "builtins" else error
+        error.args = tuple(arguments)
+        vars(error).update(attributes)
+        return error
+
+    def result_of(self, data: bytes) -> Any:
+        try:
+            how, *rest = self.codec.decode(data)
+        except Exception as error:
+            raise Error("corrupt", f"the call has had its effect, but its result is not one of {self.name}: {error}; "
+                        "use the same class as the members") from error
+        if how == RETURNED:
+            return rest[0]
+        raise self.exception_of(*rest) if how == RAISED else NotApplied("unsupported", rest[0])
+
+
+interfaces: weakref.WeakKeyDictionary[type, Interface | None] = weakref.WeakKeyDictionary()
+
+
+def interface_of(kind: type) -> Interface | None:
+    """None: the class has no marked methods. Raises TypeError if its state cannot be replicated."""
+    if kind not in interfaces:
+        attributes = {name: one for base in reversed(kind.__mro__) for name, one in vars(base).items()}
+        methods = {name: one._zraft_method for name, one in attributes.items()
+                   if inspect.isfunction(one) and hasattr(one, "_zraft_method")}
+        if methods:
+            check_class(kind, attributes)
+        interfaces[kind] = Interface(kind, methods) if methods else None
+    return interfaces[kind]
+
+
+def check_class(kind: type, attributes: dict[str, Any]) -> None:
+    for name, value in attributes.items():
+        is_record = dataclasses.is_dataclass(value) and not isinstance(value, type)
+        can_change = isinstance(value, CHANGEABLE) or (is_record and not value.__dataclass_params__.frozen)
+        if can_change and not name.startswith("__"):
+            raise TypeError(f"{kind.__name__}.{name} belongs to the class, so it would outlive the object: set it in "
+                            "__init__, or make it a tuple")
+    if issubclass(kind, CHANGEABLE) or any(vars(base).get("__slots__") for base in kind.__mro__):
+        raise TypeError(f"{kind.__name__} must keep its state in plain attributes: give it no __slots__, and do not "
+                        "derive it from a collection")
+
+
+def depends_on_process(error: Exception) -> bool:
+    if isinstance(error, OSError):
+        return error.errno is not None
+    return isinstance(error, (MemoryError, ImportError, NameError)) and not isinstance(error, UnboundLocalError)
+
+
+class ObjectMachine:
+    """A `StateMachine` around an object."""
+
+    def __init__(self, instance: Any, interface: Interface) -> None:
+        self.instance, self.interface, self.codec = instance, interface, interface.codec
+        self.first_state = b"".join(self.codec.encode_state(vars(instance)))
+        self.first_names = set(vars(instance))
+        replicated.add(id(instance))
+        weakref.finalize(instance, replicated.discard, id(instance))
+
+    def apply(self, command: bytes, /) -> bytes:
+        return self.call(command, is_command=True)
+
+    def query(self, query: bytes, /) -> bytes:
+        return self.call(query, is_command=False)
+
+    def call(self, request: bytes, is_command: bool) -> bytes:
+        """A refusal has the same text in each release, because members compare their results."""
+        try:
+            name, arguments, keywords = self.codec.decode(request)
+            method = self.interface.methods.get(name)
+        except MemoryError:
+            raise
+        except Exception:  # noqa: BLE001
+            return self.codec.encode([REFUSED, "the members cannot decode the call; use the same classes as they do"])
+        is_there = method is not None and method.is_command == is_command
+        if method is None or not is_there or (method.since and current_command().program_version < method.since):
+            why = "the group has no such method; if it is new, update all members, and call upgrade()"
+            return self.codec.encode([REFUSED, why])
+        try:
+            result = method.function(self.instance, *arguments, **keywords)
+        except Exception as error:
+            if is_command and depends_on_process(error):
+                raise
+            return self.interface.encode_exception(error)
+        try:
+            return self.codec.encode([RETURNED, result])
+        except UNFIT as error:
+            return self.interface.encode_exception(TypeError(f"{name}() has run, but its result is lost: {error}"))
+
+    def snapshot(self) -> Iterator[bytes]:
+        state = vars(self.instance)
+        head = self.codec.encode([SNAPSHOT_FORMAT, sorted(self.first_names - state.keys()), None])
+        return itertools.chain((head[:-1],), self.codec.encode_state(state))  # the state takes the place of None
+
+    def restore(self, state: bytes) -> None:
+        """An attribute that a later release has added keeps its first value."""
+        number, deleted, attributes = self.codec.decode(state)
+        if number != SNAPSHOT_FORMAT:
+            raise ValueError(f"the snapshot has the format {number}: install a later zraft")
+        first = {name: value for name, value in self.codec.decode(self.first_state).items() if name not in deleted}
+        vars(self.instance).clear()
+        vars(self.instance).update(first | attributes)
+
+
+class Proxy:
+    """Has the marked methods of a class. `send` gets whether a request is a command, its bytes, and what decodes."""
+
+    def __init__(self, kind: type, send: Callable[[bool, bytes, Callable[[bytes], Any]], Any]) -> None:
+        if not isinstance(kind, type) or (interface := interface_of(kind)) is None:
+            raise TypeError(f"{kind!r} is no class with methods that are marked by zraft.command or zraft.query")
+
+        def caller_of(name: str, method: Method) -> Callable[..., Any]:
+            signature = inspect.signature(method.function)
+
+            @functools.wraps(method.function)
+            def call(*arguments: Any, **keywords: Any) -> Any:
+                signature.bind(None, *arguments, **keywords)
+                request = interface.codec.encode([name, list(arguments), keywords])
+                return send(method.is_command, request, interface.result_of)
+
+            return call
+
+        vars(self).update({name: caller_of(name, method) for name, method in interface.methods.items()})
+
+    def __getattr__(self, name: str) -> Any:
+        raise AttributeError(f"a proxy has only the methods with zraft.command or zraft.query, and not {name}")
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        raise AttributeError(f"only a method that is marked by zraft.command can change {name}")

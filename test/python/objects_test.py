@@ -1,0 +1,287 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Replicated objects and their encoding, clients, and calls for many commands.
+import asyncio
+import collections
+import dataclasses
+import datetime
+import decimal
+import enum
+import os
+import random
+import subprocess
+import sys
+import threading
+import typing
+import uuid
+
+import pytest
+from conftest import Counter, in_parallel
+from harness.ports import free_address
+from harness.programs import ROOT
+from harness.wait import PATIENCE
+from zraft._codec import Codec
+from zraft._machine import state_machine_of
+
+import zraft
+
+
+class Colour(enum.Enum):
+    RED = 1
+
+
+class Point(typing.NamedTuple):
+    x: object
+    y: int = 0
+
+
+@dataclasses.dataclass
+class Box:
+    content: object
+    labels: list = dataclasses.field(default_factory=list)
+
+
+class Overdrawn(ValueError):
+    def __init__(self, account, *, missing):
+        super().__init__(f"{account} lacks {missing}")
+        self.missing = missing
+
+
+class Store:
+    total = 0
+
+    def __init__(self):
+        self.items = {}
+
+    @zraft.command
+    def put(self, key, value=None):
+        self.items[key] = value
+        return self.add(1)
+
+    @zraft.command
+    def add(self, amount):
+        if self.total + amount < 0:
+            raise Overdrawn("store", missing=-amount - self.total)
+        self.total += amount
+        return self.total
+
+    @zraft.command(since=1)
+    def clear(self):
+        del self.items
+
+    @zraft.command
+    def fail(self, how):
+        return object() if how == "result" else __import__("no_such_module")
+
+    @zraft.query
+    def get(self, key):
+        return self.items[key]
+
+
+CODEC = Codec([globals()])
+
+
+def draw(dice, depth=3, is_key=False):
+    atoms = [None, True, 1, -0.0, 2**80, -2**63, "ü", b"\xff", Colour.RED, decimal.Decimal("1.50"), uuid.UUID(int=5),
+             datetime.date(2027, 1, 5), datetime.datetime(2027, 1, 5, 1, tzinfo=datetime.UTC),
+             datetime.timedelta(-1, 2, 3)]
+    if depth == 0 or dice.random() < 0.3:
+        return dice.choice(atoms)
+    some = [draw(dice, depth - 1, is_key) for _ in range(dice.randrange(4))]
+    keys = [draw(dice, depth - 1, is_key=True) for _ in some]
+    fixed = [tuple(some), frozenset(keys[:1]), Point(tuple(some))]
+    return dice.choice(fixed if is_key else [*fixed, some, set(keys[:1]), dict(zip(keys, some, strict=True)),
+                                             collections.deque(some, 9), Box(some)])
+
+
+def test_a_random_state_returns_with_the_same_types():
+    for seed in range(300):
+        dice = random.Random(seed)
+        state = {"flat": dict.fromkeys(range(dice.choice([0, 2, 3000])), "x"), "list": [1.5] * dice.choice([1, 70_000]),
+                 "value": draw(dice)}
+        pieces = CODEC.encode_state(state)
+        expected = repr(state), CODEC.encode(state)
+        state["flat"][-1] = state["list"][0] = "a later command"
+        whole = b"".join(pieces)
+        assert (repr(CODEC.decode(whole)), whole) == expected
+
+
+shared = [1]
+cycle = []
+cycle.append(cycle)
+
+
+@pytest.mark.parametrize("value", [collections.defaultdict(int), collections.OrderedDict(), bytearray(b"x"), object(),
+                                   [shared, (shared,)], cycle, threading.Lock(), "\ud800", type("Text", (str,), {})(),
+                                   datetime.datetime(2027, 1, 1, fold=1, tzinfo=datetime.UTC),
+                                   dataclasses.make_dataclass("Box", [])()])
+def test_a_state_that_would_not_return_unchanged_is_refused(value):
+    with pytest.raises((TypeError, ValueError)):
+        b"".join(CODEC.encode_state({"a": value}))
+
+
+def test_stored_bytes_keep_their_meaning():
+    stored = bytes.fromhex("93019082a56974656d7381d5019101c70f0b92a3426f7881a7636f6e74656e7402a5746f74616c07")
+    machine = state_machine_of(Store())
+    machine.restore(stored)
+    assert vars(machine.instance) == {"items": {(1,): Box(2)}, "total": 7}
+
+
+def test_no_bytes_stop_a_member():
+    machine, dice = state_machine_of(Store()), random.Random(1)
+    valid = CODEC.encode(["put", [(1, Point(2)), Box({Colour.RED})], {}])
+    for _ in range(20_000):
+        changed = bytearray(valid)
+        changed[dice.randrange(len(valid))] = dice.randrange(256)
+        assert isinstance(machine.apply(bytes(changed[:dice.choice([None, dice.randrange(len(valid))])])), bytes)
+    assert isinstance(b"".join(machine.snapshot()), bytes)
+
+
+def test_an_object_is_replicated_with_its_results_exceptions_and_snapshots(tmp_path):
+    peers = [f"n{number}@{free_address()}" for number in range(4)]
+
+    def start(name, **options):
+        listed = peers if options else peers[:3]
+        return zraft.replicate(Store, name, listed, tmp_path / name, program_version=1, timeout=PATIENCE, **options)
+
+    replicas = in_parallel(start, ["n0", "n1", "n2"])
+    try:
+        store = replicas[1].object
+        assert store.put(Point(1), value=Box({1, 2})) == 1
+        with pytest.raises(Overdrawn, match="store lacks 4") as raised:
+            store.add(-5)
+        assert raised.value.missing == 4
+        with pytest.raises(KeyError):
+            store.get("none")
+        with pytest.raises(TypeError, match="has run"):
+            store.fail("result")
+        with pytest.raises(TypeError, match="amount"):
+            store.add()
+        with pytest.raises(AttributeError):
+            store.total = 5
+        with pytest.raises(RuntimeError, match="only this member"):
+            replicas[1].machine.add(1)
+        with pytest.raises(zraft.NotApplied, match="upgrade"):
+            store.clear()
+        assert asyncio.run(replicas[2].object_async.add(2)) == 3
+        for replica in replicas:
+            replica.read_barrier()
+            replica.take_snapshot()
+        with pytest.raises(zraft.Error, match="if_unlisted"):
+            start("n3", if_unlisted="fail")
+        replicas.append(start("n3", if_unlisted="join"))
+        with zraft.Client(peers) as client:
+            assert client.proxy(Store).get(Point(1)) == Box({1, 2})
+        assert replicas[3].upgrade() == 1
+        store.clear()
+        replicas[0].read_barrier()
+        replicas[0].take_snapshot()
+        replicas[0].close()
+        replicas[0] = start("n0")
+        for replica in replicas:
+            replica.read_barrier()
+            assert vars(replica.machine) == {"total": 3}
+    finally:
+        for replica in replicas:
+            replica.close()
+
+
+def test_an_exception_that_depends_on_the_process_stops_the_member(tmp_path):
+    with zraft.replicate(Store, "n", [f"n@{free_address()}"], tmp_path) as replica:
+        with pytest.raises(zraft.OutcomeUnknown):
+            replica.proxy(Store, timeout=1).fail("import")
+        with pytest.raises(zraft.Error, match="no_such_module"):
+            replica.wait()
+
+
+def test_a_client_writes_exactly_once_through_a_stop_of_the_leader_and_a_fork(new_group):
+    group = new_group().start()
+    client = zraft.Client(group.peers, "counter")
+
+    async def write():
+        calls = [asyncio.ensure_future(client.propose_async(b"", timeout=PATIENCE)) for _ in range(5000)]
+        await calls[100]
+        await group.leader().node.close_async()
+        return await asyncio.gather(*calls)
+
+    assert sorted(map(int, asyncio.run(write()))) == list(range(1, 5001))
+    if (child := os.fork()) == 0:
+        os._exit(client.propose(b"", timeout=PATIENCE) != b"5001")
+    assert os.waitpid(child, 0)[1] == 0
+    assert sorted(client.propose_many([b"", b""], timeout=PATIENCE)) == [b"5002", b"5003"]
+    assert client.query(timeout=PATIENCE) == b"5003"
+    client.close()
+    with pytest.raises(zraft.Error, match="closed"):
+        client.query()
+    with pytest.raises(zraft.NotApplied):
+        zraft.Client([free_address()]).propose(b"", timeout=0.1)
+
+
+def test_a_client_that_closes_does_not_say_that_its_commands_had_no_effect(new_group):
+    has_begun, may_end = threading.Event(), threading.Event()
+
+    class Slow(Counter):
+        def apply(self, command):
+            has_begun.set()
+            may_end.wait(PATIENCE)
+
+    async def close_meanwhile():
+        call = asyncio.ensure_future(client.propose_async(b"", timeout=PATIENCE))
+        await asyncio.to_thread(has_begun.wait, PATIENCE)
+        client.close()
+        may_end.set()
+        await call
+
+    client = zraft.Client(new_group(Slow, size=1).start().peers, "counter")
+    with pytest.raises(zraft.OutcomeUnknown):
+        asyncio.run(close_meanwhile())
+
+
+def test_many_commands_keep_their_order_wait_for_room_and_fail_one_by_one(new_group):
+    member = new_group(size=1).start().leader()
+    assert member.propose_many([]) == []
+    assert member.propose_many([b""] * 150_000, timeout=PATIENCE) == [b"%d" % (one + 1) for one in range(150_000)]
+    with pytest.raises(zraft.SomeFailed) as raised:
+        member.propose_many([b"", bytes(3 << 20), bytearray(1)])
+    first, refused, last = raised.value.outcomes
+    assert (first, type(refused), last) == (b"150001", zraft.NotApplied, b"150002")
+
+    async def gather():
+        return await asyncio.gather(*(member.propose_async(bytes(1 << 20), timeout=PATIENCE) for _ in range(80)))
+
+    assert asyncio.run(gather()) == [b"%d" % (150_003 + one) for one in range(80)]
+
+
+def test_commands_go_on_while_the_pieces_of_a_snapshot_are_written(new_group):
+    has_begun, may_end = threading.Event(), threading.Event()
+
+    class InPieces(Counter):
+        def snapshot(self):
+            def pieces(digits):
+                has_begun.set()
+                assert may_end.wait(PATIENCE)
+                yield from (b"", b"0", digits)
+
+            return pieces(b"%d" % self.count)
+
+    group = new_group(InPieces, size=1).start()
+    member = group.leader()
+    member.propose(b"")
+    saving = threading.Thread(target=member.take_snapshot)
+    saving.start()
+    assert has_begun.wait(PATIENCE)
+    assert member.propose(b"", timeout=PATIENCE) == b"2"
+    may_end.set()
+    saving.join()
+    group.close()
+    assert group.start().leader().query() == b"2"
+
+
+def test_the_package_has_the_command_line():
+    ran = subprocess.run([sys.executable, "-m", "zraft", "--version"], capture_output=True, text=True, check=True)
+    assert ran.stdout.strip()
+
+
+def test_the_examples_pass_their_tests():
+    subprocess.run([sys.executable, "-m", "pytest", "-p", "no:cacheprovider", ROOT / "examples/python_objects"],
+                   check=True)
