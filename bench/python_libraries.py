@@ -25,6 +25,8 @@ from harness.ports import free_address
 
 RIVAL = "0.3.17"
 SETTINGS = {1: ["0.1", "1", "1+"], 1024: ["1", "1+", "10+"]}  # by the commands in flight; see drivers/python_load.py
+FORMS = {1: {"zraft": "propose"},
+         1024: {"zraft": "propose", "zraft-many": "propose_many", "zraft-object": "a method of an object"}}
 PATIENCE = 60  # seconds
 
 Figures = dict[str, float]
@@ -58,11 +60,13 @@ def rows_of(in_flight: int, found: dict[str, list[Figures]]) -> list[list[str]]:
 
     best = max(SETTINGS[in_flight], key=lambda setting: statistics.median(column(setting, "per_second")))
     rows = []
-    for what, field, form in (("commands a second", "per_second", "{:,.0f}"), ("median, ms", "median_ms", "{:.2f}"),
-                              ("99th percentile, ms", "p99_ms", "{:.2f}")):
-        ours, *rivals = (column(setting, field) for setting in ("zraft", "default", best))
-        ratios = [f"{statistics.median(results.ratios(ours, theirs)):.3g}" for theirs in rivals]
-        rows.append([f"{in_flight:,}", what, *(results.spread(one, form) for one in (ours, *rivals)), *ratios])
+    for own, call in FORMS[in_flight].items():
+        for what, field, form in (("commands a second", "per_second", "{:,.0f}"), ("median, ms", "median_ms", "{:.2f}"),
+                                  ("99th percentile, ms", "p99_ms", "{:.2f}")):
+            ours, *rivals = (column(setting, field) for setting in (own, "default", best))
+            ratios = [f"{statistics.median(results.ratios(ours, theirs)):.3g}" for theirs in rivals]
+            spreads = [results.spread(one, form) for one in (ours, *rivals)]
+            rows.append([f"{in_flight:,}", call, what, *spreads, *ratios])
     return rows
 
 
@@ -77,18 +81,18 @@ def main() -> None:
     found: dict[int, dict[str, list[Figures]]] = defaultdict(lambda: defaultdict(list))
     for _ in range(arguments.rounds):
         for in_flight, settings in SETTINGS.items():
-            for setting in ["zraft", "default", *settings]:
+            for setting in [*FORMS[in_flight], "default", *settings]:
                 found[in_flight][setting].append(run(python, setting, in_flight, arguments))
     rows = [row for in_flight, some in found.items() for row in rows_of(in_flight, some)]
     version = clusters.output_of([python, "--version"]).strip()
-    head = ["in flight", "", "zraft", f"PySyncObj {RIVAL}", "tuned", "zraft / PySyncObj", "zraft / tuned"]
+    head = ["in flight", "call", "", "zraft", f"PySyncObj {RIVAL}", "tuned", "zraft / PySyncObj", "zraft / tuned"]
     page = f"""{results.machine()}.
 {arguments.rounds} rounds of {arguments.seconds:g} s, with {version}.
 
 Three processes replicate a counter in Python, and the leader proposes commands of 16 bytes. zraft has its default
-options, is called through asyncio, and syncs its log before it answers. PySyncObj is called with callbacks. It has its
-journal on disk, but **does not sync it.** By default it sends commands every 100 ms. *Tuned* is the fastest of three
-settings for each load, with timers of 0.1 to 10 ms.
+options, is called through asyncio, and syncs its log before it answers. `propose_many` gets 256 commands in each call.
+PySyncObj is called with callbacks. It has its journal on disk, but **does not sync it.** By default it sends commands
+every 100 ms. *Tuned* is the fastest of three settings for each load, with timers of 0.1 to 10 ms.
 
 {results.table(head, rows)}"""
     results.report("Python", page, arguments.write)

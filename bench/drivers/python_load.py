@@ -5,8 +5,8 @@
 #
 #   python_load.py SETTING NUMBER DIRECTORY IN_FLIGHT SECONDS ADDRESS...
 #
-# SETTING: zraft; default, for PySyncObj; or the period of its ticks and messages in ms, with a + if it gathers commands
-# until then.
+# SETTING: zraft, zraft-many or zraft-object; default, for PySyncObj; or the period of its ticks and messages in ms,
+# with a + if it gathers commands until then.
 import asyncio
 import json
 import sys
@@ -20,6 +20,7 @@ import zraft
 
 COMMAND = bytes(16)
 WARM_UP = 1.0  # seconds
+COMMANDS_IN_CALL = 256
 
 
 class Meter:
@@ -27,18 +28,19 @@ class Meter:
         self.seconds, self.begins = seconds, time.perf_counter() + WARM_UP
         self.ends = self.begins + seconds
         self.latencies: list[float] = []
-        self.errors = 0
+        self.count = self.errors = 0
 
-    def note(self, begun: float) -> float:
-        """Notes a command that has ended, and returns the time."""
+    def note(self, begun: float, count: int = 1) -> float:
+        """Notes commands that have ended, and returns the time."""
         now = time.perf_counter()
         if self.begins <= now < self.ends:
             self.latencies.append(now - begun)
+            self.count += count
         return now
 
     def report(self) -> None:
         times = sorted(self.latencies) or [self.seconds]
-        print(json.dumps({"per_second": len(self.latencies) / self.seconds, "errors": self.errors,
+        print(json.dumps({"per_second": self.count / self.seconds, "errors": self.errors,
                           "median_ms": 1000 * times[len(times) // 2], "p99_ms": 1000 * times[len(times) * 99 // 100]}),
               flush=True)
 
@@ -60,21 +62,37 @@ class Counter:
         self.count = int(state)
 
 
-async def run_zraft(number: int, directory: str, in_flight: int, seconds: float, addresses: list[str]) -> None:
-    async with zraft.Node(str(number), addresses[number], directory, {"counter": Counter}) as node:
+class CounterObject:
+    count = 0
+
+    @zraft.command
+    def add(self, command: bytes) -> int:
+        self.count += 1
+        return self.count
+
+
+async def run_zraft(setting: str, number: int, directory: str, in_flight: int, seconds: float,
+                    addresses: list[str]) -> None:
+    kind = CounterObject if setting == "zraft-object" else Counter
+    count = min(in_flight, COMMANDS_IN_CALL) if setting == "zraft-many" else 1
+    async with zraft.Node(str(number), addresses[number], directory, {"counter": kind}) as node:
         member = node.member("counter")
         await member.ensure_group_async(f"{place}@{address}" for place, address in enumerate(addresses))
         while not member.view.leads:
             await asyncio.sleep(0.1)
         meter = Meter(seconds)
+        forms: dict[str, Any] = {"zraft": (member.propose_async, COMMAND),
+                                 "zraft-many": (member.propose_many_async, [COMMAND] * count),
+                                 "zraft-object": (member.proxy_async(CounterObject).add, COMMAND)}
+        propose, argument = forms[setting]
 
         async def call() -> None:
             now = time.perf_counter()
             while now < meter.ends:
-                await member.propose_async(COMMAND)
-                now = meter.note(now)
+                await propose(argument)
+                now = meter.note(now, count)
 
-        await asyncio.gather(*(call() for _ in range(in_flight)))
+        await asyncio.gather(*(call() for _ in range(in_flight // count)))
         meter.report()
         await node.wait_async()
 
@@ -119,8 +137,8 @@ def run_rival(setting: str, number: int, directory: str, in_flight: int, seconds
 def main() -> None:
     setting, number, directory, in_flight, seconds, *addresses = sys.argv[1:]
     load = (int(number), directory, int(in_flight), float(seconds), addresses)
-    if setting == "zraft":
-        asyncio.run(run_zraft(*load))
+    if setting.startswith("zraft"):
+        asyncio.run(run_zraft(setting, *load))
     else:
         run_rival(setting, *load)
 
