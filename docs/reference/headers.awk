@@ -3,6 +3,7 @@
 # Doxygen reads the public headers through this filter, which turns plain comments into comments for Doxygen:
 #
 #   // --- title ---                      a heading for the functions after it; they are hidden if it is `internal:`
+#   a field that its comment calls internal, or for tests, is hidden
 #   // text directly above declarations   describes all of them, up to the next comment or empty line
 #   declaration;  // text                 describes this declaration
 #   the comment at the start of a file    also describes the first type that has no comment of its own
@@ -63,6 +64,10 @@ line ~ /= delete;|^friend .*operator|^}/ || line == "" {  # shows no comment, an
   next
 }
 is_skipping { next }
+line ~ /; +\/\/ (internal|.*[Ff]or tests$)/ || line ~ /;$/ && count > 0 && comment[1] comment[count] ~ /^\/\/ Internal:|For tests\.$/ {
+  count = 0
+  next
+}
 {
   if (line ~ /^private:/) close_heading()
   is_type = line ~ /^(typedef )?(class|struct|enum) .*{/

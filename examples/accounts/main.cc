@@ -74,22 +74,18 @@ std::unique_ptr<zraft::Client> connect(const std::vector<std::string>& peers) {
 }
 
 void serve(const std::string& directory, const std::string& self, const std::vector<std::string>& peers) {
-  const std::string name = self.substr(0, self.find('@'));
-  zraft::NodeOptions options{.host = {.name = name, .listen = address_of(self)}, .data_dir = directory};
-  options.host.snapshots.entries = 20'000;
-  const auto log = [](zraft::LogLevel level, std::string_view text) {
-    if (level >= zraft::LogLevel::warning) std::cerr << text << "\n";
-  };
-  const auto node = or_exit(zraft::Node::start(options, {{"bank", [] { return std::make_unique<Bank>(); }}}, log));
-  const auto on_change = [](const zraft::GroupView& view) {
+  zraft::ReplicaOptions options{.name = self.substr(0, self.find('@')), .peers = peers, .data_dir = directory};
+  options.group = "bank";
+  options.if_unlisted = zraft::NewGroup::IfUnlisted::succeed;  // an operator adds it
+  options.node.host.listen = address_of(self);
+  options.node.host.snapshots.entries = 20'000;
+  options.callbacks.on_change = [](const zraft::GroupView& view) {
     if (view.state == zraft::GroupView::State::failed) or_exit<void>(std::unexpected(view.failure));
     std::cout << (view.leads ? "leads\n" : "follows\n") << std::flush;
   };
-  const auto member = or_exit(node->member("bank", {.on_change = on_change}));
-  const zraft::NewGroup group{.peers = peers, .backend = "bank"};
-  or_exit(member->wait_for(&zraft::LocalMember::ensure_group, group, 60s));
+  const auto bank = or_exit(zraft::Replica::start<Bank>(options));
   std::cout << "serves\n" << std::flush;
-  or_exit(node->wait());
+  or_exit(bank->wait());
 }
 
 void transfer(std::chrono::seconds length, const std::vector<std::string>& peers) {

@@ -35,7 +35,8 @@ static void on_log(void* user, zraft_level level, const char* text) {
 
 int main(int argc, char** argv) {
   if (argc < 2) return fputs("usage: c_counter PEERS name NAME listen HOST:PORT data_dir DIRECTORY\n", stderr), 2;
-  const zraft_backend counter = {sizeof counter, "counter", NULL, create, free, apply, query, snapshot, restore, NULL};
+  const zraft_backend counter = {.size = sizeof counter, .name = "counter", .create = create, .destroy = free,
+                                 .apply = apply, .query = query, .snapshot = snapshot, .restore = restore};
   const zraft_backend* backends[] = {&counter, NULL};
   const char* group[] = {"peers", argv[1], "backend", "counter", NULL};
   zraft_outcome* outcome = zraft_outcome_new();

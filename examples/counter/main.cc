@@ -8,7 +8,6 @@
 
 using namespace std::chrono_literals;
 using zraft::Bytes;
-using zraft::LocalMember;
 
 Bytes encoded(std::int64_t number) {
   Bytes bytes;
@@ -50,11 +49,11 @@ int main(int argc, char** argv) {
   for (int port = std::atoi(argv[2]); const std::string name : {"one", "two", "three"}) {
     zraft::NodeOptions options{.host = {.name = name, .listen = "127.0.0.1:" + std::to_string(port++)}};
     options.data_dir = std::string(argv[1]) + "/" + name;
-    nodes.push_back(or_exit(zraft::Node::start(options, backends, {})));
+    nodes.push_back(or_exit(zraft::Node::start(options, backends)));
     group.peers.push_back(name + "@" + options.host.listen);
   }
   const auto member = or_exit(nodes[0]->member(group.name));
-  or_exit(member->wait_for(&LocalMember::ensure_group, group, 10s));
-  for (int i = 3; i < argc; ++i) or_exit(member->wait_for(&LocalMember::propose, encoded(std::atoll(argv[i])), 10s));
-  std::cout << zraft::Decoder(or_exit(member->wait_for(&LocalMember::query, "", 10s))).i64() << "\n";
+  or_exit(member->ensure_group(group, 10s));
+  for (int i = 3; i < argc; ++i) or_exit(member->propose(encoded(std::atoll(argv[i])), 10s));
+  std::cout << zraft::Decoder(or_exit(member->query("", 10s))).i64() << "\n";
 }

@@ -56,16 +56,16 @@ class Server {
     const std::string& word = order.job;
     if (order.verb == "take" && !word.empty()) return take(word);
     if (order.verb == "count") return count(word);
-    if (order.verb == "list") return member_.wait_for(&LocalMember::query, word, timeout);
+    if (order.verb == "list") return member_.query(word, timeout);
     if (order.verb == "view") return shown(member_.view());
     if (order.verb == "note") return change({.notes = {{member_.view().self, word}}});
     if (order.verb == "join") return change({.voters = {word}});
     if (order.verb == "remove") return change({.gone = {word}});
-    if (order.verb == "lead") return member_.wait_for(&LocalMember::transfer_leadership, word, timeout);
-    if (order.verb == "snapshot") return answer_of(member_.wait_for(&LocalMember::take_snapshot, timeout));
+    if (order.verb == "lead") return member_.transfer_leadership(word, timeout);
+    if (order.verb == "snapshot") return answer_of(member_.take_snapshot(timeout));
     if (order.verb == "metrics") return write_metrics(word);
     if (order.verb == "give") return zraft::fail(zraft::Code::bad_request, "only the leader gives jobs: use take");
-    return answer_of(member_.wait_for(&LocalMember::propose, line, timeout));
+    return answer_of(member_.propose(line, timeout));
   }
 
  private:
@@ -83,21 +83,21 @@ class Server {
       return order->job.empty();
     });
     if (!read || order->job.empty()) return read ? Answer("no job") : zraft::fail(read);
-    const auto given = member_.wait_for(&LocalMember::propose_in_term, view, order->text(), order, timeout);
+    const auto given = member_.propose_in_term(view, order->text(), order, timeout);
     if (given || given.error().code != zraft::Code::timeout_unknown_outcome) offered_.erase(order->job);
     return answer_of(given);
   }
 
   // After the barrier, the database of this process has every write that was acknowledged before.
   Answer count(const std::string& state) {
-    if (auto barrier = member_.wait_for(&LocalMember::read_barrier, timeout); !barrier) return zraft::fail(barrier);
+    if (auto barrier = member_.read_barrier(timeout); !barrier) return zraft::fail(barrier);
     std::size_t jobs = 0;
     const Result<> read = database_.each(state, [&jobs](const std::string&) { return ++jobs, true; });
     return read ? Answer(std::to_string(jobs)) : zraft::fail(read);
   }
 
   Answer change(zraft::client::MemberChange change) {
-    return answer_of(member_.wait_for(&LocalMember::change_members, std::move(change), timeout));
+    return answer_of(member_.change_members(std::move(change), timeout));
   }
 
   Answer write_metrics(const std::string& file) {
@@ -115,14 +115,14 @@ class Server {
 
 void serve(const std::string& directory, const std::string& self, const zraft::NewGroup& group) {
   const auto database = std::make_shared<Database>();
-  const auto log = [](zraft::LogLevel, std::string_view text) { std::cerr << std::string(text) + "\n"; };
+  const zraft::LogSink log = zraft::log_to_stderr(zraft::LogLevel::debug);
   const std::size_t at = self.find('@');
   const auto node = or_exit(
       zraft::Node::start({.host = {.name = self.substr(0, at), .listen = self.substr(at + 1)}, .data_dir = directory},
                          {{"jobs", [database] { return std::make_unique<JobQueue>(database); }}}, log));
   const auto on_change = [](const GroupView& view) { std::cerr << "view: " + shown(view) + "\n"; };
   const auto member = or_exit(node->member(group.name, {.on_change = on_change}));
-  if (!group.peers.empty()) or_exit(member->wait_for(&LocalMember::ensure_group, group, 60s));
+  if (!group.peers.empty()) or_exit(member->ensure_group(group, 60s));
   std::cout << "serves\n" << std::flush;
   Server server(*node, *member, *database);
   for (std::string line; std::getline(std::cin, line);) {

@@ -25,43 +25,34 @@ std::string shown(const zraft::Error& error) {
   return "failed: " + std::string(name_of(error.code)) + ": " + error.text;
 }
 
-std::future<std::string> propose(zraft::LocalMember& member, const std::string& sql) {
-  std::promise<std::string> answer;
-  std::future<std::string> future = answer.get_future();
-  member.propose(sql, 60s, [answer = std::move(answer)](const zraft::Result<zraft::Proposed>& done) mutable {
-    answer.set_value(done ? done->result : shown(done.error()));
-  });
-  return future;
-}
-
 int main(int argc, char** argv) {
   if (argc < 3) or_exit<void>(zraft::fail({}, "usage: sqlite DIRECTORY NAME@HOST:PORT [PEER...]"));
   const std::string self = argv[2];
   const std::size_t at = self.find('@');
   const zraft::NewGroup group{.name = "sql", .peers = {argv + 3, argv + argc}, .backend = "sqlite"};
-  const auto log = [](zraft::LogLevel level, std::string_view text) {
-    if (level >= zraft::LogLevel::warning) std::clog << text << "\n" << std::flush;
-  };
   std::ios::sync_with_stdio(false);
   const auto node = or_exit(
       zraft::Node::start({.host = {.name = self.substr(0, at), .listen = self.substr(at + 1)}, .data_dir = argv[1]},
-                         {{"sqlite", [] { return std::make_unique<Database>(); }}}, log));
+                         {{"sqlite", [] { return std::make_unique<Database>(); }}}));
   const auto member = or_exit(node->member(group.name));
-  if (!group.peers.empty()) or_exit(member->wait_for(&zraft::LocalMember::ensure_group, group, 60s));
+  if (!group.peers.empty()) or_exit(member->ensure_group(group, 60s));
   std::cout << "serves\n" << std::flush;
 
-  std::deque<std::future<std::string>> answers;
+  std::deque<std::future<zraft::Result<zraft::Proposed>>> answers;
   const auto print_until = [&answers](std::size_t left) {
-    for (; answers.size() > left; answers.pop_front()) std::cout << answers.front().get() << "\n" << std::flush;
+    for (; answers.size() > left; answers.pop_front()) {
+      const zraft::Result<zraft::Proposed> done = answers.front().get();
+      std::cout << (done ? done->result : shown(done.error())) << "\n" << std::flush;
+    }
   };
   for (std::string sql; std::getline(std::cin, sql);) {
     const bool is_query = sqlite3_strnicmp(sql.c_str(), "SELECT", 6) == 0;
     print_until(is_query ? 0 : 63);  // up to 64 writes are in flight, and a query waits for them
     if (is_query) {
-      const zraft::Result<zraft::Bytes> rows = member->wait_for(&zraft::LocalMember::query, sql, 60s);
+      const zraft::Result<zraft::Bytes> rows = member->query(sql, 60s);
       std::cout << (rows ? *rows : shown(rows.error())) << "\n" << std::flush;
     } else {
-      answers.push_back(propose(*member, sql));
+      answers.push_back(member->begin_propose(sql, 60s));
     }
     if (std::cin.rdbuf()->in_avail() <= 0) print_until(0);
   }
