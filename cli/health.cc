@@ -330,8 +330,7 @@ class GroupHealth {
   }
 
   void check_absent(const raft::Member& member) {
-    const bool is_to_vote =
-        membership_.is_voter(member.id) || std::ranges::count(membership_.promoting, member.id) != 0;
+    const bool is_to_vote = membership_.will_vote(member.id);
     if (const MemberStatus* silence = silence_of(member)) {
       // Without a leader, a learner may have the newest copy.
       if (!is_to_vote && led_ != nullptr) return;
@@ -402,8 +401,6 @@ void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const GroupH
 void add_weak_roles(const std::vector<MemberStatus>& rows, const GroupHealth& of_roles,
                     std::vector<HealthProblem>& to) {
   const raft::Membership& own = of_roles.membership();
-  const auto is_of_roles = [](const HealthProblem& problem) { return problem.group == roles::roles_group; };
-  if (of_roles.led() == nullptr || std::ranges::any_of(to, is_of_roles)) return;
   const auto failures_of = [](const raft::Membership& group) { return (std::ssize(group.voters) - 1) / 2; };
   for (const MemberStatus& row : rows) {
     const raft::Membership& other = row.status.membership;
@@ -423,15 +420,12 @@ void add_weak_roles(const std::vector<MemberStatus>& rows, const GroupHealth& of
 // An operator expects that a node without a vote in another group can be switched off.
 void add_roles_on_former_nodes(const std::vector<MemberStatus>& rows, const GroupHealth& of_roles,
                                std::vector<HealthProblem>& to) {
-  const auto is_of_roles = [](const HealthProblem& problem) { return problem.group == roles::roles_group; };
-  if (of_roles.led() == nullptr || std::ranges::any_of(to, is_of_roles)) return;
   std::set<std::string> in_use;
   for (const MemberStatus& row : rows) {
     const raft::Membership& other = row.status.membership;
     if (row.status.group == roles::roles_group || !is_present(row)) continue;
     for (const raft::Member& member : other.members) {
-      const bool votes = other.is_voter(member.id) || std::ranges::count(other.promoting, member.id) != 0;
-      if (votes) in_use.insert(net::name_in(member.peer));
+      if (other.will_vote(member.id)) in_use.insert(net::name_in(member.peer));
     }
   }
   const raft::Membership& own = of_roles.membership();
@@ -510,8 +504,10 @@ std::vector<HealthProblem> health_problems(const std::vector<MemberStatus>& rows
     for (const raft::Member& member : group.membership().members) members_of_all.insert(member.peer);
     if (name != roles::roles_group) continue;
     add_nodes_without_roles(rows, group, problems);
-    add_weak_roles(rows, group, problems);
-    add_roles_on_former_nodes(rows, group, problems);
+    for (const auto add : {add_weak_roles, add_roles_on_former_nodes}) {
+      const bool has_problem = std::ranges::count(problems, name, &HealthProblem::group) != 0;
+      if (group.led() != nullptr && !has_problem) add(rows, group, problems);  // one change at a time
+    }
     std::ranges::rotate(problems, problems.begin() + before);  // other advice works only if the roles are known
   }
   for (const auto& [peer, row] : failed) {

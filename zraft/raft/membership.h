@@ -46,6 +46,7 @@ struct Membership {
 
   [[nodiscard]] bool is_joint() const { return !outgoing.empty(); }  // joint consensus, thesis 4.3
   [[nodiscard]] bool is_voter(NodeId id) const;                      // in `voters` or `outgoing`
+  [[nodiscard]] bool will_vote(NodeId id) const;                     // a voter, or in `promoting`
   [[nodiscard]] const Member* find(NodeId id) const;                 // null: not a member
   [[nodiscard]] Result<> valid() const;                              // errors: bad_request, too_large
   friend bool operator==(const Membership&, const Membership&) = default;

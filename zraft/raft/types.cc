@@ -43,6 +43,8 @@ bool Membership::is_voter(NodeId id) const {
   return std::ranges::binary_search(voters, id) || std::ranges::binary_search(outgoing, id);
 }
 
+bool Membership::will_vote(NodeId id) const { return is_voter(id) || std::ranges::binary_search(promoting, id); }
+
 const Member* Membership::find(NodeId id) const {
   const auto at = std::ranges::lower_bound(members, id, {}, &Member::id);
   return at != members.end() && at->id == id ? &*at : nullptr;

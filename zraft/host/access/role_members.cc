@@ -4,7 +4,6 @@
 #include "zraft/host/access/role_members.h"
 
 #include <algorithm>
-#include <functional>
 #include <vector>
 
 #include "zraft/kv/messages.h"
@@ -30,19 +29,16 @@ Error RoleMembers::enrol(const raft::Member& member) {
 // One voter becomes three at once, because two survive no more failures than one.
 void RoleMembers::on_changed(const raft::Membership& membership) {
   const raft::Membership own = host_.guard->roles()->membership;
-  const auto will_vote = [](const raft::Membership& group, const raft::Member& member) {
-    return group.is_voter(member.id) || std::ranges::count(group.promoting, member.id) != 0;
-  };
-  const auto voters_of = [&](const raft::Membership& group) {
-    return std::ranges::count_if(group.members, std::bind_front(will_vote, std::cref(group)));
+  const auto voters_of = [](const raft::Membership& group) {
+    return std::ranges::count_if(group.members, [&](const raft::Member& member) { return group.will_vote(member.id); });
   };
   const std::ptrdiff_t missing = ((voters_of(membership) - 1) / 2 * 2) + 1 - voters_of(own);
   std::vector<std::string> peers;
   for (const raft::Member& learner : own.members) {
     const auto votes_there = [&](const raft::Member& other) {
-      return will_vote(membership, other) && net::name_in(other.peer) == net::name_in(learner.peer);
+      return membership.will_vote(other.id) && net::name_in(other.peer) == net::name_in(learner.peer);
     };
-    const bool may_vote = !will_vote(own, learner) && std::ranges::any_of(membership.members, votes_there);
+    const bool may_vote = !own.will_vote(learner.id) && std::ranges::any_of(membership.members, votes_there);
     if (may_vote && std::ssize(peers) < missing) peers.push_back(learner.peer);
   }
   if (!peers.empty()) change(roles::roles_group, {.voters = std::move(peers)}, "has got more voters");
