@@ -213,11 +213,9 @@ void AdminServer::State::guard_routes(const std::string& own_host) {
 
 void AdminServer::State::permit(const CallPtr& call, const roles::Right& right, node::Task pass) {
   if (call->requesters().empty() || right.need == roles::Need::nothing) return pass();
-  guard.after_start(loop, [this, call, right, pass = std::move(pass)]() mutable {
-    if (!roles::is_checked_by_port(right.need)) return pass();
-    const Result<> may = guard.admit(*call->requesters().front(), right, group_in(call->request()), loop.now());
-    may ? pass() : call->refuse(may.error());
-  });
+  guard.admit_route(
+      loop, call->requesters().front(), right, group_in(call->request()),
+      [call, pass = std::move(pass)](const Result<>& may) mutable { may ? pass() : call->refuse(may.error()); });
 }
 
 Result<> AdminServer::State::listen() {

@@ -126,7 +126,8 @@ GroupRequests& Groups::group(const std::string& name) {
 
 void Groups::open(const CallPtr& call, const std::string& name, net::RequestBody wanted, Then then) {
   if (call->request().has_param("group") && name.empty()) return call->refuse(client::check_group_name(name).error());
-  for (const auto& client : call->requesters()) {
+  if (!call->requesters().empty()) {
+    const auto& client = call->requesters().front();
     if (const Result<> may = guard_.refuse_early(call->requesters(), wanted, loop_.now()); !may)
       return call->refuse(may.error());
     if (roles::Audited audited = guard_.audited(*client, wanted)) call->audit(std::move(audited));

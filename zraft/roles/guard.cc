@@ -96,12 +96,6 @@ Result<Verdict> Guard::admit(const Caller& caller, net::RequestBody& request, In
   return verdict;
 }
 
-Result<> Guard::admit(const net::Requester& client, const Right& right, const std::string& group, Instant now) {
-  Result<> allowed = check_right(rights_of(*roles(), client), &client.certificate, right, group);
-  if (!allowed) log_refusal(client, allowed.error(), now);
-  return allowed;
-}
-
 Result<> Guard::admit_to_snapshot(const Caller& caller, Instant now) {
   if (const Result<> open = check_peers_only(caller); !open) return refuse(caller, open.error(), now);
   for (const auto& client : caller.requesters()) {
@@ -142,10 +136,21 @@ bool Guard::may_write_all(const net::Requester& client, const std::string& group
   return check_right(rights_of(*roles(), client), &client.certificate, of_all_keys, group).has_value();
 }
 
-void Guard::after_start(node::Loop& loop, node::Task task) const {  // NOLINT(misc-no-recursion): through a timer
-  if (!roles()->is_starting) return task();
-  loop.wake_at(loop.now() + start_pause,
-               [this, &loop, task = std::move(task)]() mutable { after_start(loop, std::move(task)); });
+// NOLINTNEXTLINE(misc-no-recursion): through a timer
+void Guard::admit_route(node::Loop& loop, std::shared_ptr<const net::Requester> client, const Right& right,
+                        std::string group, MoveOnlyFunction<void(const Result<>&)> then) {
+  const std::shared_ptr<const KnownRoles> known = roles();
+  if (known->is_starting) {
+    loop.wake_at(loop.now() + start_pause, [this, &loop, client = std::move(client), right, group = std::move(group),
+                                            then = std::move(then)]() mutable {
+      admit_route(loop, std::move(client), right, std::move(group), std::move(then));
+    });
+    return;
+  }
+  if (!is_checked_by_port(right.need)) return then({});
+  const Result<> allowed = check_right(rights_of(*known, *client), &client->certificate, right, group);
+  if (!allowed) log_refusal(*client, allowed.error(), loop.now());
+  then(allowed);
 }
 
 // --- the audit log ---

@@ -79,8 +79,6 @@ class Guard {
   // client to whose sessions it is limited.
   [[nodiscard]] Result<Verdict> admit(const Caller& caller, net::RequestBody& request, Instant now,
                                       const Result<KeyFinder>& keys = kv::key_finder());
-  // For a route or a call; see roles::check_right().
-  [[nodiscard]] Result<> admit(const net::Requester& client, const Right& right, const std::string& group, Instant now);
   // For a FetchSnapshot by somebody who has no member of the group.
   [[nodiscard]] Result<> admit_to_snapshot(const Caller& caller, Instant now);
   // Whether a verdict still holds after a wait. Errors: busy, so that the request is sent again.
@@ -94,9 +92,11 @@ class Guard {
   [[nodiscard]] bool is_open() const { return is_open_; }
   // True if the client may write every key of the group, so that its requests can be joined with those of others.
   [[nodiscard]] bool may_write_all(const net::Requester& client, const std::string& group) const;
-  // Runs the task at once, unless the host has just started, and is asking the other nodes whether there are roles.
-  // Requires: this object outlives the tasks of the loop.
-  void after_start(node::Loop& loop, node::Task task) const;
+  // Decides whether the client may use a route or a call; see roles::check_right(). A route that needs only rights for
+  // keys passes, because admit() decides its request. Calls `then` at once, unless the host has just started and is
+  // still asking the other nodes for the roles. Requires: the guard outlives the tasks of the loop.
+  void admit_route(node::Loop& loop, std::shared_ptr<const net::Requester> client, const Right& right,
+                   std::string group, MoveOnlyFunction<void(const Result<>&)> then);
 
   // --- the audit log ---
 

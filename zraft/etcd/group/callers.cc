@@ -44,13 +44,10 @@ Result<> Callers::decide(const Answers& caller, net::RequestBody request) const 
 
 void Callers::permit(const Answers& caller, const roles::Right& right, Then<void> then) const {
   if (right.need == roles::Need::nothing || caller.client() == nullptr || options_.guard == nullptr) return then({});
-  options_.guard->after_start(loop_, [this, life = lifetime_.watch(), client = requesters_of(caller).front(), right,
-                                      then = std::move(then)]() mutable {
-    if (life.is_over()) return;
-    const bool is_early = !roles::is_checked_by_port(right.need);  // the request that reaches the group has the keys
-    const Result<> may = is_early ? Result<>() : options_.guard->admit(*client, right, options_.name, loop_.now());
-    may ? then({}) : then(std::unexpected(status_of(may.error())));
-  });
+  options_.guard->admit_route(loop_, requesters_of(caller).front(), right, options_.name,
+                              [life = lifetime_.watch(), then = std::move(then)](const Result<>& may) mutable {
+                                if (!life.is_over()) may ? then({}) : then(std::unexpected(status_of(may.error())));
+                              });
 }
 
 bool Callers::has_accounts() const { return reads_.may_have_authentication() || status_.store_has(versions::v10); }
