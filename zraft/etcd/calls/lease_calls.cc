@@ -162,9 +162,7 @@ class KeepAliveCall final : public Call {
   void renew(LeaseRenewals& leases, std::int64_t id, const node::Allowance::Share& share) {
     leases.renew(id, sender_.requesters, [this, life = lifetime_.watch(), &leases, id, share](auto seconds) {
       if (life.is_over()) return;
-      const bool is_refused =
-          !seconds && (seconds.error().denial || seconds.error().code == Status::Code::permission_denied);
-      if (is_refused && &leases != &own_) return renew_alone(id, share);
+      if (!seconds && is_denial(seconds.error()) && &leases != &own_) return renew_alone(id, share);
       --under_way_;
       if (!seconds) return answers_->finish(seconds.error());
       pb::LeaseKeepAliveResponse answer;

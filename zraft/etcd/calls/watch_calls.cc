@@ -284,9 +284,7 @@ void WatchCall::identify(kv::Revision revision) {
   const kv::Needs needs{.rank = kv::Needs::Rank::current_user};
   group_.callers().admit(*answers_, needs, [this, life = lifetime_.watch(), revision](const auto& admitted) {
     if (life.is_over()) return;
-    const bool is_refused =
-        !admitted && (admitted.error().denial || admitted.error().code == Status::Code::permission_denied);
-    if (!admitted && !is_refused) return answers_->finish(admitted.error());
+    if (!admitted && !is_denial(admitted.error())) return answers_->finish(admitted.error());
     denial_ = admitted ? std::nullopt : std::optional(admitted.error());
     if (denial_) return serve_batch_at(revision);
     const bool is_needed = admitted->is_on || hub_.accounts().table().accounts().is_on;

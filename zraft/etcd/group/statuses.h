@@ -48,5 +48,9 @@ inline const Status timed_out{Status::Code::unavailable, "etcdserver: request ti
 [[nodiscard]] Status status_of(kv::Denial denial);
 // Returns the status for a request that the group did not answer.
 [[nodiscard]] Status status_of(const Error& error);
+// True if etcd's users or the roles have refused the request.
+[[nodiscard]] inline bool is_denial(const Status& why) {
+  return why.denial || why.code == Status::Code::permission_denied;
+}
 
 }  // namespace zraft::etcd
