@@ -83,12 +83,17 @@ Result<std::set<std::string>> prepare(const Command& command) {
   return covered;
 }
 
-Result<roles::Roles> change(client::KvClient& store, const ChangeRole& wanted, const Command& command) {
+Result<roles::Roles> change(client::KvClient& store, const ChangeRole& wanted, const Command& command,
+                            std::string& warning) {
   const Duration timeout = command.timeout;
   for (int attempt = 0; attempt < attempts_max; ++attempt) {
     auto stored = read(store, timeout);
     if (!stored) return fail(stored);
     roles::Roles& roles = stored->roles;
+    if (wanted.what == What::remove && roles.contains(wanted.client) && roles[wanted.client] == roles::retired_node()) {
+      warning = "zraft: if " + wanted.client + " is a node that has left, its certificate is an admin again; to " +
+                "prevent that, run: zraft role set " + wanted.client + " none\n";
+    }
     if (wanted.what == What::remove && roles.erase(wanted.client) == 0) {
       if (command.is_only_if_needed) return std::move(roles);
       return fail(Code::not_found, wanted.client + " has no roles of its own");
@@ -225,15 +230,8 @@ Outcome run_role(const Command& command, const ChangeRole& wanted) {
   auto store = client::KvClient::connect(
       {.hosts = command.hosts, .group = roles::roles_group, .name = "zraft", .tls = command.tls});
   if (!store) return failed(command, store.error());
-  if (wanted.what == What::remove) {
-    const auto before = read(**store, command.timeout);
-    if (before && before->roles.contains(wanted.client) && before->roles.at(wanted.client) == roles::retired_node()) {
-      warning = "zraft: if " + wanted.client + " is a node that has left, its certificate is an admin again; to " +
-                "prevent that, run: zraft role set " + wanted.client + " none\n";
-    }
-  }
   if (wanted.what != What::list) {
-    const auto roles = change(**store, wanted, command);
+    const auto roles = change(**store, wanted, command, warning);
     if (!roles) return failed(command, roles.error());
     Outcome shown = show(command, *roles);
     shown.problem = std::move(warning);
