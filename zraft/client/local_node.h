@@ -22,7 +22,7 @@ class LocalNode {
   // `answer` gets the early replies and the last one, on the loop of the client, and never inside this call. It gets
   // nothing more after the node has stopped. Requires: the request is not about a watch, which needs a connection.
   virtual void serve(net::Request&& request, net::Requesters requesters, Answer answer) = 0;
-  // Decides whether the request may leave over a connection now. The other side sees only the certificate of this node.
+  // Decides whether the request may be sent to another node now. That node sees only the certificate of this one.
   // `version`: the newest that it supports. Errors: denied, bad_request, unsupported, loading (try again).
   [[nodiscard]] virtual Result<> admit(const net::Requesters& requesters, net::RequestBody& request,
                                        std::uint16_t version) = 0;

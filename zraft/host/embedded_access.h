@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a front end hears from the loop of the host, on its own loop: changes of the roles, and the metrics of a member.
+// Passes changes of the roles, and the metrics of a member, from the loop of the host to the loop of a front end.
 #pragma once
 
 #include <functional>

@@ -21,8 +21,8 @@ const Error needs_root{Code::denied,
 
 }  // namespace
 
-// The disk remembers the member first, so that the node cannot take it for lost after a crash. That is the first
-// effect, and the rest is the node's own work.
+// The deletion is first noted on the disk, so that after a crash the node does not take the member for a lost one. The
+// caller's rights count until that note; the node does the later steps on its own behalf.
 void Host::destroy(net::Request request, const roles::Caller& caller, Answer answer) {
   const auto body = std::get<net::DestroyPeer>(request.body);
   // Clients before version 13 took an empty name for all groups, and sent it to each member.
@@ -55,7 +55,7 @@ void Host::destroy(net::Request request, const roles::Caller& caller, Answer ans
   check_user(std::move(request), caller, std::move(check_copy));
 }
 
-// Only the shard knows etcd's users. It checks them for a request whose condition never holds.
+// Only the shard knows etcd's users. It gets a DestroyPeer whose condition never holds, and so checks only the user.
 void Host::check_user(net::Request request, const roles::Caller& caller, MoveOnlyFunction<void(const Result<>&)> then) {
   auto& body = std::get<net::DestroyPeer>(request.body);
   body.only_at = raft::Index{UINT64_MAX};

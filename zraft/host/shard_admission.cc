@@ -43,8 +43,8 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   Result<KeyFinder> keys = group == nullptr ? KeyFinder() : group->keys();
   const bool concerns_keys = is_for_member(request.body) || std::holds_alternative<net::Watch>(request.body);
   if (group == nullptr && !caller.requesters().empty() && concerns_keys) keys = std::unexpected(not_here(name));
-  // A node without a member does not know that the group is too old for the prefixes that it has sent. They go before
-  // the guard, which must see the bytes that take effect.
+  // A node without a member sends kv::Caller::lease_keys also to a group that is too old for them. They are removed
+  // before the guard is asked, because the guard must see the bytes that take effect.
   const bool is_too_old = group != nullptr && group->shared_machine()->version() < versions::v14;
   const bool is_of_node = caller.sender() != nullptr && caller.sender()->may_be_host;
   std::vector<kv::KeyPrefix> sent_prefixes;
@@ -96,8 +96,8 @@ void Shard::dispatch(Admitted&& call, const roles::Caller& caller) {
   pass_check(std::move(check), &Shard::execute, std::move(call), caller);
 }
 
-// The member answers within its turn, which it must outlive. Other requests go on at once, so that no change of the
-// rights comes between the check and a watch.
+// The member calls `go_on` in the middle of its own work, so a request that destroys the member continues in a later
+// task. Other requests continue at once, so that no change of the rights comes between the check and a watch.
 void Shard::pass_check(Result<MachineRules::Check> check, Step next, Admitted&& call, const roles::Caller& caller) {
   if (!check) return call.answer(reply_of(check.error()));
   if (*check == nullptr) return (this->*next)(std::move(call), caller);

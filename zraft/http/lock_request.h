@@ -25,7 +25,8 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   LockRequest(CallPtr call, HttpSession session, Duration wait);
 
   void begin();
-  // The client has lost its role. It gets this error when it has left the queue, unless it has the lock by then.
+  // Called when the client has lost its role. Takes the client out of the queue, and then answers with this error. A
+  // client that has the lock by then keeps it.
   void deny(const Error& why);
 
  private:

@@ -42,7 +42,7 @@ std::vector<KeyAccess> keys_of_query(BytesView bytes) {
   return keys_in(decode_query(bytes), false, CountsLeases);
 }
 
-// A second signature may hide anything.
+// A message with a second signature counts as a change of accounts, because the signature could hide one.
 bool changes_accounts(BytesView command) {
   const BytesView message = split_signed(command).message;
   return is_account_command(message) || is_signed(message);

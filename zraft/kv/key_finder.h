@@ -7,7 +7,7 @@
 
 namespace zraft::kv {
 
-// A lease can own any key, so its use counts for the whole store.
+// A lease can own any key, so a message that names a lease counts as an access to all keys.
 [[nodiscard]] KeyFinder key_finder();
 // Leaves out the keys of leases, for a message whose Caller has `lease_keys` (accounts.h).
 [[nodiscard]] KeyFinder key_finder_without_leases();

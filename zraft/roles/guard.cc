@@ -15,7 +15,8 @@ constexpr Right of_all_keys = right_of(Port::listen, "SessionWrites");
 
 using Way = net::Requester::Way;
 
-// A front end sends each write or renewal alone after this refusal, and so each client gets its own verdict.
+// Checks a request that a front end has joined from those of several clients. After a refusal, the front end sends each
+// write or renewal alone, so that each client gets its own verdict.
 Result<> check_shared(const KnownRoles& known, const net::Requesters& clients, const net::RequestBody& request) {
   for (const auto& client : clients) {
     const Rights rights = rights_of(known, *client);
@@ -26,7 +27,7 @@ Result<> check_shared(const KnownRoles& known, const net::Requesters& clients, c
   return {};
 }
 
-// Returns the prefixes that the keys of its leases must have, if the request depends on them.
+// Checks the request of one client. Returns Verdict::lease_keys.
 Result<std::vector<kv::KeyPrefix>> check_alone(const Rights& rights, const node::Principal& client,
                                                const net::RequestBody& request, const Result<KeyFinder>& keys) {
   const Result<> whole = check_access(rights, &client, request, keys);
@@ -49,7 +50,7 @@ Result<std::vector<kv::KeyPrefix>> check_alone(const Rights& rights, const node:
 
 }  // namespace
 
-// A node that has left `_roles` hears of changes too late for its clients.
+// A node that has left `_roles` learns of changed roles too late, so its front ends treat the roles as unknown.
 Rights rights_of(const KnownRoles& known, const net::Requester& client) {
   if (known.has_left && client.way == Way::front_end) return {.kind = Rights::Kind::unknown};
   return rights_of(known, &client.certificate, client.way == Way::link_of_node);
@@ -89,7 +90,7 @@ Result<Verdict> Guard::admit(const Caller& caller, net::RequestBody& request, In
     auto* const destruction = std::get_if<net::DestroyPeer>(&request);
     if (destruction != nullptr && rights.kind == Rights::Kind::repairs) destruction->ends_group = false;
   }
-  // A front end asks for a request that another node gets. Only that node knows whether it is the one that joins.
+  // The front end is about to send this request to another node, which checks its effect on the roles.
   if (is_of_front_end && caller.sender() == nullptr && group_of(request) != roles_group) return verdict;
   const Result<> harmless = check_effect_on_roles(known, client == nullptr ? nullptr : &client->certificate, request);
   if (!harmless) return fail(harmless);

@@ -3,7 +3,7 @@
 // The one place that decides what the roles allow, and the audit log. Invariants:
 //   1. A host serves no request without its Caller.
 //   2. Whoever executes a request, or sends it to another node, asks the guard at that moment, and again after a wait.
-//   3. A front end may ask earlier, to refuse. That allows nothing.
+//   3. A front end may ask earlier, so that it can refuse a request at once. Rule 2 still holds for that request.
 //   4. While the roles are unknown, the answer is `loading`.
 //
 // The audit log says which client requested what, and the outcome. Only clients with a certificate have names, so there
@@ -30,13 +30,13 @@ namespace zraft::roles {
 // Who has sent a request to a host.
 class Caller {
  public:
-  // This process, for its own work. It may do everything.
+  // The caller of a request that this process makes for its own work. Such a request is always allowed.
   [[nodiscard]] static Caller this_node() { return {}; }
   Caller(std::shared_ptr<const node::Principal> sender, net::Requesters requesters)
       : sender_(std::move(sender)), requesters_(std::move(requesters)), is_this_node_(false) {}
 
-  // The other side of the connection, or the front end. Null: it is a node, and no certificate names it. `may_be_host`:
-  // it also speaks as a node.
+  // The certificate of the other side of the connection, or of the front end. Null: the sender is a node without a
+  // certificate. `may_be_host` is set only if the sender has also introduced itself as a node.
   [[nodiscard]] const std::shared_ptr<const node::Principal>& sender() const { return sender_; }
   [[nodiscard]] const net::Requesters& requesters() const { return requesters_; }
   [[nodiscard]] bool is_this_node() const { return is_this_node_; }
@@ -49,11 +49,12 @@ class Caller {
   bool is_this_node_ = true;
 };
 
-// A request is allowed.
+// The guard's decision that a request is allowed.
 struct Verdict {
-  // If there are any, only together with kv::Caller::lease_keys: the store knows the keys of a lease, and decides.
+  // Not empty: the request is allowed only if the keys of its leases have these prefixes. Only the store knows those
+  // keys, so the prefixes must reach it as kv::Caller::lease_keys.
   std::vector<kv::KeyPrefix> lease_keys = {};
-  std::shared_ptr<const KnownRoles> roles = {};  // that have allowed it. Null: no roles concern it
+  std::shared_ptr<const KnownRoles> roles = {};  // the roles at that time; null: they did not matter
 };
 
 // Takes the outcome of a request, for the audit log. Null: the log does not include this request.
@@ -62,7 +63,7 @@ using Audited = MoveOnlyFunction<void(const Error& outcome)>;
 class Guard {
  public:
   struct Settings {
-    std::string node = {};  // its name
+    std::string node = {};  // the name of this node
     bool serves_only_peers = false;
     bool logs_changes = false;  // of groups, members and roles; and refusals
     bool logs_writes = false;
@@ -75,18 +76,19 @@ class Guard {
 
   // --- decisions. Errors: denied, loading, and those of access.h ---
 
-  // `keys`: of the group's state machine, or why it is unknown here. Afterwards, a request about a session names the
-  // client to whose sessions it is limited.
+  // `keys` finds the keys in a command of the group's state machine, or says why this node cannot. If the request is
+  // about a session, admit() writes into it the client to whose sessions it is limited.
   [[nodiscard]] Result<Verdict> admit(const Caller& caller, net::RequestBody& request, Instant now,
                                       const Result<KeyFinder>& keys = kv::key_finder());
-  // For a FetchSnapshot by somebody who has no member of the group.
+  // Decides a FetchSnapshot of a caller that has no member of the group.
   [[nodiscard]] Result<> admit_to_snapshot(const Caller& caller, Instant now);
-  // Whether a verdict still holds after a wait. Errors: busy, so that the request is sent again.
+  // Checks that a verdict still holds after a wait. Errors: busy, so that the client sends the request again.
   [[nodiscard]] Result<> confirm(const Verdict& verdict, const net::Requesters& clients) const;
 
   // --- for front ends ---
 
-  // Refuses what admit() refuses now. Passes while the host starts or forms, because the request can wait for that.
+  // Refuses a request that admit() would refuse now. While the host starts or forms its first group, the request
+  // passes, because it can wait until the roles are known.
   [[nodiscard]] Result<> refuse_early(const net::Requesters& clients, net::RequestBody request, Instant now);
   // True while all reads and writes outside of the group `_roles` are allowed, and none of them is logged.
   [[nodiscard]] bool is_open() const { return is_open_; }

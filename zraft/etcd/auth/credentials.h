@@ -38,7 +38,7 @@ class Credentials {
   // Returns a new simple token, and puts its digest into `login`. Returns nothing if the system has no random numbers.
   [[nodiscard]] std::optional<std::string> draw_token(kv::LogIn& login) const;
   [[nodiscard]] Jwt::Claims claims_for(const kv::Admitted& login, BytesView hash) const;
-  // Whose state counts. leader_if_any: that of this node's member, if no leader answers soon.
+  // The member that checks a password. leader_if_any: the leader, or this node's member if no leader answers soon.
   enum class Judge : std::uint8_t { leader, leader_if_any, own_member };
   // As in etcd, the store takes an outdated JWT for all that needs no key, so one login can make several changes of
   // users. This refuses a JWT whose password has changed since.

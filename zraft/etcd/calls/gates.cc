@@ -22,7 +22,7 @@ bool needs_store_first(const roles::Right& right) {
          right.name == "Auth/UserChangePassword" || right.name == "Auth/AuthDisable";
 }
 
-// The store lets root use any lease, even with an outdated JWT. For keys, it demands a current one.
+// These calls need a check of the JWT here. The store refuses an outdated JWT for keys, but lets root use any lease.
 bool names_lease(const roles::Right& right) {
   return right.name == "Lease/LeaseRevoke" || right.name == "Lease/LeaseTimeToLive";
 }
@@ -58,7 +58,8 @@ class GatedCall final : public Call {
       if (!life.is_over()) passed ? (this->*next)() : answers_->finish(passed.error());
     };
   }
-  // This node's member may lack the new password. But a snapshot must be possible without a leader.
+  // The leader checks the password of a JWT, because this node's member may lag. For a read, the member's own state
+  // counts if there is no leader, so that an operator can still take a snapshot.
   void check_token() {
     if (right_.user == roles::User::any) return ask_store();
     using enum Credentials::Judge;

@@ -123,8 +123,8 @@ void list(GroupClient& group, std::shared_ptr<LeaseList> all, kv::Renewal after,
   });
 }
 
-// Clients that need no user, and may write all keys, share their requests. A refusal of such a request says nothing
-// about this client, which then sends its own.
+// The renewals of clients that need no user, and may write all keys, share requests. A shared request may be denied
+// because of another client, so after a denial this call sends its renewals alone.
 class KeepAliveCall final : public Call {
  public:
   KeepAliveCall(ServedGroup& group, node::Allowance renewals, std::shared_ptr<Answers> answers)

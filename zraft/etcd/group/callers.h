@@ -26,15 +26,16 @@ class Callers {
 
   // See Guard::refuse_early().
   [[nodiscard]] Result<Audited> refuse_early(const Sender& sender, const net::RequestBody& request) const;
-  [[nodiscard]] bool may_refuse_early(const Sender& sender) const;  // false: not a read or write of keys
-  // Callers expect no answer within their call.
+  // False if refuse_early() would neither refuse nor log a read or write of keys, so that the call can be skipped.
+  [[nodiscard]] bool may_refuse_early(const Sender& sender) const;
+  // Gives `then` the error in a later task, because the callers of a read or write expect no answer within their call.
   template <class Value>
   void refuse_later(const Error& why, Then<Value>&& then) const {
     loop_.post([life = lifetime_.watch(), why = status_of(why), then = std::move(then)]() mutable {
       if (!life.is_over()) then(std::unexpected(std::move(why)));
     });
   }
-  // Decides what the port serves itself, such as a watch.
+  // Asks the guard about a request that the port serves itself, such as a watch.
   [[nodiscard]] Result<> decide(const Answers& caller, net::RequestBody request) const;
   void permit(const Answers& caller, const roles::Right& right, Then<void> then) const;
   [[nodiscard]] roles::RoleFollowers& followers() { return followers_; }

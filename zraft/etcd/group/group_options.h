@@ -23,7 +23,7 @@ using StoreAnswer = std::expected<kv::RevisionAnswer, Status>;
 
 using roles::Audited;
 
-// Who wants a read or a write: for the store, and for the guard of the node.
+// The client of a read or a write: its user for the store, and its certificate for the guard of the node.
 struct Sender {
   kv::Caller user;
   net::Requesters requesters;

@@ -18,7 +18,7 @@ namespace zraft::etcd {
 
 class LeaseRenewals {
  public:
-  // `user` names the user of each request. If the group refuses a request, all its renewals fail.
+  // `user` returns the user who signs the next request. If the group refuses a request, all renewals in it fail.
   LeaseRenewals(GroupClient& group, std::function<kv::Caller()> user) : group_(group), user_(std::move(user)) {}
 
   struct Renewed {

@@ -19,8 +19,8 @@ class Access {
   // The listener is called after each change of the roles, until it returns false.
   void listen(std::function<bool(const roles::HasLost&)> listener) { listeners_.push_back(std::move(listener)); }
 
-  // Decides a request that concerns no keys. A client repeats only reads and writes, so this one waits for the other
-  // nodes if the decision depends on them.
+  // Decides a request that concerns no keys. Clients do not retry such a request after `loading`. So if the decision
+  // depends on the answers of the other nodes, the request waits for them.
   using Admitted = MoveOnlyFunction<void(Result<net::Request>)>;
   void admit(net::Request request, const roles::Caller& caller, Admitted then, bool has_waited = false);
 

@@ -150,7 +150,7 @@ void RoleKeeper::meet(const std::string& address) {
   if (net::parse_address(address)) met_.insert(address);
 }
 
-// Such a majority includes a node with roles, if the groups of these nodes have roles and work.
+// If a working group on these nodes has roles, then any majority of the nodes includes one that knows them.
 bool RoleKeeper::has_heard_majority(const std::vector<std::string>& others, bool counts_self) const {
   const auto heard = std::ranges::count_if(others, [this](const std::string& one) { return heard_.contains(one); });
   return others.empty() || (2 * heard) + (counts_self ? 1 : 0) > std::ssize(others);

@@ -8,10 +8,10 @@
 //   3. A guarded node reads the roles at the group's leader, again and again. Without a leader, they are unknown.
 //   4. If the group lists a member that the node has lost, the node has it replaced by a new one.
 //   5. The node stays guarded until it sees that an operator has destroyed the group.
-//   6. An empty node that is to form or join groups knows no roles until a majority of their nodes has answered. No
-//      empty node starts a member before that.
-//   7. Another empty node is open, so a client can give it a `_roles` of its own. If a larger group with this name then
-//      counts on the node, the roles are unknown, and the node starts no member.
+//   6. An empty node with Options::initial_nodes treats the roles as unknown until a majority of those nodes has
+//      answered. No empty node starts a member of a group until a majority of the group's voters has answered.
+//   7. An empty node without such nodes is open, so a client can give it a `_roles` of its own. If a larger group
+//      with this name then lists the node, the roles are unknown, and the node starts no member.
 //
 // The file also has etcd's users with the role root, because a member that does not run cannot name them.
 //
@@ -99,7 +99,7 @@ class RoleKeeper {
   std::set<std::string> keepers_;     // the addresses of the group's members, as in the file; empty: not guarded
   std::set<std::string> met_;         // addresses of other nodes
   std::set<std::string> asked_;       // in the last look
-  std::set<std::string> heard_;       // of these, those that have answered
+  std::set<std::string> heard_;       // the addresses in `asked_` that have answered
   std::vector<std::string> awaited_;  // Options::initial_nodes, until a majority has answered
   std::map<raft::GroupId, std::set<std::string>> roots_;  // no entry: authentication is off
   std::optional<roles::KnownRoles> rival_;                // see 7

@@ -13,12 +13,13 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::size_t role_changes_max = 1'024;  // in progress
+constexpr std::size_t role_changes_max = 1'024;  // in progress at the same time
 constexpr std::int64_t attempts_of_role_change = 10;
 
 }  // namespace
 
-// A learner cannot cost the group its majority. The node may still have a member that was removed.
+// The node joins as a learner, so that `_roles` keeps its majority if the node fails. `gone` replaces a member of
+// `_roles` that the node has kept from an earlier membership.
 Error RoleMembers::enrol(const raft::Member& member) {
   if (!host_.seams.front().names_nodes) return roles::has_no_roles(member);
   const std::string& peer = member.peer;
@@ -26,7 +27,7 @@ Error RoleMembers::enrol(const raft::Member& member) {
   return refusal(peer, "first joins the group _roles, to learn what clients may do");
 }
 
-// One voter becomes three at once, because two survive no more failures than one.
+// The number of voters stays odd, because an even number survives no more failures than the odd one below it.
 void RoleMembers::on_changed(const raft::Membership& membership) {
   const raft::Membership own = host_.guard->roles()->membership;
   const auto voters_of = [](const raft::Membership& group) {
@@ -54,7 +55,8 @@ Error RoleMembers::retire(const std::string& node) {
   return refusal(node, "first loses its rights, because it leaves the group _roles");
 }
 
-// If the roles change meanwhile, the write has no effect, and the next request begins again.
+// If the roles have changed since they were read, the transaction has no effect. The next attempt to remove the node
+// then calls retire() again.
 void RoleMembers::add_role(const std::string& node, const client::Repeated& read) {
   const auto* const data = std::get_if<net::Data>(&read.reply.body);
   if (read.reply.error.code != Code::ok || data == nullptr) return end(node, std::unexpected(read.reply.error), {});

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Keeps the members of the group `_roles` in step with those of the other groups:
-//   - A node joins it as a learner before it gets a member of another group.
-//   - It becomes a voter when another group grows, and would otherwise survive more failures than `_roles`.
-//   - Before a node leaves it, its name gets a role of its own. Otherwise its certificate would stay that of an admin.
+//   - A node joins `_roles` as a learner before it gets a member of another group.
+//   - Such a learner becomes a voter when another group grows to survive more failures than `_roles`.
+//   - Before a node leaves `_roles`, its name gets the role retired_node(). Without a role of its own, the certificate
+//     of the node would still be an admin.
 //
 // All methods run on the loop of the host.
 #pragma once
@@ -22,10 +23,11 @@ class RoleMembers {
  public:
   explicit RoleMembers(const Surroundings& around) : around_(around) {}
 
-  // These two begin their work, and return the refusal of the change of members that must wait for it.
+  // Begins to add the member's node to `_roles`. Returns the error for the change of members that must wait for this.
   [[nodiscard]] Error enrol(const raft::Member& member);
+  // Begins to give the node the role retired_node(). Returns the error for the node's removal, which must wait too.
   [[nodiscard]] Error retire(const std::string& node);
-  // Another group has committed this membership.
+  // Called when another group has committed this membership. Promotes learners of `_roles` if it has too few voters.
   void on_changed(const raft::Membership& membership);
 
  private:
@@ -38,9 +40,9 @@ class RoleMembers {
 
   const Surroundings around_;
   HostContext& host_ = around_.host;
-  std::set<std::string> in_progress_;            // peers, names of nodes, and the name of the group
-  std::pair<std::string, Error> last_failure_;   // of one of them
-  std::unique_ptr<client::AsyncClient> client_;  // null: nothing was ever begun
+  std::set<std::string> in_progress_;            // the subject of each change: a peer, a node, or `_roles` itself
+  std::pair<std::string, Error> last_failure_;   // the subject of the last change that failed, and its error
+  std::unique_ptr<client::AsyncClient> client_;  // null until the first change
 };
 
 }  // namespace zraft::host

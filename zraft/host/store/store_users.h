@@ -21,9 +21,9 @@ namespace zraft::host {
 [[nodiscard]] bool may_restrict_users(const net::RequestBody& request);
 // Sets kv::Caller::lease_keys. Requires: the request has a command or a query.
 void sign_lease_keys(const std::vector<kv::KeyPrefix>& prefixes, net::RequestBody& request);
-// The reverse. Returns none if the request has none.
+// Removes kv::Caller::lease_keys from the request, and returns them.
 [[nodiscard]] std::vector<kv::KeyPrefix> take_lease_keys(net::RequestBody& request);
-// The refusal in the reply to a request that has passed StoreUsers::limit_leases(), if any.
+// Returns the store's refusal of a lease, if the reply has one. The request has passed StoreUsers::limit_leases().
 [[nodiscard]] Result<> verdict_on_leases(const net::Reply& reply, bool is_write);
 
 class StoreUsers {
