@@ -309,6 +309,19 @@ TEST_F(ClientTest, RequestsInProgressEndWithStoppedWhenTheirSessionIsDestroyed) 
   EXPECT_EQ(result.error().code, Code::stopped);
 }
 
+TEST_F(ClientTest, ACallbackThatTheDestructorEndsMayCallTheClient) {
+  auto nobody = *Client::connect({.hosts = {"127.0.0.1:1"}});
+  std::vector<Code> told;
+  nobody->query("q", {}, Duration::seconds(600), [&told, ending = nobody.get()](const Outcome& outcome) {
+    told.push_back(outcome.error.code);
+    told.push_back(ending->query("q", soon).error().code);
+    ending->cancel(WatchNumber{});
+    ending->propose("x", soon, [&told](const Outcome& later) { told.push_back(later.error.code); });
+  });
+  nobody.reset();
+  EXPECT_EQ(told, std::vector(3, Code::stopped));
+}
+
 TEST_F(ClientTest, AllCallbacksOfASessionHaveRunWhenItIsDestroyed) {
   auto nobody = *Client::connect({.hosts = {"127.0.0.1:1"}});
   std::optional<ClientSession> session(std::in_place, *nobody, SessionOptions{});

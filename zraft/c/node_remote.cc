@@ -30,7 +30,7 @@ client::Done for_command(client::Done done) {
 template <class Send>
 zraft_code ask_remote(const zraft_remote& remote, zraft_outcome* outcome, Send send) noexcept {
   const Result<> may_block = remote.client->may_block();
-  if (remote.client->is_in_child() || (!is_callback(outcome) && !may_block)) return give(outcome, may_block);
+  if (!remote.client->has_thread() || (!is_callback(outcome) && !may_block)) return give(outcome, may_block);
   if (is_callback(outcome)) {
     send([outcome](client::Outcome told) { give(outcome, proposed_of(std::move(told))); });
     return ZRAFT_OK;

@@ -39,7 +39,8 @@ Client::~Client() {
   });
   static_cast<void>(closed.wait());
   world_->thread.reset();
-  // The loop has stopped, so nothing else uses these objects.
+  world_->has_stopped = true;
+  // Their requests end now, and the callbacks run on this thread.
   world_->watches.reset();
   world_->writes.reset();
   world_->session.reset();
@@ -77,7 +78,10 @@ Result<std::unique_ptr<Client>> Client::connect(Settings settings) {
 
 bool ClientInside::is_in_child() const { return world_->loop->is_in_child(); }
 
+bool ClientInside::has_thread() const { return !world_->has_stopped && !is_in_child(); }
+
 Result<> ClientInside::may_block() const {
+  if (world_->has_stopped) return fail(Code::stopped, "the client is being destroyed");
   if (is_in_child()) {
     return fail(Code::stopped, "this process was forked from the one that runs the client; connect after fork()");
   }
@@ -87,17 +91,17 @@ Result<> ClientInside::may_block() const {
 }
 
 Done ClientInside::for_future(Duration timeout, Done done) {
-  if (std::this_thread::get_id() != world_->thread_id || is_in_child()) return done;
+  if (!has_thread() || std::this_thread::get_id() != world_->thread_id) return done;
   return world_->guard.guard(*world_->loop, deadline_of(*world_->loop, timeout), std::move(done));
 }
 
 void ClientInside::post(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task) {
-  if (is_in_child()) return;
+  if (!has_thread()) return;
   world_->loop->post([world = world_.get(), task = std::move(task)]() mutable { task(*world->session, *world->loop); });
 }
 
 void ClientInside::run(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task) {
-  if (is_in_child()) return;
+  if (!has_thread()) return;
   if (std::this_thread::get_id() == world_->thread_id) return task(*world_->session, *world_->loop);
   Awaited<bool> done;
   post([&](AsyncClient& session, node::Loop& loop) {
@@ -171,7 +175,7 @@ Result<std::unique_ptr<ClientSession>> Client::open_session(SessionOptions optio
 }
 
 WatchNumber Client::watch(WatchOptions options, Duration timeout, OnEvent on_event) {
-  if (is_in_child()) {
+  if (!has_thread()) {
     on_event({.what = Event::What::closed, .is_last = true, .error = may_block().error()});
     return {};
   }

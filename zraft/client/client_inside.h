@@ -32,13 +32,15 @@ class ClientInside {
   ClientInside& operator=(ClientInside&&) = delete;
 
   // Checks that the caller may wait for the client's thread. Fails if the wait would never end.
-  // Errors: bad_request (the caller is the client's thread), stopped (this process is a child of fork()).
+  // Errors: bad_request (the caller is the client's thread), stopped (see has_thread()).
   [[nodiscard]] Result<> may_block() const;
   [[nodiscard]] bool is_in_child() const;  // true if this process is a child of fork()
+  // False in a child of fork(), and in the callbacks that the destructor calls after it has stopped the thread.
+  [[nodiscard]] bool has_thread() const;
   // Wraps a Done that fulfils a future. If a callback starts a request and waits for the future, it blocks the client's
   // thread. The wrapper then ends the request at its timeout, so that the callback does not wait for ever.
   [[nodiscard]] Done for_future(Duration timeout, Done done);
-  // Runs `task` on the client's thread. In a child of fork(), destroys the task without running it.
+  // Runs `task` on the client's thread. If there is none, destroys the task without running it.
   void post(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task);
   // Like post(), but waits until the task has run or was destroyed. On the client's thread, the task runs at once.
   void run(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task);

@@ -14,12 +14,14 @@ namespace zraft::client {
 class StatusReader;
 
 struct ClientInside::World {
+  // These two come first, because the callback of a request that ends with the loop may make another request.
+  Settings settings;
+  bool has_stopped = false;  // the client's thread
   std::unique_ptr<net::EventLoop> loop;
   std::unique_ptr<node::Network> network;
   std::unique_ptr<AsyncClient> session;
   std::unique_ptr<Proposer> writes;
   std::unique_ptr<Watches> watches;
-  Settings settings;
   Random random{0};
   std::shared_ptr<StatusReader> members;  // null until the status is first read
   BlockingGuard guard;
