@@ -290,6 +290,22 @@ TEST_F(Handles, MayWaitForRoomInTheOrderOfTheCalls) {
   EXPECT_EQ(applied_[0].all().size(), count);
 }
 
+TEST_F(Handles, AStopTokenEndsTheWaitAndTellsWhetherTheCommandHasBegun) {
+  std::promise<void> opened;
+  on_command_ = [gate = opened.get_future().share()](BytesView) { gate.wait(); };
+  const auto member = alone();
+  std::stop_source stop;
+  auto begun = member->begin_propose("begun", timeout, stop.get_token());
+  stop.request_stop();
+  EXPECT_EQ(outcome_of(begun.get()), "timeout_unknown_outcome");
+  EXPECT_EQ(outcome_of(member->propose("never", timeout, stop.get_token())), "cancelled");
+  EXPECT_EQ(outcome_of(member->query("", timeout, stop.get_token())), "cancelled");
+  member->propose("without a callback", timeout, {});
+  opened.set_value();
+  EXPECT_EQ(outcome_of(member->propose("last", timeout)), "ok");
+  EXPECT_EQ(applied_[0].all().size(), 3U);
+}
+
 TEST_F(Handles, RequestsThatWaitForRoomEndWithTheirHandle) {
   start(2);
   create();

@@ -3,6 +3,9 @@
 // See local_member.h. The work is done in local/handle.h.
 #include "zraft/host/local_member.h"
 
+#include <atomic>
+#include <optional>
+
 #include <utility>
 
 #include "zraft/host/local/handle.h"
@@ -10,12 +13,27 @@
 namespace zraft::host {
 namespace {
 
-// A callback that waits for such a future is not stuck for ever: see CallbackQueue.
+// Returns a future for the result that `ask` passes to its callback, or for `after_stop` if a stop is requested first.
 template <class T>
-std::future<Result<T>> future_of(const auto& ask) {
-  std::promise<Result<T>> promise;
-  std::future<Result<T>> future = promise.get_future();
-  ask([promise = std::move(promise)](Result<T> result) mutable { promise.set_value(std::move(result)); });
+std::future<Result<T>> future_of(std::stop_token stop, Code after_stop, const auto& ask) {
+  struct Promise {
+    void give(Result<T> result) {
+      if (!is_given.test_and_set()) promise.set_value(std::move(result));
+    }
+    std::promise<Result<T>> promise;
+    std::atomic_flag is_given;
+    std::optional<std::stop_callback<std::function<void()>>> on_stop;  // last: its destructor waits for the callback
+  };
+  auto promise = std::make_unique<Promise>();
+  std::future<Result<T>> future = promise->promise.get_future();
+  if (stop.stop_requested()) {
+    promise->give(fail(Code::cancelled, "it was cancelled before it was started"));
+    return future;
+  }
+  promise->on_stop.emplace(std::move(stop), [&open = *promise, after_stop] {
+    open.give(fail(after_stop, "cancelled before the answer: the request may still take effect"));
+  });
+  ask([promise = std::move(promise)](Result<T> result) { promise->give(std::move(result)); });
   return future;
 }
 
@@ -104,40 +122,48 @@ void LocalMember::upgrade(Duration timeout, Done<std::uint32_t> done) {
 
 // --- blocking, and with a future ---
 
-Result<Proposed> LocalMember::propose(Bytes command, Duration timeout) {
-  return wait_for(&LocalMember::propose, std::move(command), timeout);
+Result<Proposed> LocalMember::propose(Bytes command, Duration timeout, Stop stop) {
+  if (const Result<> may = may_block(); !may) return fail(may);
+  return begin_propose(std::move(command), timeout, std::move(stop)).get();
 }
 
-std::future<Result<Proposed>> LocalMember::begin_propose(Bytes command, Duration timeout) {
-  return future_of<Proposed>([&](Done<Proposed> done) { propose(std::move(command), timeout, std::move(done)); });
+std::future<Result<Proposed>> LocalMember::begin_propose(Bytes command, Duration timeout, Stop stop) {
+  return future_of<Proposed>(std::move(stop.token), Code::timeout_unknown_outcome,
+                             [&](Done<Proposed> done) { propose(std::move(command), timeout, std::move(done)); });
 }
 
 Result<Proposed> LocalMember::propose_in_term(const GroupView& seen, Bytes command, std::shared_ptr<void> context,
-                                              Duration timeout) {
-  return wait_for(&LocalMember::propose_in_term, seen, std::move(command), std::move(context), timeout);
+                                              Duration timeout, Stop stop) {
+  if (const Result<> may = may_block(); !may) return fail(may);
+  return begin_propose_in_term(seen, std::move(command), std::move(context), timeout, std::move(stop)).get();
 }
 
 std::future<Result<Proposed>> LocalMember::begin_propose_in_term(const GroupView& seen, Bytes command,
-                                                                 std::shared_ptr<void> context, Duration timeout) {
-  return future_of<Proposed>([&](Done<Proposed> done) {
+                                                                 std::shared_ptr<void> context, Duration timeout,
+                                                                 Stop stop) {
+  return future_of<Proposed>(std::move(stop.token), Code::timeout_unknown_outcome, [&](Done<Proposed> done) {
     propose_in_term(seen, std::move(command), std::move(context), timeout, std::move(done));
   });
 }
 
-Result<Bytes> LocalMember::query(Bytes query, Duration timeout) {
-  return wait_for(&LocalMember::query, std::move(query), timeout);
+Result<Bytes> LocalMember::query(Bytes query, Duration timeout, Stop stop) {
+  if (const Result<> may = may_block(); !may) return fail(may);
+  return begin_query(std::move(query), timeout, std::move(stop)).get();
 }
 
-std::future<Result<Bytes>> LocalMember::begin_query(Bytes query, Duration timeout) {
-  return future_of<Bytes>([&](Done<Bytes> done) { this->query(std::move(query), timeout, std::move(done)); });
+std::future<Result<Bytes>> LocalMember::begin_query(Bytes query, Duration timeout, Stop stop) {
+  return future_of<Bytes>(std::move(stop.token), Code::cancelled,
+                          [&](Done<Bytes> done) { this->query(std::move(query), timeout, std::move(done)); });
 }
 
-Result<raft::Index> LocalMember::read_barrier(Duration timeout) {
-  return wait_for(&LocalMember::read_barrier, timeout);
+Result<raft::Index> LocalMember::read_barrier(Duration timeout, Stop stop) {
+  if (const Result<> may = may_block(); !may) return fail(may);
+  return begin_read_barrier(timeout, std::move(stop)).get();
 }
 
-std::future<Result<raft::Index>> LocalMember::begin_read_barrier(Duration timeout) {
-  return future_of<raft::Index>([&](Done<raft::Index> done) { read_barrier(timeout, std::move(done)); });
+std::future<Result<raft::Index>> LocalMember::begin_read_barrier(Duration timeout, Stop stop) {
+  return future_of<raft::Index>(std::move(stop.token), Code::cancelled,
+                                [&](Done<raft::Index> done) { read_barrier(timeout, std::move(done)); });
 }
 
 Result<> LocalMember::ensure_group(client::NewGroup group, Duration timeout) {

@@ -11,12 +11,15 @@
 //   std::future<Result<Proposed>> later = member->begin_propose(command, 5s);
 //   member->propose(command, 5s, [](Result<Proposed> added) { ... });
 //
+// The first two forms of a write or read also take a std::stop_token. A request to stop ends the wait, and not the
+// request: a read then gives `cancelled`, and a write timeout_unknown_outcome, unless it has not begun.
+//
 // All functions are thread-safe. Each `done` callback runs exactly once, and never inside the call that takes it.
-// `done` may be null. The callbacks of a handle run one at a time, on threads
-// that all handles of the node share. A callback may call the handle, and may destroy the handle or the node. Inside a
-// callback, blocking calls fail with bad_request, and Node::stop() only makes Node::wait() return. If a callback
-// throws, the node logs the error. If a callback blocks for two seconds, the node also logs an error. Later `done`
-// callbacks then run concurrently with it, in any order, because it may be waiting for one of them.
+// `done` may be null. The callbacks of a handle run one at a time, on threads that all handles of the node share. A
+// callback may call the handle, and may destroy the handle or the node. Inside a callback, blocking calls fail with
+// bad_request, and Node::stop() only makes Node::wait() return. If a callback throws, the node logs the error. If a
+// callback blocks for two seconds, the node also logs an error. Later `done` callbacks then run concurrently with it,
+// in any order, because it may be waiting for one of them.
 //
 // The handle and the node may be destroyed in either order. When the node stops, requests in progress end as described
 // at ~LocalMember(), and later requests end with `stopped`. In a child of fork(), `done` gets `stopped` inside the
@@ -28,6 +31,7 @@
 #include <functional>
 #include <future>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -70,6 +74,11 @@ class LocalMember {
   // Receives the result of a request.
   template <class T>
   using Done = MoveOnlyFunction<void(Result<T>)>;
+  // Takes a std::stop_token. It has no default constructor, so that `{}` as the last argument is a null callback.
+  struct Stop {
+    Stop(std::stop_token given) : token(std::move(given)) {}
+    std::stop_token token;
+  };
 
   // Limits of the requests whose callback has not started yet. A request that exceeds them gets `busy`, ahead of the
   // results of earlier requests. A proposal can also get `busy` while the group is overloaded.
@@ -87,9 +96,9 @@ class LocalMember {
   // `on_change` has received.
   [[nodiscard]] GroupView view() const;
 
-  // From now on, a write or read beyond the limits above waits for room instead, in the order of the calls. If its
-  // timeout passes first, it gets `timeout`, ahead of the results of earlier requests. The handle holds its bytes
-  // meanwhile, so the program must limit how many it begins.
+  // After this call, a write or read beyond the limits above does not get `busy`. It waits until earlier requests have
+  // ended, in the order of the calls. If its timeout passes first, it gets `timeout`, ahead of the results of earlier
+  // requests. Waiting requests stay in memory without a limit, so the program must bound how many it makes.
   void wait_for_room();
 
   // --- writes and reads ---
@@ -104,8 +113,9 @@ class LocalMember {
   // command). All other errors mean that the command is not applied: timeout, busy, too_large, not_found (no such group
   // here), the errors of StateMachine::admit, ...
   // One exception: if the answer has 64 MiB or more, the command is applied but can get too_large. The text says so.
-  [[nodiscard]] Result<Proposed> propose(Bytes command, Duration timeout);
-  [[nodiscard]] std::future<Result<Proposed>> begin_propose(Bytes command, Duration timeout);
+  [[nodiscard]] Result<Proposed> propose(Bytes command, Duration timeout, Stop stop = std::stop_token());
+  [[nodiscard]] std::future<Result<Proposed>> begin_propose(Bytes command, Duration timeout,
+                                                            Stop stop = std::stop_token());
   void propose(Bytes command, Duration timeout, Done<Proposed> done);
 
   // Proposes a command that is valid only while this member is the leader that the view `seen` shows. The command
@@ -115,23 +125,24 @@ class LocalMember {
   // may be null, and any thread may release it. The callbacks of propose() and propose_in_term() together run in the
   // order of the calls. Errors: not_leader (the command is not applied), and the errors of propose().
   [[nodiscard]] Result<Proposed> propose_in_term(const GroupView& seen, Bytes command, std::shared_ptr<void> context,
-                                                 Duration timeout);
+                                                 Duration timeout, Stop stop = std::stop_token());
   [[nodiscard]] std::future<Result<Proposed>> begin_propose_in_term(const GroupView& seen, Bytes command,
-                                                                    std::shared_ptr<void> context, Duration timeout);
+                                                                    std::shared_ptr<void> context, Duration timeout,
+                                                                    Stop stop = std::stop_token());
   void propose_in_term(const GroupView& seen, Bytes command, std::shared_ptr<void> context, Duration timeout,
                        Done<Proposed> done);
 
   // Gives the answer of StateMachine::query() at the leader, which has applied every command that was acknowledged
   // before the call. Errors: timeout, not_found, those of the state machine, ...
-  [[nodiscard]] Result<Bytes> query(Bytes query, Duration timeout);
-  [[nodiscard]] std::future<Result<Bytes>> begin_query(Bytes query, Duration timeout);
+  [[nodiscard]] Result<Bytes> query(Bytes query, Duration timeout, Stop stop = std::stop_token());
+  [[nodiscard]] std::future<Result<Bytes>> begin_query(Bytes query, Duration timeout, Stop stop = std::stop_token());
   void query(Bytes query, Duration timeout, Done<Bytes> done);
 
   // Waits until this member, leader or not, has applied every command that was acknowledged before the call. Then
   // passes a log index to `done`, and the program can read its own state. Keeps waiting while there is no leader.
   // Errors: timeout, not_found (the group has no member here), stopped (the member has failed).
-  [[nodiscard]] Result<raft::Index> read_barrier(Duration timeout);
-  [[nodiscard]] std::future<Result<raft::Index>> begin_read_barrier(Duration timeout);
+  [[nodiscard]] Result<raft::Index> read_barrier(Duration timeout, Stop stop = std::stop_token());
+  [[nodiscard]] std::future<Result<raft::Index>> begin_read_barrier(Duration timeout, Stop stop = std::stop_token());
   void read_barrier(Duration timeout, Done<raft::Index> done);
 
   // --- administration; after `timeout` or `stopped`, a change may still complete ---
@@ -202,7 +213,7 @@ class LocalMember {
   [[nodiscard]] Result<> may_block() const;
 
  protected:
-  LocalMember(LocalMember&& other) noexcept = default;  // only the destructor may follow for `other`
+  LocalMember(LocalMember&& other) noexcept = default;  // afterwards, `other` may only be destroyed
 
  private:
   template <class T>
