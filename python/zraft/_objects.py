@@ -14,6 +14,7 @@ import dataclasses
 import functools
 import inspect
 import itertools
+import logging
 import weakref
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple, TypeVar, cast, overload
@@ -26,6 +27,8 @@ F = TypeVar("F", bound=Callable[..., Any])
 RETURNED, RAISED, REFUSED = range(3)
 SNAPSHOT_FORMAT = 1
 UNFIT = (TypeError, ValueError, AttributeError)  # what the codec raises for a value
+CHECKED_CALLS = frozenset({1, 4, 16, 64, 256})  # of each command; after these, the state is encoded on trial
+CHECKED_BYTES_MAX = 1 << 16  # of the state; a larger one would hold up the commands
 CHANGEABLE = (list, dict, set, bytearray, collections.deque)
 
 replicated: set[int] = set()  # the ids of the objects of members
@@ -57,7 +60,9 @@ def command(method: Any = None, /, *, since: int = 0) -> Any:
 
     The attributes, arguments and results may be None, numbers, texts, bytes, lists, tuples, dictionaries, sets, deques,
     Decimal, UUID, dates and times, and the dataclasses, enums and named tuples at the top of the class's module. No
-    list, dictionary or dataclass may be in the state twice. Anything else raises TypeError.
+    list, dictionary or dataclass may be in the state twice. Anything else raises TypeError, but a bytearray that is an
+    argument or a result arrives as bytes. If a command puts such a value into the state, the member logs an error, and
+    refuses snapshots until the value is gone.
 
     A method that a later release adds needs `since`, the `program_version` of that release. It is then refused until
     all members have it, and `Member.upgrade` has run.
@@ -169,6 +174,7 @@ class ObjectMachine:
         self.instance, self.interface, self.codec = instance, interface, interface.codec
         self.first_state = b"".join(self.codec.encode_state(vars(instance)))
         self.first_names = set(vars(instance))
+        self.calls: collections.Counter[str] | None = collections.Counter()  # by command; None: no more checks
         replicated.add(id(instance))
         weakref.finalize(instance, replicated.discard, id(instance))
 
@@ -197,10 +203,24 @@ class ObjectMachine:
             if is_command and depends_on_process(error):
                 raise
             return self.interface.encode_exception(error)
+        if is_command and self.calls is not None:
+            self.calls[name] += 1
+            if self.calls[name] in CHECKED_CALLS:
+                self.check_state(name)
         try:
             return self.codec.encode([RETURNED, result])
         except UNFIT as error:
             return self.interface.encode_exception(TypeError(f"{name}() has run, but its result is lost: {error}"))
+
+    def check_state(self, command: str) -> None:
+        """Reports a state without snapshots long before the first one is due. Members differ in when they check."""
+        try:
+            sizes = itertools.accumulate(map(len, self.codec.encode_state(vars(self.instance))))
+            if all(size <= CHECKED_BYTES_MAX for size in sizes):
+                return
+        except UNFIT as error:
+            logging.getLogger("zraft").error("%s has no snapshots after %s(): %s", self.interface.name, command, error)
+        self.calls = None
 
     def snapshot(self) -> Iterator[bytes]:
         state = vars(self.instance)
@@ -210,6 +230,8 @@ class ObjectMachine:
     def restore(self, state: bytes) -> None:
         """An attribute that a later release has added keeps its first value."""
         number, deleted, attributes = self.codec.decode(state)
+        if len(state) > CHECKED_BYTES_MAX:
+            self.calls = None
         if number != SNAPSHOT_FORMAT:
             raise ValueError(f"the snapshot has the format {number}: install a later zraft")
         first = {name: value for name, value in self.codec.decode(self.first_state).items() if name not in deleted}

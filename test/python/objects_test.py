@@ -120,6 +120,13 @@ def test_a_state_that_would_not_return_unchanged_is_refused(value):
         b"".join(CODEC.encode_state({"a": value}))
 
 
+def test_a_command_that_spoils_the_state_is_named_at_once(caplog):
+    machine = state_machine_of(Store())
+    machine.instance.items = collections.defaultdict(list)
+    machine.apply(machine.codec.encode(["put", ["a", 1], {}]))
+    assert "Store has no snapshots after put(): the attribute items" in caplog.text
+
+
 def test_stored_bytes_keep_their_meaning():
     stored = bytes.fromhex("93019082a56974656d7381d5019101c70f0b92a3426f7881a7636f6e74656e7402a5746f74616c07")
     machine = state_machine_of(Store())
