@@ -91,7 +91,7 @@ Event event_of(const zraft_outcome* outcome, std::uint64_t token = 0) {
   return event;
 }
 
-// An item that has succeeded is just its bytes.
+// Among several outcomes, that of a command that has succeeded is just its bytes, which saves a tuple.
 nb::tuple tuple_of(const Event& event) {
   if (!event.items)
     return nb::make_tuple(event.token, event.code, nb::bytes(event.data.data(), event.data.size()), event.number);
@@ -442,7 +442,7 @@ void add_member(nb::module_& module) {
       .def("upgrade", with_timeout<zraft_member_upgrade>);
 }
 
-// Its callbacks never take the interpreter's lock, so its end may wait for them.
+// The callbacks of a client never take the interpreter's lock, so the destructor may wait for them while it holds that.
 struct Remote {
   Remote(To to, const nb::list& options) : handle(zraft_remote_connect(options_of(options).data(), to.callback(0))) {}
   Remote(const Remote&) = delete;

@@ -219,7 +219,7 @@ void SessionClient::write() {
   });
 }
 
-// A short one may still be close enough to the others to share their request.
+// The deadlines differ, so that writes with different deadlines share requests.
 Instant SessionClient::draw_deadline(bool may_be_short) {
   const std::uint64_t kind = is_calm_ ? 3 : random_.below(4);
   if (kind == 0 && may_be_short) return life_->loop.now() + draw_exponential(random_, options_.timeout / 32);

@@ -12,7 +12,7 @@ def main() -> None:
     if not program.exists():
         sys.exit("zraft: this package was built without the command line; install libcli11-dev and libzstd-dev, and "
                  "then the package again")
-    for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # by Python
+    for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores them, and the program would inherit that
         signal.signal(ignored, signal.SIG_DFL)
     os.execv(program, ["zraft", *sys.argv[1:]])
 

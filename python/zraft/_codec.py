@@ -26,10 +26,10 @@ from typing import Any
 import msgpack  # type: ignore[import-untyped]
 
 ATOMS = frozenset({type(None), bool, int, float, str, bytes})
-DEPTH_MAX = 32  # of extension types within each other, because each takes room on the stack
+DEPTH_MAX = 32  # of nested extension types, because each level recurses through C
 ITEMS_IN_PIECE = 1024
 OWN_CLASS = 11
-# The number, the function that makes the list, and the one that takes its items.
+# By type: its number, a function from a value to the list, and a function from the items of the list to the value.
 STANDARD: dict[type, tuple[int, Callable[[Any], list[Any]], Callable[..., Any]]] = {
     tuple: (1, list, lambda *items: items),
     set: (2, list, lambda *items: set(items)),
@@ -90,7 +90,10 @@ def parts_of(value: Any) -> tuple[bool, Iterable[Iterable[Any]]]:
 
 
 def refuse_shared_parts(state: dict[str, Any]) -> set[str]:
-    """A snapshot would make two of them. Returns the attributes that are lists or dictionaries of plain values."""
+    """Raises TypeError if a changeable value is in the state twice, because a restore would make two copies of it.
+
+    Returns the names of the attributes that are lists or dictionaries of plain values.
+    """
     seen: set[int] = set()
     flat = set()
     for name, attribute in state.items():
@@ -114,7 +117,7 @@ def refuse_shared_parts(state: dict[str, Any]) -> set[str]:
 
 
 class Codec:
-    """For one class of the program. It knows the dataclasses, enums and named tuples that these modules have now."""
+    """Encodes the values of one replicated class. Knows the dataclasses, enums and named tuples of these modules."""
 
     def __init__(self, modules: Iterable[Mapping[str, Any]]) -> None:
         self.classes = {name: one for names in modules for name, one in list(names.items())
@@ -123,7 +126,7 @@ class Codec:
     def encode(self, value: Any, depth: int = 0) -> bytes:
         """Raises TypeError or ValueError."""
         if depth > DEPTH_MAX:
-            raise ValueError(f"more than {DEPTH_MAX} tuples, sets and dataclasses are within each other")
+            raise ValueError(f"more than {DEPTH_MAX} tuples, sets and dataclasses are nested")
         extend = functools.partial(self.extension_of, depth + 1)
         packed: bytes = msgpack.Packer(default=extend, strict_types=True, buf_size=256).pack(value)
         return packed

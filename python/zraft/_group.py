@@ -14,7 +14,7 @@ T = TypeVar("T")
 
 
 class Group:
-    """Writes and reads one group. It is a `Member` or a `Client`.
+    """Writes and reads one group. This is the base class of `Member` and `Client`.
 
     Calls raise `Error` if they fail. Blocking ones end at Ctrl-C. A call that is interrupted or cancelled may still
     take effect. If very many calls are in flight, further ones wait for room, until their timeout.

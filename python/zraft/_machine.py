@@ -97,14 +97,14 @@ def bytes_of(name: str, result: Any) -> bytes:
 
 
 def pieces_of(snapshot: Any) -> Iterator[bytes]:
-    """Of the result of snapshot(), without empty ones."""
+    """Returns the pieces in a result of snapshot(). Leaves out empty pieces, because b"" marks the end."""
     is_whole = isinstance(snapshot, (bytes, bytearray, memoryview, str, dict)) or not isinstance(snapshot, Iterable)
     pieces = [bytes_of("snapshot", snapshot)] if is_whole else snapshot
     return filter(None, (bytes_of("snapshot", piece) for piece in pieces))
 
 
 class Use:
-    """Remembers that a backend has returned an instance, for as long as that lives."""
+    """Remembers that a backend has returned an instance, for as long as the instance lives."""
 
     by_id: dict[int, "Use"] = {}  # noqa: RUF012
 
@@ -114,7 +114,7 @@ class Use:
         Use.by_id[id(instance)] = self
         try:
             weakref.finalize(instance, Use.by_id.pop, id(instance), None)
-        except TypeError:  # it has __slots__, so it must stay, or another one could get its id
+        except TypeError:  # no weak reference is possible; keep the instance, so that no other one gets its id
             self.instance = instance
 
 
@@ -135,7 +135,7 @@ class Machine:
         if earlier is not None and (earlier.owner, earlier.group) != (owner, group):
             raise TypeError(REUSED)
         self.use.machine = weakref.ref(self)
-        self.is_outdated = self.use.has_state  # until a snapshot replaces that
+        self.is_outdated = self.use.has_state  # until a snapshot replaces the earlier state
         self.methods = state_machine_of(self.instance)
         self.apply = functools.partial(self.run, self.methods.apply)
 

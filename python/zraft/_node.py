@@ -50,8 +50,8 @@ class Node:
     name      of this node in "name@host:port"; it cannot change
     listen    "host:port". Without the options `tls_cert`, `tls_key` and `tls_ca`, whoever reaches it can do everything
     data_dir  is created if it does not exist
-    backends  by name: classes, or functions without arguments, that make a new, empty object. That has marked methods
-              (see `command`), or is a `StateMachine`
+    backends  by name: classes, or functions without arguments, that make a new, empty object. The object has marked
+              methods (see `command`), or is a `StateMachine`
     options   see `NodeOptions`
     """
 
@@ -188,7 +188,10 @@ class Node:
             self._importer = None
 
     def _run_beside_import(self, task: Callable[[], Any]) -> Any:
-        """A module that starts the node holds its import lock, which `task` may need. So its thread runs that."""
+        """Runs `task` on the thread that starts the node, if that thread is importing a module.
+
+        The thread holds the lock of that module, so an import of the module by `task` on another thread would hang.
+        """
         future: concurrent.futures.Future[Any] = concurrent.futures.Future()
 
         def run() -> None:

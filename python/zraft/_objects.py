@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Makes a state machine of an object with marked methods, and turns calls of these methods into commands and queries.
-# All is in the encoding of _codec.py:
+# Everything is in the encoding of _codec.py:
 #
 #   request    [name, arguments, keywords]
 #   result     [0, value], [1, names of the exception's classes, its arguments, its attributes], or [2, a refusal]
@@ -108,7 +108,7 @@ class Interface:
         return self.codec.encode([RAISED, names, [plain(one) for one in error.args], attributes])
 
     def exception_of(self, names: list[str], arguments: list[Any], attributes: dict[str, Any]) -> Exception:
-        """Takes the first of the classes that this process has."""
+        """Rebuilds an exception, with the first class in `names` that this process has loaded."""
         known: dict[str, type[Exception]] = {}
         level = [Exception]
         while level:
@@ -218,7 +218,7 @@ class ObjectMachine:
             sizes = itertools.accumulate(map(len, self.codec.encode_state(vars(self.instance))))
             if all(size <= CHECKED_BYTES_MAX for size in sizes):
                 return
-        except UNFIT as error:
+        except Exception as error:  # noqa: BLE001
             logging.getLogger("zraft").error("%s has no snapshots after %s(): %s", self.interface.name, command, error)
         self.calls = None
 
@@ -240,7 +240,10 @@ class ObjectMachine:
 
 
 class Proxy:
-    """Has the marked methods of a class. `send` gets whether a request is a command, its bytes, and what decodes."""
+    """Has the marked methods of a class, and turns each call into a request.
+
+    `send` gets whether the request is a command, its bytes, and a function that decodes its result.
+    """
 
     def __init__(self, kind: type, send: Callable[[bool, bytes, Callable[[bytes], Any]], Any]) -> None:
         if not isinstance(kind, type) or (interface := interface_of(kind)) is None:

@@ -85,7 +85,7 @@ class MachineInC final : public node::StateMachine {
     }
     return [task = std::shared_ptr<void>(begun, backend_.snapshot_end),
             next = backend_.snapshot_next](node::SnapshotWriter& writer) mutable {
-      const std::shared_ptr<void> own = std::move(task);  // so that it ends on this thread
+      const std::shared_ptr<void> own = std::move(task);  // snapshot_end runs on this thread
       Result<> written = node::snapshot_of({})(writer);
       while (written) {
         const Result<Bytes> piece = answer_of("snapshot_next", next, own.get());
@@ -121,7 +121,7 @@ const char* flaw_of(const zraft_backend& backend) {
 Result<host::Backends> backends_of(const zraft_backend* const* backends) {
   host::Backends all;
   for (; backends != nullptr && *backends != nullptr; ++backends) {
-    zraft_backend backend{};  // that of an earlier release is shorter
+    zraft_backend backend{};  // the struct of an earlier release is shorter
     std::memcpy(&backend, *backends, std::min((*backends)->size, sizeof backend));
     const char* flaw = flaw_of(backend);
     if (flaw == nullptr && all.contains((*backends)->name)) flaw = "give it a name that no other one has";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How the requests of zraft_c_node.h end. What allocates memory runs inside a function that is noexcept, so
+// Gives the results of requests to callers in C (zraft_c_node.h). Code that allocates runs in a noexcept function, so
 // std::bad_alloc ends the process and does not reach a caller in C.
 #pragma once
 
@@ -19,7 +19,7 @@ struct zraft_outcome {
   zraft::Bytes value = {};
   std::uint64_t number = 0;
   std::vector<zraft_outcome> items = {};  // of several commands
-  zraft_done done = nullptr;              // not null: it comes from zraft_callback()
+  zraft_done done = nullptr;              // not null: the outcome comes from zraft_callback()
   void* user = nullptr;
 };
 
@@ -69,7 +69,8 @@ zraft_code give(zraft_outcome* outcome, Result<T> result) {
   return ZRAFT_OK;
 }
 
-// Makes a request for several commands. `propose` gets each with its callback. `may_block` says why the caller may not.
+// Proposes several commands, and gives their outcomes as the items of one. `propose` gets each command with its
+// callback. If `may_block` is an error, a blocking call ends with that error.
 template <class Propose>
 zraft_code propose_many(const zraft_bytes* commands, std::size_t count, zraft_outcome* outcome,
                         const Result<>& may_block, Propose propose) noexcept {

@@ -18,7 +18,8 @@ Result<host::Proposed> proposed_of(client::Outcome&& outcome) {
   return host::Proposed{.result = std::move(outcome.data), .index = {outcome.index}};
 }
 
-// The end of a client says `stopped` also for a command that was sent.
+// The destructor of a Client ends every request with `stopped`, even a command that was sent. In C, that code promises
+// that the command has no effect.
 client::Done for_command(client::Done done) {
   return [done = std::move(done)](client::Outcome outcome) mutable {
     if (outcome.error.code == Code::stopped) outcome.error.code = Code::timeout_unknown_outcome;

@@ -107,10 +107,11 @@ typedef struct zraft_backend {
   // first call can take a lock, and this function can release it. It may also be called when no such call preceded it.
   // May be NULL.
   void (*after_batch)(void* machine);
-  // Instead of `snapshot`, for a large state: quickly captures the state, and sets `*task`. May be NULL, like the next
-  // two functions. They may run at the same time as any function of the machine, and after its end.
+  // Replaces `snapshot` for a large state: quickly captures the state, and sets `*task`. Set this function and the next
+  // two together, or none. Those two may run at the same time as any function of the machine, and after `destroy`.
   zraft_code (*snapshot_begin)(void* machine, void** task, zraft_answer* answer);
-  // Writes the next piece of the captured state to `answer`, or nothing after the last one. `restore` gets all in one.
+  // Writes the next piece of the captured state to `answer`, or nothing after the last one. `restore` gets the pieces
+  // joined.
   zraft_code (*snapshot_next)(void* task, zraft_answer* answer);
   // Frees a task, even if it has pieces left.
   void (*snapshot_end)(void* task);

@@ -41,8 +41,8 @@ class Client : public ClientInside {
   // Errors: bad_request (no hosts, one that is not "host:port", or unusable certificates), io (the thread cannot be
   // started).
   static Result<std::unique_ptr<Client>> connect(Settings settings);
-  // Requests in progress end with `stopped`; their writes may have been applied. Requires: the client's sessions are
-  // destroyed.
+  // Requests in progress end with `stopped`; their writes may have been applied. Their callbacks must not retry,
+  // because each retry ends in the same way. Requires: the client's sessions are destroyed.
   ~Client();
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;

@@ -36,7 +36,7 @@ struct ClientSession::State : std::enable_shared_from_this<State> {
       if (const auto request = self->take(number)) request.mapped()(std::move(outcome));
     };
   }
-  // Without a number: the oldest one.
+  // Removes the callback of this request, or of the oldest request.
   std::map<std::uint64_t, Completion>::node_type take(std::optional<std::uint64_t> number = std::nullopt) {
     const std::lock_guard lock(mutex);
     return open.extract(number.value_or(open.empty() ? 0 : open.begin()->first));
@@ -56,7 +56,7 @@ ClientSession::ClientSession(Client& client, SessionOptions options, Session::On
   });
 }
 
-// A callback may make another request meanwhile.
+// Ends the requests one by one, because their callbacks may make further requests.
 ClientSession::~ClientSession() {
   if (client_.is_in_child()) {  // nothing may use the client's loop here, so the session is not destroyed
     static_cast<void>(new std::shared_ptr<State>(std::move(state_)));

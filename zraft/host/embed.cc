@@ -183,7 +183,7 @@ struct HostInside::World {
   std::optional<Result<>> loading;  // how it went
   std::optional<Result<>> ending;
   bool is_waited_for = false;
-  std::optional<Error> failed_start;  // of a member, before wait(); a handle may still come and hear of it
+  std::optional<Error> failed_start;  // why a member could not start; wait() decides what follows
 
   std::mutex speaking;  // for the log sink, which gets one line at a time
   std::vector<ShardWorld> shards;

@@ -36,8 +36,8 @@ struct ReplicaOptions {
 
 class Replica final : public LocalMember {
  public:
-  // Starts the node, forms or joins the group, and returns when that has a leader. All first members must run when the
-  // group is formed. Errors: those of Node::start() and LocalMember::ensure_group().
+  // Starts the node, forms or joins the group, and returns when the group has a leader. All first members must run when
+  // the group is formed. Errors: those of Node::start() and LocalMember::ensure_group().
   template <class Machine>
   [[nodiscard]] static Result<std::unique_ptr<Replica>> start(ReplicaOptions options) {
     return start(std::move(options), [] { return std::make_unique<Machine>(); });
@@ -47,7 +47,7 @@ class Replica final : public LocalMember {
 
   // Serves until the node stops or the member fails; see Node::wait().
   Result<> wait() { return node_->wait(); }
-  // For its metrics, and to drain or stop it. The destructor stops it too.
+  // Returns the node, to read its metrics, or to drain or stop it. The destructor of the Replica also stops the node.
   [[nodiscard]] EmbeddedHost& node() const { return *node_; }
 
  private:

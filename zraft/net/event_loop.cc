@@ -71,7 +71,7 @@ std::array<struct sigaction, caught_signals.size()> actions_of_program;
 
 void write_signal(int signal);
 
-// A handler that the program has set meanwhile stays.
+// Restores the program's earlier handlers, unless the program has set another one meanwhile.
 void give_signals_back() {
   for (std::size_t at = 0; at < caught_signals.size(); ++at) {
     struct sigaction present {};
@@ -409,7 +409,7 @@ Result<> EventLoop::on_signal(std::function<void(int signal)> callback) {
   struct sigaction action {};
   action.sa_handler = write_signal;
   action.sa_flags = SA_RESTART | SA_ONSTACK;  // the stacks of goroutines have no room for a handler
-  give_signals_back();                        // in a child of fork(), those of its parent's loop
+  give_signals_back();                        // a child of fork() has the handler of its parent's loop
   for (std::size_t at = 0; at < caught_signals.size(); ++at) {
     if (::sigaction(caught_signals[at], &action, &actions_of_program[at]) != 0) return failed("cannot handle signals");
   }

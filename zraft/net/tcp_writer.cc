@@ -32,8 +32,8 @@ ssize_t write_pieces(int socket, const SendQueue& queue) {
   return ::sendmsg(socket, &message, next.flags);
 }
 
-// sendfile(2) has no MSG_NOSIGNAL, so SIGPIPE is blocked and taken. The mask returns, because code of the program runs
-// on this thread too, and its child processes would inherit it.
+// sendfile(2) has no MSG_NOSIGNAL, so SIGPIPE is blocked during the call, and a pending one is discarded. The mask is
+// restored, because code of the program runs on this thread too, and its child processes would inherit the mask.
 ssize_t write_file(int socket, const SendQueue::FileBytes& bytes) {
   sigset_t broken_pipe;
   sigset_t before;

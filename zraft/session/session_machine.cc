@@ -53,7 +53,8 @@ bool is_too_large_to_keep(const node::Applied& applied, const SessionTable& tabl
          table.reply_bytes() + bytes > few_replies_bytes;
 }
 
-// These codes would tell the client that the command is applied, that it may be, and that it is to be sent again.
+// Replaces the codes of StateMachine::admit() that would mislead a client: `ok` means applied, timeout_unknown_outcome
+// means perhaps applied, and after `loading` the client would retry until its timeout.
 Code code_of_refusal(Code given) {
   if (given == Code::ok || given == Code::timeout_unknown_outcome) return Code::bad_request;
   return given == Code::loading ? Code::busy : given;

@@ -88,8 +88,9 @@ bool Proposer::may_share(const Write& write) const {
          !write.traits.is_single && !writes_singly_ && client_.group_version() >= versions::v11;
 }
 
-// A request lasts until the latest deadline of its writes. Only a leader with a busy state machine holds it back so
-// long. It could have refused a write with an earlier deadline, whose outcome is now unknown.
+// Whether writes with these deadlines may share a request, which lasts until the later one. A leader with a busy state
+// machine holds a request back, and refuses it at its deadline. A write with a much earlier deadline would then end
+// with an unknown outcome, where alone it would have been refused in time.
 bool Proposer::are_close(Instant deadline, Instant other, Instant now) const {
   const auto [earlier, later] = std::minmax(deadline, other);
   return later - earlier <= same_deadline || (limit_.window() == SIZE_MAX && later - earlier <= earlier - now);
@@ -261,11 +262,12 @@ void Proposer::on_result(const Attempt& attempt, Repeated&& answer) {
   Write* const write = writes_.find(attempt.first);
   if (write == nullptr) return;
   const Error refusal = error;
-  const bool has_expired = error.code == Code::session_expired && data == nullptr;  // not just a code of the machine
+  const bool has_expired =
+      error.code == Code::session_expired && data == nullptr;  // with Data, the code is the machine's
   if (error.code == Code::ok)
     error = {Code::timeout_unknown_outcome, answer.host + " sent an invalid answer to a write"};
   if (answer.reply.cause == node::Cause::answer_is_too_large)
-    write->may_be_applied = false;  // the error tells its fate
+    write->may_be_applied = false;  // this error says that the write was applied
   backoff_.has_refusal = true;
   Ended ended;
   if (opens_sessions_ && has_expired && !write->may_be_applied) {

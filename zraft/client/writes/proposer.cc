@@ -165,7 +165,8 @@ void Proposer::abandon(const std::string& why) {
   tell(ended);
 }
 
-// Each failure of a write passes here. A refusal concerns only one attempt, so it never says more than the write knows.
+// Every failure of a write passes here. A refusal concerns only one attempt: if an earlier attempt may have applied the
+// write, the error becomes timeout_unknown_outcome.
 // A callback may do anything, so it waits in `ended` until this object is consistent again.
 void Proposer::end_with(std::uint64_t sequence, Error error, Ended& ended) {
   Write& write = *writes_.find(sequence);

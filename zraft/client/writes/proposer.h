@@ -125,7 +125,7 @@ class Proposer final : private SessionLease::Owner {
     std::uint64_t first = 0;
     std::size_t count = 0;
     Instant sent;
-    Instant deadline;            // the latest of its writes; the others end without it
+    Instant deadline;            // the latest of its writes; earlier ones leave the attempt
     RequestNumber request = {};  // 0: the node of this process has it
   };
   // After a failure of writes that must stay in order, nothing is sent for a while (retries.cc).

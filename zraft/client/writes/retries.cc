@@ -74,7 +74,8 @@ void Proposer::withdraw(std::uint64_t number) {
   count_ended_attempt();
 }
 
-// For a write that is about to end. The others of its attempt still get their answers, and so no doubt.
+// Takes a write that is about to end out of its attempt. The attempt goes on, so that its other writes get their
+// answers.
 void Proposer::leave_attempt(Write& write) {
   const Attempt& attempt = *attempts_.find(write.attempt);
   if (attempt.count == write.count() || !client_.may_be_done(attempt.request)) return withdraw(write.attempt);

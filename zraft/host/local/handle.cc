@@ -10,9 +10,11 @@ namespace zraft::host {
 namespace {
 
 constexpr std::chrono::seconds shard_patience{1};  // see leave()
-// The rest is for administration. Besides, the Proposer takes a backlog near its limit for an overload.
+// Only half of the limit, to leave room for administration, and because the Proposer treats a backlog near its own
+// limit as an overload.
 constexpr std::size_t requests_before_wait = LocalMember::requests_max / 2;
-constexpr Duration waiting_look_interval = Duration::milliseconds(50);  // at least, between two looks at all of them
+// The shortest time between two searches for waiting requests whose deadline has passed.
+constexpr Duration late_search_interval = Duration::milliseconds(50);
 
 Result<> no_room() {
   return fail(Code::timeout, "earlier requests of the handle left no room in time; nothing was changed");
@@ -147,7 +149,7 @@ void LocalMember::State::end_late_waiting() {
   Instant next = Instant::never();
   for (Waiting& one : waiting_) one.deadline <= now ? one.go(no_room()) : void(next = std::min(next, one.deadline));
   std::erase_if(waiting_, [now](const Waiting& one) { return one.deadline <= now; });
-  if (!waiting_.empty()) watch_waiting(std::max(next, now + waiting_look_interval));
+  if (!waiting_.empty()) watch_waiting(std::max(next, now + late_search_interval));
   begin_waiting();
 }
 

@@ -158,7 +158,7 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   std::size_t requests_in_ = 0;
   std::size_t bytes_in_ = 0;
   std::deque<Waiting> waiting_;
-  Instant waiting_watched_ = Instant::never();  // when a timer looks at their deadlines
+  Instant waiting_watched_ = Instant::never();  // when a timer next checks the deadlines in `waiting_`
   std::shared_ptr<Pipeline> pipeline_;          // null: there was no proposal in this group yet
   std::vector<Batch> inbox_;                    // the last batches, which the pipeline has not taken
   bool is_inbox_posted_ = false;
@@ -194,7 +194,7 @@ void LocalMember::State::accept_read(const char* name, std::size_t bytes, Instan
   must_wait(bytes) ? add_waiting(name, bytes, deadline, std::move(done), std::move(begin)) : begin(std::move(done));
 }
 
-// What a refused request owns is destroyed with its callback, because that may be code of the program.
+// The arguments of a refused request move into its callback, so that no destructor of the program runs under the mutex.
 template <class T, class Begin>
 void LocalMember::State::add_waiting(const char* name, std::size_t bytes, Instant deadline, Done<T> done, Begin begin) {
   auto go = [this, name, done = std::move(done), begin = std::move(begin)](const Result<>& may) mutable {

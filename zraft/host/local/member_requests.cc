@@ -74,7 +74,8 @@ void MemberRequests::end(const std::string& why) {
   while (!open_.empty()) open_.extract(open_.begin()).mapped()({Code::stopped, why});
 }
 
-// Other failures are those of the disk, and the node repairs them.
+// Ends the calls of ensure_group() if the state machine cannot run. Failures with other codes come from the disk, and
+// the node repairs those.
 void MemberRequests::on_view(const GroupView& view) {
   tell_hosts(view, *client_);
   can_run_ = {};

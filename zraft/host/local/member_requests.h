@@ -39,7 +39,7 @@ class MemberRequests {
   // Requires: the hub outlives this object.
   MemberRequests(MemberHub& hub, const std::string& group);
 
-  void on_view(const GroupView& view);  // at least each one that begins or ends a failure
+  void on_view(const GroupView& view);  // must get each view that begins or ends a failure
   // Ends all requests with `stopped`. Only the destructor may follow.
   void end(const std::string& why);
 
@@ -84,7 +84,7 @@ class MemberRequests {
   Random random_;
   std::map<std::uint64_t, MoveOnlyFunction<void(const Error&)>> open_;
   std::uint64_t last_number_ = 0;
-  Result<> can_run_;                     // the member, with this program
+  Result<> can_run_;                     // why the member's state machine cannot run
   std::vector<std::uint64_t> ensuring_;  // the numbers of calls of ensure_group()
   const std::unique_ptr<client::AsyncClient> client_;
 };
