@@ -37,6 +37,7 @@ using NodeOptions = host::EmbedOptions;  // short name of host::EmbedOptions
 using host::Backends;
 using host::GroupView;
 using host::LocalMember;
+using host::log_to_stderr;
 using host::MemberCallbacks;
 using host::MemberEvent;
 using host::Proposed;

@@ -237,6 +237,21 @@ TEST_F(ThreadsOfAHost, ASignalEndsAStartThatWaitsForAStateMachine) {
   host_->stop();
 }
 
+TEST(LogToStderr, SendsNoSignalIfNobodyReads) {
+  std::array<int, 2> ends{};
+  ASSERT_EQ(::pipe(ends.data()), 0);
+  const int own = ::dup(STDERR_FILENO);
+  ::dup2(ends[1], STDERR_FILENO);
+  for (const int end : ends) ::close(end);
+  static std::atomic<int> signals = 0;
+  const auto before = std::signal(SIGPIPE, [](int) { ++signals; });
+  host::log_to_stderr()(LogLevel::warning, "lost");
+  std::signal(SIGPIPE, before);
+  ::dup2(own, STDERR_FILENO);
+  ::close(own);
+  EXPECT_EQ(signals, 0);
+}
+
 TEST_F(ThreadsOfAHost, GiveTheProgramItsHandlersBack) {
   const auto action_of = [](int signal) {
     struct sigaction action{};

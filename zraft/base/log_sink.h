@@ -4,9 +4,7 @@
 #pragma once
 
 #include <cstdint>
-#include <cstdio>
 #include <functional>
-#include <string>
 #include <string_view>
 
 namespace zraft {
@@ -27,14 +25,5 @@ enum class LogLevel : std::uint8_t { debug, info, warning, error };
 
 // Called on a thread of the host, so it must not block. An empty function discards all messages.
 using LogSink = std::function<void(LogLevel level, std::string_view text)>;
-
-// Writes the messages from this level on to stderr, each as one line.
-[[nodiscard]] inline LogSink log_to_stderr(LogLevel least = LogLevel::warning) {
-  return [least](LogLevel level, std::string_view text) {
-    if (level < least) return;
-    const std::string line = "zraft: " + std::string(name_of(level)) + ": " + std::string(text) + "\n";
-    static_cast<void>(std::fwrite(line.data(), 1, line.size(), stderr));
-  };
-}
 
 }  // namespace zraft

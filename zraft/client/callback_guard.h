@@ -3,9 +3,9 @@
 // Calls a callback of the program on a thread of zraft, where an exception would end the process.
 #pragma once
 
-#include <cstdio>
 #include <utility>
 
+#include "zraft/net/broken_pipes.h"
 #include "zraft/node/guarded.h"
 
 namespace zraft::client {
@@ -26,7 +26,7 @@ template <class Callback, class... Arguments>
 template <class Callback, class... Arguments>
 void call_back(Callback& callback, Arguments&&... arguments) {
   const Result<> called = call_guarded("a callback of a client", callback, std::forward<Arguments>(arguments)...);
-  if (!called) static_cast<void>(std::fprintf(stderr, "zraft: %s\n", called.error().text.c_str()));
+  if (!called) net::write_to_stderr("zraft: " + called.error().text + "\n");
 }
 
 // Returns a function of the same type that uses call_back(). Null stays null.

@@ -30,6 +30,7 @@
 #include "zraft/host/host_memory.h"
 #include "zraft/host/local/handle.h"
 #include "zraft/monitoring/host_metrics.h"
+#include "zraft/net/broken_pipes.h"
 #include "zraft/net/system_seed.h"
 #include "zraft/net/tcp_network.h"
 #include "zraft/net/worker_pool.h"
@@ -400,6 +401,12 @@ void HostInside::World::stop() {
   last.clear();
   world_of_thread = before;
   end({});
+}
+
+LogSink log_to_stderr(LogLevel least) {
+  return [least](LogLevel level, std::string_view text) {
+    if (level >= least) net::write_to_stderr("zraft: " + std::string(name_of(level)) + ": " + std::string(text) + "\n");
+  };
 }
 
 HostInside::HostInside(std::unique_ptr<World> world) : world_(std::move(world)) {}

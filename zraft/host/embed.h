@@ -60,6 +60,9 @@ struct EmbedOptions {
   net::TlsRules tls_rules = {};
 };
 
+// Returns a sink that writes the messages from this level on to stderr, each as one line.
+[[nodiscard]] LogSink log_to_stderr(LogLevel least = LogLevel::warning);
+
 class EmbeddedHost : public HostInside {
  public:
   // Opens the port, reads the data directory, and returns when each member of this host runs or has failed. Errors:

@@ -5,8 +5,6 @@
 #include "zraft/net/tcp_writer.h"
 
 #include <fcntl.h>
-#include <pthread.h>
-#include <signal.h>
 #include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
@@ -16,6 +14,8 @@
 #include <cerrno>
 #include <system_error>
 #include <utility>
+
+#include "zraft/net/broken_pipes.h"
 
 namespace zraft::net {
 namespace {
@@ -32,22 +32,14 @@ ssize_t write_pieces(int socket, const SendQueue& queue) {
   return ::sendmsg(socket, &message, next.flags);
 }
 
-// sendfile(2) has no MSG_NOSIGNAL, so SIGPIPE is blocked during the call, and a pending one is discarded. The mask is
-// restored, because code of the program runs on this thread too, and its child processes would inherit the mask.
 ssize_t write_file(int socket, const SendQueue::FileBytes& bytes) {
-  sigset_t broken_pipe;
-  sigset_t before;
-  sigemptyset(&broken_pipe);
-  sigaddset(&broken_pipe, SIGPIPE);
-  static_cast<void>(::pthread_sigmask(SIG_BLOCK, &broken_pipe, &before));
   auto offset = static_cast<off_t>(bytes.offset);
   const std::size_t length = std::min(bytes.length, file_bytes_per_write);
-  const ssize_t sent = ::sendfile(socket, bytes.file->descriptor(), &offset, length);
-  const int cause = errno;
-  const timespec at_once{};
-  if (std::cmp_not_equal(sent, length)) static_cast<void>(::sigtimedwait(&broken_pipe, nullptr, &at_once));
-  static_cast<void>(::pthread_sigmask(SIG_SETMASK, &before, nullptr));
-  errno = cause;
+  ssize_t sent = 0;
+  without_sigpipe([&] {
+    sent = ::sendfile(socket, bytes.file->descriptor(), &offset, length);
+    return std::cmp_equal(sent, length);
+  });
   return sent;
 }
 
