@@ -166,6 +166,17 @@ TEST_P(RealFiles, PreallocatesAnySizeAfterTheContent) {
   }
 }
 
+TEST_P(RealFiles, TakeNoDescriptorThatAProgramPrintsTo) {
+  const int own = ::dup(STDERR_FILENO);
+  ::close(STDERR_FILENO);
+  const auto file = files_->open("log", storage::OpenMode::create);
+  const ssize_t printed = ::write(STDERR_FILENO, "x", 1);
+  ::dup2(own, STDERR_FILENO);
+  ::close(own);
+  EXPECT_TRUE(file);
+  EXPECT_EQ(printed, -1);
+}
+
 // Whole chunks bypass the page cache, and the rest of the same file does not.
 TEST_P(RealFiles, ReadsOnceWhatWasWrittenInChunksAndInPieces) {
   constexpr std::size_t chunk = 1 << 20;

@@ -89,6 +89,18 @@ auto uninterrupted(Call call) {
   return result;
 }
 
+// Like open(2), but never returns a descriptor from 0 to 2. A program that has closed its stderr may still print to it,
+// and would overwrite the file.
+int open_file(const std::string& path, int flags) {
+  const int opened = uninterrupted([&] { return ::open(path.c_str(), flags | O_CLOEXEC, 0600); });
+  if (opened < 0 || opened > STDERR_FILENO) return opened;
+  const int moved = ::fcntl(opened, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+  const int cause = errno;
+  ::close(opened);
+  errno = cause;
+  return moved;
+}
+
 Result<> write_all(int fd, const std::string& path, std::uint64_t offset, BytesView bytes) {
   while (!bytes.empty()) {
     const ssize_t written =
@@ -261,7 +273,7 @@ class RealFile final : public File {
     if (!io_.wants_direct() || !takes_direct(file_->get())) return -1;
     const std::string self = "/proc/self/fd/" + std::to_string(file_->get());
     const int access = ::fcntl(file_->get(), F_GETFL) & O_ACCMODE;
-    return ::open(self.c_str(), access | O_DIRECT | O_CLOEXEC);
+    return open_file(self, access | O_DIRECT);
   }
 
   bool use_direct() {
@@ -416,7 +428,7 @@ Result<std::unique_ptr<File>> RealFiles::open(const std::string& path, OpenMode 
     case OpenMode::create: flags |= O_RDWR | O_CREAT | O_EXCL; break;
   }
   const std::string name = full(path);
-  const int fd = uninterrupted([&] { return ::open(name.c_str(), flags, 0600); });
+  const int fd = open_file(name, flags);
   if (fd < 0) return failed(name + ": open");
   read_no_more_than_asked(fd);
   auto file = std::make_unique<RealFile>(*io_, spare_, written_, name, fd);
@@ -532,7 +544,7 @@ bool is_open_in_this_process(const std::string& path) {
 
 Result<> RealFiles::lock(const std::string& path) {
   const std::string name = full(path);
-  int fd = uninterrupted([&] { return ::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600); });
+  int fd = open_file(name, O_RDWR | O_CREAT);
   // Programs that only read need the lock too, to know that nobody writes elsewhere.
   if (const int cause = errno; fd < 0 && (cause == EROFS || cause == EACCES)) {
     fd = uninterrupted([&] { return ::open(name.c_str(), O_RDONLY | O_CLOEXEC); });
