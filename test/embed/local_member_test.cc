@@ -350,6 +350,29 @@ TEST_F(Handles, AReplicaStartsWithOneCallAndTellsIfItsMachineCannot) {
   EXPECT_TRUE(node.value()->wait().error().text.contains("a file is missing"));
 }
 
+TEST_F(Handles, ADamagedSnapshotIsNotBlamedOnAMachineThatThrows) {
+  struct Throwing final : node::StateMachine {
+    node::Applied apply(const node::Command& /*command*/) override { return {}; }
+    [[nodiscard]] Result<node::Queried> query(BytesView /*query*/) const override { return {}; }
+    Result<node::SnapshotTask> snapshot() override { return node::snapshot_of("a state"); }
+    Result<> restore(node::SnapshotReader& reader) override {
+      if (!node::state_of(reader)) throw std::runtime_error("no state");
+      return {};
+    }
+  };
+  start(1);
+  ReplicaOptions options{.name = "a", .peers = {"a@" + nodes_[0]->address()}, .data_dir = (place_ / "a").string()};
+  options.log = [this](LogLevel /*level*/, std::string_view text) { told_.add(std::string(text)); };
+  nodes_.clear();
+  ASSERT_EQ(outcome_of(Replica::start<Throwing>(options).value()->take_snapshot(timeout)), "ok");
+  for (const auto& file : std::filesystem::recursive_directory_iterator(options.data_dir)) {
+    if (file.path().filename() == "state") std::fstream(file.path()) << "A";
+  }
+  EXPECT_EQ(outcome_of(Replica::start<Throwing>(options)), "ok");
+  EXPECT_TRUE(told_.gets("cannot be restored"));
+  for (const std::string& line : told_.all()) EXPECT_FALSE(line.contains("no state")) << line;
+}
+
 TEST_F(Handles, ABarrierAtAFollowerWaitsForALeaderAndForEarlierWrites) {
   start(3, [](EmbedOptions& options) { options.shards = 3; });
   create();

@@ -176,15 +176,19 @@ class MachineStart {
 
   Result<> restore(const storage::SnapshotManifest& manifest) {
     if (doubt_) peer_.story.push_back(*doubt_ + ". It is restored from " + name_of(manifest));
-    if (doubts_values_ && peer_.machine->large_state() != nullptr) {
+    const auto verify = [&] {
       const auto go_on = [this](std::size_t) { return !is_cancelled_(); };
-      if (Result<> intact = storage::verify_snapshot(files_.snapshots, directory_, manifest, go_on); !intact) {
-        return intact;
-      }
+      return storage::verify_snapshot(files_.snapshots, directory_, manifest, go_on);
+    };
+    if (doubts_values_ && peer_.machine->large_state() != nullptr) {
+      if (Result<> intact = verify(); !intact) return intact;
     }
     auto reader = storage::open_snapshot(files_.snapshots, directory_, manifest.meta.last, is_cancelled_);
     if (!reader) return fail(reader);
-    return node::restore_machine(*peer_.machine, **reader, manifest.meta.last.index);
+    Result<> restored = node::restore_machine(*peer_.machine, **reader, manifest.meta.last.index);
+    if (restored || restored.error().code != Code::bad_request) return restored;
+    const Result<> intact = verify();  // the program may have turned an error of the reader into an exception
+    return intact ? restored : intact;
   }
 
   // Skips a snapshot that cannot be restored, if the log reaches back to the one before it. The state machine is then
