@@ -333,6 +333,30 @@ TEST_F(Handles, ANodeThatTheGroupDoesNotListFailsOrJoinsAsItIsTold) {
   EXPECT_EQ(member->status().value().membership.voters.size(), 2U);
 }
 
+TEST_F(Handles, ANodeThatIsToJoinFoundsNoGroupAndResumesAnInterruptedAttempt) {
+  using IfUnlisted = client::NewGroup::IfUnlisted;
+  start(2);
+  const auto first = handle(0);
+  const auto member = handle(1);
+  const auto ensure = [&](const Lines& peers, IfUnlisted how, Duration limit) {
+    return outcome_of(member->ensure_group({.peers = peers, .backend = "journal", .if_unlisted = how}, limit));
+  };
+  EXPECT_EQ(ensure({peers_[1]}, IfUnlisted::join, timeout), "bad_request");
+  EXPECT_EQ(ensure(peers_, IfUnlisted::join, 300ms), "timeout");
+  ASSERT_EQ(outcome_of(first->ensure_group({.peers = {peers_[0]}, .backend = "journal"}, timeout)), "ok");
+  const net::PeerStatus leader = first->status().value();
+  const net::StartPeer begun{.group = leader.group,
+                             .backend = "journal",
+                             .group_id = leader.group_id,
+                             .self = {7},
+                             .peer = peers_[1],
+                             .membership = leader.membership};
+  ASSERT_EQ(nodes_[1]->call(begun, timeout).error, Error{});
+  EXPECT_EQ(ensure(peers_, IfUnlisted::fail, timeout), "not_found");
+  EXPECT_EQ(ensure(peers_, IfUnlisted::join, timeout), "ok");
+  EXPECT_EQ(first->status().value().membership.voters.size(), 2U);
+}
+
 TEST_F(Handles, AReplicaStartsWithOneCallAndTellsIfItsMachineCannot) {
   ReplicaOptions options{.name = "a", .peers = {"b@127.0.0.1:1"}, .data_dir = (place_ / "a").string(), .log = {}};
   EXPECT_EQ(outcome_of(Replica::start<machines::MemoryKv>(options)), "bad_request");

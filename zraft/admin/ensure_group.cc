@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // ensure_group() of async_admin.h. The nodes form the group by themselves (host/forming/forming.h). This reads their
-// status in rounds, and tells the wish to each node whose member knows no leader, until the group has one.
+// status in rounds, and tells the wish to each node whose member knows no leader, until the group has one. If the
+// group does not list the caller's node, NewGroup::if_unlisted decides.
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -12,6 +13,7 @@
 #include "zraft/admin/first_ids.h"
 #include "zraft/base/move_only_function.h"
 #include "zraft/net/address.h"
+#include "zraft/net/peer_name.h"
 #include "zraft/raft/lineage.h"
 
 namespace zraft::client {
@@ -44,10 +46,16 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
           fail(Code::bad_request, "two peers have the same name or address; each member needs a node of its own"));
     }
     first_ = std::move(*first);
+    if (does(IfUnlisted::join) && (peers_.at(session_.home()).empty() || peers_.size() < 2)) {
+      return finish(fail(Code::bad_request, "to join a group, list this node and some members among the peers"));
+    }
     look();
   }
 
  private:
+  using IfUnlisted = NewGroup::IfUnlisted;
+
+  [[nodiscard]] bool does(IfUnlisted what) const { return !node_.empty() && group_.if_unlisted == what; }
   static bool is_member(const MemberStatus& row) { return row.error.code == Code::ok && !row.status.backend.empty(); }
   static bool is_led(const MemberStatus& row) { return is_member(row) && !row.status.leader.empty(); }
   [[nodiscard]] bool is_home(const std::string& address) const { return !node_.empty() && address == session_.home(); }
@@ -77,7 +85,7 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       if (!is_member(row) || !member.is(net::MemberRole::removed)) row.status = std::move(member);
     }
     has_earlier_node_ |= reply.newest < versions::v13;
-    if (is_led(row) || reply.newest < versions::v13) return end_node();
+    if (is_led(row) || reply.newest < versions::v13 || !may_wish_) return end_node();
     net::EnsureGroup wish{group_.name,
                           group_.backend,
                           peers_.at(address),
@@ -103,6 +111,12 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       return std::ranges::any_of(rows_, [&holds](const auto& row) { return holds(row.second); });
     };
     const bool exists = any(is_member);
+    if (!may_wish_) {
+      may_wish_ = exists;
+      if (why_.code == Code::ok)
+        why_ = {Code::timeout, "no peer has a member to join; start the first ones without join"};
+      return exists ? look() : look_again();
+    }
     is_new_ |= !exists;
     // The others did not know yet what the node at home has answered.
     if (std::exchange(is_first_round_, false) && may_begin_again_ && !node_.empty()) return look();
@@ -128,6 +142,7 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     if (Result<> good = check_clusters(session_, hosts); !good && !exists) return finish(std::move(good));
     if (!exists && has_earlier_node_ && rows_.size() == peers_.size()) return create();
     is_there_ = is_there_ || has_leader();
+    if (is_there_ && (does(IfUnlisted::fail) || does(IfUnlisted::join)) && is_unlisted()) return join_or_fail();
     if (is_there_ && !is_awaited) return finish({});
     look_again();
   }
@@ -143,6 +158,34 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       const net::PeerStatus& own = home->second.status;
       return led.group_id == own.group_id && !raft::was_removed(led.membership, own.self);
     });
+  }
+
+  // True if the group has a leader, and lists no member on the node at home. That node may still have a member, if an
+  // earlier attempt to add it was interrupted.
+  [[nodiscard]] bool is_unlisted() {
+    const auto home = rows_.find(session_.home());
+    if (home == rows_.end() || !has_leader()) return false;
+    if (!is_member(home->second)) return answers_[home->first].code == Code::ok;
+    const auto is_own = [this](const raft::Member& member) { return net::name_in(member.peer) == node_; };
+    return std::ranges::none_of(rows_, [&](const auto& row) {
+      const bool counts = is_led(row.second) || row.first == home->first;
+      return counts && std::ranges::any_of(row.second.status.membership.members, is_own);
+    });
+  }
+
+  void join_or_fail() {
+    if (does(IfUnlisted::fail)) {
+      return finish(fail(Code::not_found, "the group " + group_.name + " exists, and has no member on the node " +
+                                              node_ +
+                                              ". To add one, list this node among the peers, and set the option "
+                                              "if_unlisted to join"));
+    }
+    for (const auto& [address, row] : rows_) {
+      if (is_led(row)) session_.learn_host(address);
+    }
+    change_members(loop_, session_,
+                   {.group = group_.name, .voters = {peers_.at(session_.home())}, .is_only_if_needed = true}, deadline_,
+                   random_.fork(), nullptr, std::exchange(done_, nullptr));
   }
 
   // Nodes before version 13 do not form a group by themselves.
@@ -181,7 +224,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
   Random random_;
   MoveOnlyFunction<void(Result<>)> done_;
   const std::string node_;
-  bool may_begin_again_ = node_.empty();  // for a program, its own node decides
+  bool may_begin_again_ = node_.empty();     // for a program, its own node decides
+  bool may_wish_ = !does(IfUnlisted::join);  // a node that is to join must never found the group
   bool is_first_round_ = true;
   raft::Membership first_;
   std::map<std::string, std::string> peers_;  // by the address at which they are asked; empty: at home, and no peer

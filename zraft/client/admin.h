@@ -26,13 +26,13 @@ struct NewGroup {
   // disks are lost: empty nodes cannot tell a loss from a first start. So if a majority loses its disks while all
   // others are down, it begins an empty group, which takes writes. The others keep their data, and stay out of it.
   bool founds_with_majority = false;
-  // For LocalMember::ensure_group(): what a node does if the group exists, and has never listed a member there.
+  // What a node does if the group exists, and has never listed a member there.
   enum class IfUnlisted : std::uint8_t {
     succeed,  // without a member, like a spare; an operator can add one
     fail,     // with not_found
-    join,     // adds itself as a voter. `peers` has the node itself, and some members
+    join,     // adds itself as a voter, and never founds the group. `peers` has the node itself, and some members
   };
-  IfUnlisted if_unlisted = IfUnlisted::succeed;
+  IfUnlisted if_unlisted = IfUnlisted::succeed;  // for LocalMember::ensure_group()
 };
 
 // What to destroy.

@@ -10,7 +10,6 @@
 #include "zraft/admin/async_admin.h"
 #include "zraft/host/host.h"
 #include "zraft/monitoring/host_metrics.h"
-#include "zraft/net/peer_name.h"
 
 namespace zraft::host {
 namespace {
@@ -181,31 +180,11 @@ Result<> MemberRequests::take_name(std::string& name) const {
 void MemberRequests::ensure_group(client::NewGroup group, Instant deadline, Done<void> done) {
   if (const Result<> named = take_name(group.name); !named) return done(named);
   if (!can_run_) return done(can_run_);
-  Done<void> then = tracked<void>([this, group, deadline, done = std::move(done)](const Result<>& formed) mutable {
-    const bool is_over = !formed || group.if_unlisted == client::NewGroup::IfUnlisted::succeed;
-    is_over ? done(formed) : join_if_unlisted(group, deadline, std::move(done));
-  });
+  Done<void> then = tracked(std::move(done));
   std::erase_if(ensuring_, [this](std::uint64_t number) { return !open_.contains(number); });
   ensuring_.push_back(last_number_);
   client::ensure_group(loop_, *client_, std::move(group), deadline, random_.fork(), std::move(then),
                        route_->hello().name);
-}
-
-void MemberRequests::join_if_unlisted(const client::NewGroup& group, Instant deadline, Done<void> done) {
-  status([this, group, deadline, done = std::move(done)](const Result<net::PeerStatus>& member) mutable {
-    if (member || member.error().code != Code::not_found) return done(member ? Result<>() : fail(member));
-    const std::string& node = route_->hello().name;
-    const auto self = std::ranges::find(group.peers, node, net::name_in);
-    if (self == group.peers.end() || group.if_unlisted != client::NewGroup::IfUnlisted::join) {
-      return done(fail(Code::not_found, "the group " + group.name + " exists, and has no member on the node " + node +
-                                            ". To add one, list this node among the peers, and set the option "
-                                            "if_unlisted to join"));
-    }
-    for (const std::string& peer : group.peers) {
-      if (peer != *self) learn_peer(peer, *client_);
-    }
-    change_members({.voters = {*self}, .is_only_if_needed = true}, deadline, std::move(done));
-  });
 }
 
 void MemberRequests::change_members(client::MemberChange change, Instant deadline, Done<void> done) {

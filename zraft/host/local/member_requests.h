@@ -76,7 +76,6 @@ class MemberRequests {
   template <class T>
   [[nodiscard]] Done<T> tracked(Done<T> done);
   [[nodiscard]] Result<> take_name(std::string& name) const;
-  void join_if_unlisted(const client::NewGroup& group, Instant deadline, Done<void> done);
   void try_barrier(const std::shared_ptr<Barrier>& barrier, Duration pause);
 
   OwnLoop loop_;
