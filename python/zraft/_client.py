@@ -15,7 +15,7 @@ from ._options import ClientOptions
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
-REQUESTS_MAX = 10_000_000
+DEFAULTS = {"requests_max": 10_000_000, "waits_for_room": True}
 
 
 class Client(Group):
@@ -32,7 +32,7 @@ class Client(Group):
         addresses = [one.rpartition("@")[2] for one in (hosts.split(",") if isinstance(hosts, str) else hosts)]
         files = {name: os.path.abspath(str(path)) for name, path in options.items() if name.startswith("tls_") and path}
         self.group = group
-        self._options = options_of(hosts=addresses, group=group, **{"requests_max": REQUESTS_MAX, **options, **files})
+        self._options = options_of(hosts=addresses, group=group, **{**DEFAULTS, **options, **files})
         self._remotes: dict[int, Remote] | None = {os.getpid(): self._connect()}  # by process; None: closed
 
     def close(self) -> None:

@@ -164,7 +164,9 @@ class ClientOptions(TlsOptions, total=False):
     tls_cert, tls_key, tls_ca  files of `zraft certs create`, if the nodes use TLS
     attempt_timeout            seconds after which it leaves a silent node for another one; 1
     requests_max               calls in flight; further ones raise `Error` with the code "busy". Ten million
+    waits_for_room             False: while the state machine is overloaded, commands raise that error too
     """
 
     attempt_timeout: float
     requests_max: int
+    waits_for_room: bool

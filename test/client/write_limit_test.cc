@@ -70,6 +70,13 @@ TEST_F(WriteLimits, LetTheWritesOfAPatientCallerWaitForHalfOfTheirTimeout) {
   EXPECT_LE(backlog_, 400U);
 }
 
+TEST_F(WriteLimits, MayLetAllWritesWait) {
+  limit_.refuse_none();
+  run(10, 10);
+  EXPECT_EQ(refused_, 0);
+  EXPECT_LE(limit_.window(), 100U);
+}
+
 TEST_F(WriteLimits, LetABurstAndAFixedNumberInFlightWait) {
   offer(5'000);
   run(10, 1);

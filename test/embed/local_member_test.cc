@@ -290,6 +290,21 @@ TEST_F(Handles, MayWaitForRoomInTheOrderOfTheCalls) {
   EXPECT_EQ(applied_[0].all().size(), count);
 }
 
+TEST_F(Handles, ADrainWaitsForProposalsThatWaitForRoom) {
+  const auto member = alone();
+  member->wait_for_room();
+  std::promise<void> opened;
+  member->propose("first", timeout, [gate = opened.get_future()](const Result<Proposed>&) { gate.wait(); });
+  constexpr int count = LocalMember::requests_max / 2 + 1'000;
+  propose_many(*member, 0, count, told_);
+  EXPECT_EQ(outcome_of(nodes_[0]->drain(1ms)), "timeout");
+  auto later = member->begin_propose("later", timeout);
+  opened.set_value();
+  EXPECT_EQ(outcome_of(nodes_[0]->drain(timeout)), "ok");
+  expect_numbers(told_.first(count));
+  EXPECT_EQ(outcome_of(later.get()), "stopped");
+}
+
 TEST_F(Handles, AStopTokenEndsTheWaitAndTellsWhetherTheCommandHasBegun) {
   std::promise<void> opened;
   on_command_ = [gate = opened.get_future().share()](BytesView) { gate.wait(); };

@@ -186,7 +186,8 @@ Result<client::Settings> client_settings_of(const char* const* options) {
                                          {"tls_key", settings.tls.key},
                                          {"tls_ca", settings.tls.ca},
                                          {"attempt_timeout", settings.attempt_timeout},
-                                         {"requests_max", settings.requests_max}});
+                                         {"requests_max", settings.requests_max},
+                                         {"waits_for_room", settings.waits_for_room}});
   if (!set) return fail(set);
   if (settings.group.empty()) return advice("the option group is missing: name the group");
   if (settings.attempt_timeout <= Duration{}) return advice("the option attempt_timeout must be positive");

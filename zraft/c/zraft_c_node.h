@@ -260,7 +260,7 @@ typedef struct zraft_remote zraft_remote;
 // Returns a client, or NULL on failure. It connects when the first request needs it. If `outcome` comes from
 // zraft_callback, the callback runs inside this call.
 //   options   "hosts" (each "host:port") and "group" are needed. Others: "tls_cert", "tls_key", "tls_ca",
-//             "attempt_timeout", "requests_max"
+//             "attempt_timeout", "requests_max", "waits_for_room"
 zraft_remote* zraft_remote_connect(const char* const* options, zraft_outcome* outcome);
 // Frees a client. Its commands in flight end with ZRAFT_TIMEOUT_UNKNOWN_OUTCOME. Requires: no other call uses it, and
 // the caller is none of its callbacks.

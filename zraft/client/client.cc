@@ -66,6 +66,7 @@ Result<std::unique_ptr<Client>> Client::connect(Settings settings) {
   world->session =
       std::make_unique<AsyncClient>(*world->loop, *world->network, std::move(settings), world->random.fork());
   world->writes = std::make_unique<Proposer>(*world->loop, *world->session, world->random.fork());
+  if (world->settings.waits_for_room) world->writes->wait_for_room();
   world->watches = std::make_unique<Watches>(*world->loop, *world->session, world->random.fork());
   auto thread = net::LoopThread::start(*world->loop, "client");
   if (!thread) return fail(thread);

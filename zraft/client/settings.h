@@ -44,6 +44,8 @@ struct Settings {
   bool learns_hosts = true;
   net::Origin origin = {};                   // internal
   std::shared_ptr<LocalNode> local_node = {};  // internal
+  // true: while the state machine is overloaded, Client::propose() waits until its timeout, and does not get `busy`.
+  bool waits_for_room = false;
 };
 
 }  // namespace zraft::client

@@ -72,6 +72,8 @@ class Proposer final : private SessionLease::Owner {
   [[nodiscard]] bool write_all(const raft::Commands& commands, Instant deadline, DoneAll done);
   // Tells at once whether write() would refuse because the group is overloaded (write_limit.h). Errors: busy.
   [[nodiscard]] Result<> admit(Instant deadline) { return limit_.admit(under_way(), deadline); }
+  // From now on, writes wait in an overload, and none is refused for it.
+  void wait_for_room() { limit_.refuse_none(); }
   // Sends now what would be sent after the present task. Callbacks of other writes may run.
   void flush();
   // Reserves a sequence number for write_as(), so that the program can store it before it writes; see client_session.h.

@@ -36,10 +36,10 @@ bool WriteLimit::on_applied(std::size_t count, bool is_machine_busy) {
   const bool is_behind = is_machine_busy && period_.peak > applied_in(backlog_time_max);
   const bool grows =
       period_.peak > highest_ || period_.begun > 2 * period_.applied || period_.peak > backlog_max_ / 8 * 7;
-  growths_ = is_behind && grows ? growths_ + 1 : 0;
+  growths_ = is_behind && grows ? std::min(growths_ + 1, growths_of_overload) : 0;
   highest_ = is_behind ? std::max(highest_, period_.peak) : 0;
   period_ = {.since = now};
-  if (growths_ < growths_of_overload) return false;
+  if (growths_ < growths_of_overload || !refuses_) return false;
   growths_ = 0;
   overloaded_until_ = now + backlog_time_max;
   return !std::exchange(is_overloaded_, true);

@@ -27,6 +27,11 @@ class WriteLimit {
 
   // For callers that do not repeat a refused write: in an overload, a write may wait for half of its timeout.
   void be_patient() { is_patient_ = true; }
+  // For callers that limit their writes themselves: no write is refused, and window() still keeps most of them unsent.
+  void refuse_none() {
+    refuses_ = false;
+    is_overloaded_ = false;
+  }
 
   // Asked before a new write. Errors: busy.
   [[nodiscard]] Result<> admit(std::size_t backlog, Instant deadline) {
@@ -60,6 +65,7 @@ class WriteLimit {
   std::size_t highest_ = 0;  // backlog, since it has needed too long
   int growths_ = 0;          // in a row
   bool is_patient_ = false;
+  bool refuses_ = true;
   bool is_machine_busy_ = false;
   bool is_overloaded_ = false;
   Instant overloaded_until_;

@@ -177,14 +177,18 @@ MemberRequests& LocalMember::State::others() {
 
 void LocalMember::State::refuse_proposals() {
   const std::lock_guard lock(mutex_);
-  if (!drained_after_) drained_after_ = next_number_ - 1;
+  auto refuse_later_ones = [this](const Result<>& /*may*/) {
+    if (!drained_after_) drained_after_ = next_number_ - 1;
+    changed_.notify_all();
+  };
+  if (waiting_.empty()) return refuse_later_ones({});
+  waiting_.emplace_back(0, Instant::never(), refuse_later_ones);  // proposals that wait for room are in progress too
 }
 
 std::size_t LocalMember::State::await_proposals(MemberHub::Deadline deadline) {
   std::unique_lock lock(mutex_);
-  const auto left = [this] {
-    const std::uint64_t last = drained_after_.value_or(0);
-    return last - std::min(last, started_);
+  const auto left = [this]() -> std::size_t {
+    return drained_after_ ? *drained_after_ - std::min(*drained_after_, started_) : waiting_.size();
   };
   changed_.wait_until(lock, deadline, [&left] { return left() == 0; });
   return left();

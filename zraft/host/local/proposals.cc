@@ -256,6 +256,7 @@ void LocalMember::State::begin_proposals(Pipeline& pipeline) {
                                                            client::ProposerOptions{.keeps_order = true, .rests = true});
     tell_hosts(*view(), *pipeline.client);
   }
+  if (waits_for_room_) pipeline.proposer->wait_for_room();
   for (Batch& batch : pipeline.taken) {
     const auto begin = [&](std::uint64_t number, Bytes&& command) {
       if (number <= accepted_to) return begin_one(pipeline, batch, number, std::move(command));
