@@ -290,6 +290,19 @@ TEST_F(Handles, MayWaitForRoomInTheOrderOfTheCalls) {
   EXPECT_EQ(applied_[0].all().size(), count);
 }
 
+TEST_F(Handles, ACallerThatWaitsIsNotHeldUpByTheLongerTimeoutOfAnother) {
+  start(2);
+  create();
+  auto member = handle(1);
+  nodes_[0].reset();
+  auto patient = member->begin_propose("patient", timeout);
+  EXPECT_TRUE(outcome_of(member->propose("hasty", 50ms)).starts_with("timeout"));
+  member->wait_for_room();
+  member->propose("hasty", 50ms, [this](const Result<Proposed>& result) { told_.add(outcome_of(result)); });
+  EXPECT_TRUE(told_.gets("timeout"));
+  EXPECT_EQ(patient.wait_for(0s), std::future_status::timeout);
+}
+
 TEST_F(Handles, ADrainWaitsForProposalsThatWaitForRoom) {
   const auto member = alone();
   member->wait_for_room();

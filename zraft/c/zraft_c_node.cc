@@ -252,6 +252,10 @@ zraft_code zraft_member_ensure_group(zraft_member* member, const char* const* op
 }
 
 zraft_code zraft_member_propose(zraft_member* member, zraft_bytes command, int64_t timeout_ms, zraft_outcome* outcome) {
+  const auto wait = [&] {
+    return give(outcome, member->handle->propose(Copied{c::bytes_from_c(command)}, duration_of(timeout_ms)));
+  };
+  if (!is_callback(outcome)) return without_exceptions(wait);  // this form does not wait for other threads' timeouts
   return ask(member, outcome, &LocalMember::propose, Copied{c::bytes_from_c(command)}, duration_of(timeout_ms));
 }
 

@@ -54,12 +54,12 @@ LocalMember::~LocalMember() {
 }
 
 void LocalMember::propose(Bytes command, Duration timeout, Done<Proposed> done) {
-  state_->propose(std::move(command), timeout, std::move(done));
+  state_->propose(std::move(command), timeout, std::move(done), State::Errors::in_order);
 }
 
 void LocalMember::propose_in_term(const GroupView& seen, Bytes command, std::shared_ptr<void> context, Duration timeout,
                                   Done<Proposed> done) {
-  state_->propose(std::move(command), timeout, std::move(done),
+  state_->propose(std::move(command), timeout, std::move(done), State::Errors::in_order,
                   std::make_unique<node::Binding>(seen.term, std::move(context), seen.group_id));
 }
 
@@ -128,8 +128,9 @@ Result<Proposed> LocalMember::propose(Bytes command, Duration timeout, Stop stop
 }
 
 std::future<Result<Proposed>> LocalMember::begin_propose(Bytes command, Duration timeout, Stop stop) {
-  return future_of<Proposed>(std::move(stop.token), Code::timeout_unknown_outcome,
-                             [&](Done<Proposed> done) { propose(std::move(command), timeout, std::move(done)); });
+  return future_of<Proposed>(std::move(stop.token), Code::timeout_unknown_outcome, [&](Done<Proposed> done) {
+    state_->propose(std::move(command), timeout, std::move(done), State::Errors::at_once);
+  });
 }
 
 Result<Proposed> LocalMember::propose_in_term(const GroupView& seen, Bytes command, std::shared_ptr<void> context,
@@ -142,7 +143,8 @@ std::future<Result<Proposed>> LocalMember::begin_propose_in_term(const GroupView
                                                                  std::shared_ptr<void> context, Duration timeout,
                                                                  Stop stop) {
   return future_of<Proposed>(std::move(stop.token), Code::timeout_unknown_outcome, [&](Done<Proposed> done) {
-    propose_in_term(seen, std::move(command), std::move(context), timeout, std::move(done));
+    state_->propose(std::move(command), timeout, std::move(done), State::Errors::at_once,
+                    std::make_unique<node::Binding>(seen.term, std::move(context), seen.group_id));
   });
 }
 

@@ -96,19 +96,19 @@ class LocalMember {
   // `on_change` has received.
   [[nodiscard]] GroupView view() const;
 
-  // After this call, a write or read beyond the limits above does not get `busy`. It waits until earlier requests have
-  // ended, in the order of the calls. If its timeout passes first, it gets `timeout`, ahead of the results of earlier
-  // requests. Waiting requests stay in memory without a limit, so the program must bound how many it makes.
+  // After this call, a write or read does not get `busy` for the limits above, or for an overload. It waits until
+  // earlier requests have ended, in the order of the calls. Errors then reach their callbacks at once, ahead of the
+  // results of earlier requests. Waiting requests stay in memory, so the program must bound how many it makes.
   void wait_for_room();
 
   // --- writes and reads ---
 
   // Sends a command to the leader, wherever it is, and retries until the timeout. The group applies it at most once.
-  // Commands take effect in the order of the calls or not at all, and their callbacks run in that order. So a timeout
-  // is reported only after the results of earlier commands. An error of one command does not stop later commands. If
-  // the group refuses a command, the handle sends the later ones again. The local member may apply the command after
-  // `done` has run. When a follower forwards the command, the leader checks the rights of the follower's node. In a
-  // group of a version below 11, commands are sent one at a time.
+  // Commands take effect in the order of the calls or not at all, and their callbacks run in that order. So a callback
+  // gets a timeout only after the results of earlier commands; the other two forms get an error at once. An error of
+  // one command does not stop later commands. If the group refuses a command, the handle sends the later ones again.
+  // The local member may apply the command after `done` has run. When a follower forwards the command, the leader
+  // checks the rights of the follower's node. In a group of a version below 11, commands are sent one at a time.
   // Errors: timeout_unknown_outcome (the command may have been applied, or may still be, but never after a later
   // command). All other errors mean that the command is not applied: timeout, busy, too_large, not_found (no such group
   // here), the errors of StateMachine::admit, ...

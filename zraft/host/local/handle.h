@@ -35,7 +35,9 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
                                                            MemberCallbacks callbacks);
   State(MemberHub& hub, std::string group, MemberCallbacks callbacks);
 
-  void propose(Bytes&& command, Duration timeout, Done<Proposed>&& done,
+  // When the callback of a proposal gets an error: after the results of earlier proposals, or at once.
+  enum class Errors : std::uint8_t { in_order, at_once };
+  void propose(Bytes&& command, Duration timeout, Done<Proposed>&& done, Errors errors,
                std::unique_ptr<node::Binding> binding = nullptr);
   // Calls this function of MemberRequests on the loop of the hub, and passes its result on to `done`. Or refuses.
   template <class T, class Request, class... Arguments>
@@ -77,6 +79,7 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
     std::size_t bytes = 0;             // of the commands that are not passed on
     std::uint64_t asked_in = 0;        // of the last one that has any; see CallbackQueue
     Instant deadline;
+    Errors errors = Errors::in_order;
   };
   // The outcome of the proposals from `first` to before `end`.
   struct Ended {
@@ -113,14 +116,16 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   void end_late_waiting();
 
   // --- proposals.cc ---
-  // This function and the next eight require that the mutex is held.
-  void add_proposal(Bytes&& command, Instant deadline, Done<Proposed>&& done, std::unique_ptr<node::Binding> binding);
+  // This function and the next nine require that the mutex is held.
+  void add_proposal(Bytes&& command, Instant deadline, Done<Proposed>&& done, Errors errors,
+                    std::unique_ptr<node::Binding> binding);
   [[nodiscard]] bool join_last_batch(BytesView command, Instant deadline);
   void post_inbox();
   void show_view_to_pipeline();
   void retire_pipeline(const std::string& why);
   void pass_on(std::vector<Ended>& ended, Pipeline* from);
   [[nodiscard]] CallbackQueue::Callback take_callers(Ended& ended, std::uint64_t end);
+  void refuse_ahead(std::uint64_t number, Errors least, const Error& why);
   void abandon_proposals();
   void drop_from_inbox(std::size_t count);
   void begin_proposals(Pipeline& pipeline);  // this function and the next five run on the loop of the pipeline

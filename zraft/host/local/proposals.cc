@@ -103,31 +103,33 @@ class LocalMember::State::Results final : public CallbackQueue::Series {
 
 // --- on the thread of the caller ---
 
-void LocalMember::State::propose(Bytes&& command, Duration timeout, Done<Proposed>&& done,
+void LocalMember::State::propose(Bytes&& command, Duration timeout, Done<Proposed>&& done, Errors errors,
                                  std::unique_ptr<node::Binding> binding) {
+  if (waits_for_room_) errors = Errors::at_once;
   if (done == nullptr) done = [](const Result<Proposed>&) {};
   if (hub_.is_in_child()) return done(std::unexpected(MemberHub::forked()));
   const std::size_t bytes = command.size();
   const Instant deadline = deadline_of(timeout);
   const std::lock_guard lock(mutex_);
-  if (!must_wait(bytes)) return add_proposal(std::move(command), deadline, std::move(done), std::move(binding));
-  add_waiting(
-      proposal_callback, bytes, deadline, std::move(done),
-      [this, command = std::move(command), deadline, binding = std::move(binding)](Done<Proposed> told) mutable {
-        add_proposal(std::move(command), deadline, std::move(told), std::move(binding));
-      });
+  if (!must_wait(bytes)) return add_proposal(std::move(command), deadline, std::move(done), errors, std::move(binding));
+  add_waiting(proposal_callback, bytes, deadline, std::move(done),
+              [this, command = std::move(command), deadline, errors,
+               binding = std::move(binding)](Done<Proposed> told) mutable {
+                add_proposal(std::move(command), deadline, std::move(told), errors, std::move(binding));
+              });
 }
 
-void LocalMember::State::add_proposal(Bytes&& command, Instant deadline, Done<Proposed>&& done,
+void LocalMember::State::add_proposal(Bytes&& command, Instant deadline, Done<Proposed>&& done, Errors errors,
                                       std::unique_ptr<node::Binding> binding) {
   const std::size_t bytes = command.size();
   if (!take_room(bytes)) {
     return refuse(proposal_callback, [done = std::move(done), unused = std::move(binding),
                                       why = why_refused()]() mutable { done(std::unexpected(why)); });
   }
-  if (binding != nullptr || !join_last_batch(command, deadline)) {
+  const bool may_join = binding == nullptr && !inbox_.empty() && callers_.back().errors == errors;
+  if (!may_join || !join_last_batch(command, deadline)) {
     inbox_.emplace_back(next_number_, 1, std::move(command), deadline, deadline, std::move(binding));
-    callers_.push_back({.first = next_number_});
+    callers_.push_back({.first = next_number_, .errors = errors});
   }
   Callers& callers = callers_.back();
   callers.each.push_back(std::move(done));
@@ -141,7 +143,7 @@ void LocalMember::State::add_proposal(Bytes&& command, Instant deadline, Done<Pr
 
 // The command is copied, so its memory is freed by the thread that has allocated it, which is much faster.
 bool LocalMember::State::join_last_batch(BytesView command, Instant deadline) {
-  if (inbox_.empty() || command.size() > client::Proposer::batched_command_max) return false;
+  if (command.size() > client::Proposer::batched_command_max) return false;
   Batch& batch = inbox_.back();
   const Instant earliest = std::min(batch.earliest, deadline);
   const Instant latest = std::max(batch.deadline, deadline);
@@ -293,14 +295,7 @@ void LocalMember::State::begin_one(Pipeline& pipeline, Batch& batch, std::uint64
   }
   const std::lock_guard lock(mutex_);
   if (number < first_number_) return;
-  Callers& callers = *std::ranges::lower_bound(callers_, batch.first, {}, &Callers::first);
-  const std::size_t bytes = std::min(command.size(), callers.bytes);
-  callers.bytes -= bytes;
-  refuse(proposal_callback, [this, bytes, done = std::exchange(callers.each[number - batch.first], nullptr),
-                             why = admitted.error()]() mutable {
-    count_out(bytes);
-    done(std::unexpected(why));
-  });
+  refuse_ahead(number, Errors::in_order, admitted.error());
   on_ended(pipeline, number, std::move(admitted.error()));
 }
 
@@ -368,6 +363,10 @@ void LocalMember::State::pass_on(std::vector<Ended>& ended, Pipeline* from) {
   };
   for (Ended& one : ended) {
     if (first_number_ < one.first) {
+      const bool may_tell = from != nullptr && one.error != nullptr;
+      for (std::uint64_t number = one.first; may_tell && number < one.end; ++number) {
+        refuse_ahead(number, Errors::at_once, *one.error);
+      }
       early_.emplace(one.first, std::move(one));
       continue;
     }
@@ -394,6 +393,19 @@ void LocalMember::State::pass_on(std::vector<Ended>& ended, Pipeline* from) {
   queue_->add_all(callbacks);
   if (drained_after_) changed_.notify_all();
   if (closed_) finish_closing();
+}
+
+// Gives a proposal its error ahead of the results of earlier proposals, if its caller has asked for at least that.
+void LocalMember::State::refuse_ahead(std::uint64_t number, Errors least, const Error& why) {
+  Callers& callers = *std::prev(std::ranges::upper_bound(callers_, number, {}, &Callers::first));
+  Done<Proposed>& done = callers.each[number - callers.first];
+  if (callers.errors < least || done == nullptr) return;
+  const std::size_t bytes = callers.bytes / callers.each.size();
+  callers.bytes -= bytes;
+  refuse(proposal_callback, [this, bytes, done = std::exchange(done, nullptr), why]() mutable {
+    count_out(bytes);
+    done(std::unexpected(why));
+  });
 }
 
 // Takes the next proposals before `end` that are of one batch. They free their share of its bytes.
