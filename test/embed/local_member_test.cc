@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <coroutine>
+#include <csignal>
 #include <filesystem>
 #include <fstream>
 #include <future>
@@ -400,6 +401,22 @@ TEST_F(Handles, AReplicaStartsWithOneCallAndTellsIfItsMachineCannot) {
   const auto node = EmbeddedHost::start({.host = {.name = "a", .listen = "127.0.0.1:0"}, .data_dir = options.data_dir},
                                         {{"main", broken}}, {});
   EXPECT_TRUE(node.value()->wait().error().text.contains("a file is missing"));
+}
+
+TEST_F(Handles, AReplicaEndsAtASignalWhileItWaitsForItsPeersAndAsAPlainHandle) {
+  start(1);
+  const std::string self = "a@" + nodes_[0]->address();
+  nodes_.clear();
+  ReplicaOptions options{.name = "a", .peers = {self}, .data_dir = (place_ / "a").string(), .log = {}};
+  std::unique_ptr<LocalMember> plain = Replica::start<machines::MemoryKv>(options).value();
+  plain.reset();
+  options.group = "other";
+  options.peers.emplace_back("b@127.0.0.1:1");
+  options.node.catch_signals = true;
+  options.callbacks.on_change = [](const GroupView& view) {
+    if (view.state == GroupView::State::absent) ::kill(::getpid(), SIGTERM);
+  };
+  EXPECT_EQ(outcome_of(Replica::start<machines::MemoryKv>(options)), "stopped");
 }
 
 TEST_F(Handles, ADamagedSnapshotIsNotBlamedOnAMachineThatThrows) {

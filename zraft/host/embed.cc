@@ -458,6 +458,12 @@ const std::string& EmbeddedHost::address() const { return world_->address; }
 const std::shared_ptr<net::TlsContext>& HostInside::tls() const { return world_->tls; }
 const std::shared_ptr<LocalPort>& HostInside::port() const { return world_->port; }
 
+Result<> HostInside::check_running() const {
+  const std::lock_guard lock(world_->mutex);
+  if (!world_->ending) return {};
+  return *world_->ending ? fail(Code::stopped, "the node was told to stop") : *world_->ending;
+}
+
 net::NetworkSettings HostInside::network_settings() const {
   return {.tls = world_->tls,
           .is_unix = world_->uses_unix_sockets,

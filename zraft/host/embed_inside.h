@@ -34,6 +34,8 @@ class HostInside {
   // Clients in this process call this host through port(), and connect to other hosts with network_settings().
   [[nodiscard]] const std::shared_ptr<LocalPort>& port() const;
   [[nodiscard]] net::NetworkSettings network_settings() const;
+  // Checks that no signal, stop or failure has come that makes wait() return. Errors: stopped, or that failure.
+  [[nodiscard]] Result<> check_running() const;
   // Runs `task` on the loop of the first shard. Discards it if the host stops first.
   void post(MoveOnlyFunction<void(Host&)> task);
   void set_page(net::PlainPage page);  // sets the page that this host's port serves; see net/tcp_network.h

@@ -76,8 +76,8 @@ class LocalMember {
   using Done = MoveOnlyFunction<void(Result<T>)>;
   // Takes a std::stop_token. It has no default constructor, so that `{}` as the last argument is a null callback.
   struct Stop {
-    Stop(std::stop_token given) : token(std::move(given)) {}
-    std::stop_token token;
+    Stop(std::stop_token given) : token(std::move(given)) {}  // converts implicitly
+    std::stop_token token;                                    // internal
   };
 
   // Limits of the requests whose callback has not started yet. A request that exceeds them gets `busy`, ahead of the
@@ -88,7 +88,7 @@ class LocalMember {
 
   // Ends the requests in progress: proposals that may have been applied end with timeout_unknown_outcome, and all other
   // requests with `stopped`. Waits for the callbacks. No callback starts after the destructor has returned.
-  ~LocalMember();
+  virtual ~LocalMember();
   LocalMember(const LocalMember&) = delete;
   LocalMember& operator=(const LocalMember&) = delete;
 

@@ -4,10 +4,17 @@
 #include "zraft/host/replica.h"
 
 #include <algorithm>
+#include <chrono>
+#include <future>
 
 #include "zraft/net/peer_name.h"
 
 namespace zraft::host {
+namespace {
+
+constexpr std::chrono::milliseconds signal_pause{50};  // until a start notices a caught signal
+
+}  // namespace
 
 Result<std::unique_ptr<Replica>> Replica::start(ReplicaOptions options, Factory factory) {
   const auto self = std::ranges::find(options.peers, options.name, net::name_in);
@@ -23,11 +30,17 @@ Result<std::unique_ptr<Replica>> Replica::start(ReplicaOptions options, Factory 
   if (!node) return fail(node);
   const auto member = (*node)->member(options.group, std::move(options.callbacks));
   if (!member) return fail(member);
+  if (const Result<> may = (*member)->may_block(); !may) return fail(may);
   std::unique_ptr<Replica> replica(new Replica(std::move(**member), std::move(*node)));
-  const Result<> formed = replica->ensure_group(
+  std::promise<Result<>> promise;
+  std::future<Result<>> formed = promise.get_future();
+  replica->ensure_group(
       {.peers = std::move(options.peers), .backend = options.group, .if_unlisted = options.if_unlisted},
-      options.timeout);
-  if (!formed) return fail(formed);
+      options.timeout, [promise = std::move(promise)](Result<> how) mutable { promise.set_value(std::move(how)); });
+  while (formed.wait_for(signal_pause) != std::future_status::ready) {
+    if (const Result<> runs = replica->node().check_running(); !runs) return fail(runs);
+  }
+  if (const Result<> how = formed.get(); !how) return fail(how);
   return replica;
 }
 

@@ -37,7 +37,7 @@ struct ReplicaOptions {
 class Replica final : public LocalMember {
  public:
   // Starts the node, forms or joins the group, and returns when the group has a leader. All first members must run when
-  // the group is formed. Errors: those of Node::start() and LocalMember::ensure_group().
+  // the group is formed. Errors: those of Node::start() and LocalMember::ensure_group(); stopped (a signal was caught).
   template <class Machine>
   [[nodiscard]] static Result<std::unique_ptr<Replica>> start(ReplicaOptions options) {
     return start(std::move(options), [] { return std::make_unique<Machine>(); });
