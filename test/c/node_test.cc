@@ -300,6 +300,22 @@ TEST_F(NodeInC, WritesASnapshotInPiecesAndTakesManyCommandsInOneCall) {
   EXPECT_EQ(text_of(zraft_outcome_value(outcome_)), "restored abc");
 }
 
+TEST_F(NodeInC, ABlockingStopSaysThatItCannotStopANodeThatStarts) {
+  std::promise<void> opened;
+  std::shared_future<void> gate = opened.get_future();
+  const auto on_log = [](void* user, zraft_level, const char*) {
+    static_cast<std::shared_future<void>*>(user)->wait();
+  };
+  const std::array<const char*, 7> options{"name", "n", "listen", "127.0.0.1:0", "data_dir", directory_.c_str(),
+                                           nullptr};
+  Later started;
+  node_ = zraft_node_start(options.data(), nullptr, on_log, &gate, started.callback());
+  EXPECT_EQ(zraft_node_stop(node_, outcome_), ZRAFT_LOADING);
+  opened.set_value();
+  EXPECT_EQ(started.get(), "ok ");
+  stop();
+}
+
 TEST_F(NodeInC, AStopFromTheLogOfItsStartOnlyEndsTheWait) {
   std::promise<zraft_node*> made;
   std::shared_future<zraft_node*> node = made.get_future();

@@ -30,7 +30,7 @@ struct zraft_node {
   // The threads of its requests, until their callbacks have returned. One of them may free the node.
   const std::shared_ptr<std::atomic<int>> threads = std::make_shared<std::atomic<int>>(0);
   const ::pid_t process = ::getpid();
-  std::atomic<bool> is_told_to_stop = false;  // perhaps while it was starting
+  std::atomic<bool> is_told_to_stop = false;  // by on_log, perhaps while the node was starting
 };
 struct zraft_member {
   std::unique_ptr<LocalMember> handle;
@@ -46,6 +46,7 @@ namespace {
 // --- nodes ---
 
 thread_local const zraft_node* node_of_thread = nullptr;
+thread_local bool is_in_on_log = false;
 
 // For the functions of Node, which all block. With a callback, `work` runs on a new thread.
 template <class Work>
@@ -167,7 +168,9 @@ zraft_node* zraft_node_start(const char* const* options, const zraft_backend* co
     LogSink sink;
     if (on_log != nullptr) {
       sink = [on_log, user](LogLevel level, std::string_view text) {
+        const bool was_in_on_log = std::exchange(is_in_on_log, true);
         on_log(user, static_cast<zraft_level>(level), std::string(text).c_str());
+        is_in_on_log = was_in_on_log;
       };
     }
     auto work = [start = Start(*node), wanted = c::node_options_of(options), kinds = c::backends_of(backends),
@@ -203,9 +206,10 @@ zraft_code zraft_node_drain(zraft_node* node, int64_t timeout_ms, zraft_outcome*
 zraft_code zraft_node_stop(zraft_node* node, zraft_outcome* outcome) {
   return run(*node, outcome, [node, has_own_thread = is_callback(outcome)]() -> Result<> {
     if (has_own_thread && node->process == ::getpid()) node->started.wait();
-    node->is_told_to_stop = true;
+    if (is_in_on_log) node->is_told_to_stop = true;
     const Result<host::EmbeddedHost*> host = host_of(*node);
     if (host) (*host)->stop();
+    if (!host && host.error().code == Code::loading && !is_in_on_log) return fail(host);
     return {};
   });
 }

@@ -262,8 +262,9 @@ typedef struct zraft_remote zraft_remote;
 //   options   "hosts" (each "host:port") and "group" are needed. Others: "tls_cert", "tls_key", "tls_ca",
 //             "attempt_timeout", "requests_max", "waits_for_room"
 zraft_remote* zraft_remote_connect(const char* const* options, zraft_outcome* outcome);
-// Frees a client. Its commands in flight end with ZRAFT_TIMEOUT_UNKNOWN_OUTCOME. Requires: no other call uses it, and
-// the caller is none of its callbacks.
+// Frees a client. Its commands in flight end with ZRAFT_TIMEOUT_UNKNOWN_OUTCOME. A request that their callbacks make
+// ends at once, so they must not retry without a limit. Requires: no other call uses the client, and the caller is none
+// of its callbacks.
 void zraft_remote_free(zraft_remote* remote);
 // Like zraft_member_propose, but commands that are in flight together may take effect in any order.
 zraft_code zraft_remote_propose(zraft_remote* remote, zraft_bytes command, int64_t timeout_ms, zraft_outcome* outcome);
