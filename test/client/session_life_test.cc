@@ -267,7 +267,8 @@ TEST_F(SessionLifeTest, RepeatsUnansweredWritesWithTheirSequenceNumbers) {
   const Ask first = only();
   EXPECT_EQ(first.body<net::SessionWrite>().sequence, 38U);
   reply(first, net::Data{"?"});
-  EXPECT_EQ(answers, (Words{"ok!", "bad_request", "ok?"}));
+  write_as(41);
+  EXPECT_EQ(answers, (Words{"ok!", "timeout_unknown_outcome", "ok?", "bad_request"}));
   EXPECT_EQ(long_->reserve(), 41U);
 }
 

@@ -32,8 +32,8 @@ class ClientSession {
  public:
   // Returns at once; Client::open_session() waits until the session is open. Requires: the client outlives the session.
   ClientSession(Client& client, SessionOptions options, OnSessionState on_state = nullptr);
-  // Requests in progress end with `stopped`. No callback runs after this returns. The group keeps the session until its
-  // timeout, so that another process can resume it. To end it at once, call close() first.
+  // Requests in progress end with `stopped`; their callbacks must not retry. No callback runs after this returns. The
+  // group keeps the session until its timeout, so that another process can resume it. To end it at once, call close().
   ~ClientSession();
   ClientSession(const ClientSession&) = delete;
   ClientSession& operator=(const ClientSession&) = delete;
@@ -63,7 +63,8 @@ class ClientSession {
   // then write. After the crash, open a session with SessionOptions::resume, list the unanswered sequence numbers
   // there, and repeat these writes. Each is applied once, and returns its first answer or timeout_unknown_outcome.
   [[nodiscard]] std::uint64_t reserve();  // 0: the session has ended, or too many writes are in flight
-  // Errors: those of write(), and bad_request (the sequence number was not reserved).
+  // Errors: those of write(); bad_request (the sequence number was not reserved); timeout_unknown_outcome (it was
+  // used).
   [[nodiscard]] Result<Bytes> write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral, Duration timeout);
   // Ends the session and deletes its ephemeral data. On failure, the group ends the session after its timeout.
   [[nodiscard]] Result<> close(Duration timeout);

@@ -114,9 +114,13 @@ std::uint64_t Proposer::reserve() {
 void Proposer::write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral, Instant deadline, Done done) {
   Write* const write = writes_.find(sequence);
   if (write == nullptr || !write->is_reserved()) {
-    const Error unknown{Code::bad_request, "the sequence number " + std::to_string(sequence) +
-                                               " is not reserved, or its write was made already"};
-    return void(refuse(sequence == 0 && has_ended_for_good() ? session_->why_over() : unknown, std::move(done)));
+    const std::string name = "the sequence number " + std::to_string(sequence);
+    Error why{Code::bad_request, name + " is not reserved"};
+    if (sequence == 0 && has_ended_for_good()) why = session_->why_over();
+    if (sequence != 0 && sequence <= last_sequence_) {
+      why = {Code::timeout_unknown_outcome, name + " was used already, so its write may have been applied"};
+    }
+    return void(refuse(std::move(why), std::move(done)));
   }
   write->command = std::move(command);
   write->deadline = deadline;
@@ -171,6 +175,7 @@ void Proposer::abandon(const std::string& why) {
 void Proposer::end_with(std::uint64_t sequence, Error error, Ended& ended) {
   Write& write = *writes_.find(sequence);
   if (write.may_be_applied && error.code != Code::timeout_unknown_outcome) {
+    error.text.resize(std::min(error.text.size(), error.text.rfind("; nothing was changed")));
     error = {Code::timeout_unknown_outcome,
              "an attempt was not answered, and the write may have been applied; the last answer was: " + error.text};
   }
