@@ -61,6 +61,7 @@ class RocksKv final : public node::StateMachine {
   // Replaces the database only after the restored one is complete and verified. A crash leaves one of the two.
   Result<> restore(node::SnapshotReader& reader) override;
 
+  // The state is on disk; see DiskStateMachine.
   [[nodiscard]] bool is_on_disk() const override { return true; }
   [[nodiscard]] bool may_block() const override { return true; }
   [[nodiscard]] raft::Index durable() const override;
