@@ -375,8 +375,8 @@ TEST_F(Handles, ANodeThatIsToJoinFoundsNoGroupAndResumesAnInterruptedAttempt) {
   ASSERT_EQ(outcome_of(first->ensure_group({.peers = {peers_[0]}, .backend = "journal"}, timeout)), "ok");
   const net::PeerStatus leader = first->status().value();
   const net::StartPeer begun{.group = leader.group,
-                             .backend = "journal",
                              .group_id = leader.group_id,
+                             .backend = "journal",
                              .self = {7},
                              .peer = peers_[1],
                              .membership = leader.membership};
