@@ -188,8 +188,8 @@ zraft_code answer_with(PyObject* returned, zraft_code failure, zraft_answer* ans
 }
 
 struct Machine {
-  PyObject* object;
-  PyObject* apply = nullptr;  // its attribute, after the first command. No code of the package runs in between
+  PyObject* object = nullptr;
+  PyObject* apply = nullptr;  // its method, looked up once
 };
 
 PyObject* bytes_for_python(zraft_bytes data) {
@@ -219,11 +219,14 @@ void drop_object(void* object) {
 }
 
 zraft_code create(void* factory, const char* group, void** machine, zraft_answer* answer) {
-  PyObject* object = nullptr;
-  const zraft_code code = with_lock(
-      [&] { return take_object(PyObject_CallFunction(static_cast<PyObject*>(factory), "s", group), &object, answer); });
+  Machine made;
+  const zraft_code code = with_lock([&] {
+    const zraft_code how =
+        take_object(PyObject_CallFunction(static_cast<PyObject*>(factory), "s", group), &made.object, answer);
+    return how == ZRAFT_OK ? take_object(PyObject_GetAttrString(made.object, "apply"), &made.apply, answer) : how;
+  });
   release_lock();
-  if (code == ZRAFT_OK) *machine = new Machine{object};
+  if (code == ZRAFT_OK) *machine = new Machine(made);
   return code;
 }
 
@@ -233,33 +236,14 @@ void destroy(void* machine) {
   drop_object(own->object);
 }
 
-zraft_code apply_directly(const Machine& machine, zraft_bytes command, zraft_answer* answer) {
-  PyObject* const bytes = bytes_for_python(command);
-  PyObject* returned = bytes == nullptr ? nullptr : PyObject_CallFunctionObjArgs(machine.apply, bytes, nullptr);
-  Py_XDECREF(bytes);
-  if (returned == nullptr) {
-    PyObject* type = nullptr;
-    PyObject* trace = nullptr;
-    PyErr_Fetch(&type, &returned, &trace);
-    PyErr_NormalizeException(&type, &returned, &trace);
-    if (trace != nullptr) PyException_SetTraceback(returned, trace);
-    Py_XDECREF(type);
-    Py_XDECREF(trace);
-    returned = PyObject_CallMethod(machine.object, "fail", "sN", "apply", returned);
-  } else if (!PyBytes_CheckExact(returned)) {
-    returned = PyObject_CallMethod(machine.object, "convert", "sN", "apply", returned);
-  }
-  return answer_with(returned, ZRAFT_STOPPED, answer);
-}
-
 zraft_code apply(void* machine, const zraft_command* command, zraft_answer* answer) {
   Machine& own = *static_cast<Machine*>(machine);
   running_command = command;
   const zraft_code code = with_lock([&] {
-    if (own.apply != nullptr) return apply_directly(own, command->data, answer);
-    const zraft_code first = call_machine(machine, "apply", command->data, ZRAFT_STOPPED, answer);
-    own.apply = PyObject_GetAttrString(own.object, "apply");
-    return first;
+    PyObject* const bytes = bytes_for_python(command->data);
+    PyObject* const returned = bytes == nullptr ? nullptr : PyObject_CallFunctionObjArgs(own.apply, bytes, nullptr);
+    Py_XDECREF(bytes);
+    return answer_with(returned, ZRAFT_STOPPED, answer);
   });
   running_command = nullptr;
   return code;

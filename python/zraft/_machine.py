@@ -3,7 +3,6 @@
 # The state machine of a program, and how native.cc calls it.
 import contextlib
 import contextvars
-import functools
 import inspect
 import logging
 import os
@@ -96,6 +95,10 @@ def bytes_of(name: str, result: Any) -> bytes:
     return bytes(result)
 
 
+def result_of(name: str, result: Any) -> bytes:
+    return b"" if result is None else bytes_of(name, result)
+
+
 def pieces_of(snapshot: Any) -> Iterator[bytes]:
     """Returns the pieces in a result of snapshot(). Leaves out empty pieces, because b"" marks the end."""
     is_whole = isinstance(snapshot, (bytes, bytearray, memoryview, str, dict)) or not isinstance(snapshot, Iterable)
@@ -119,10 +122,7 @@ class Use:
 
 
 class Machine:
-    """A call returns the bytes that a method gives, the text of its exception, or None if there is no such method.
-
-    After the first command, native.cc calls `apply`, and then `fail` or `convert` if that has not returned bytes.
-    """
+    """A call returns the bytes that a method gives, the text of its exception, or None if there is no such method."""
 
     def __init__(self, factory: Callable[[], Any], owner: str, group: str, log: logging.Logger,
                  run_beside_import: Callable[[Callable[[], Any]], Any]) -> None:
@@ -137,21 +137,30 @@ class Machine:
         self.use.machine = weakref.ref(self)
         self.is_outdated = self.use.has_state  # until a snapshot replaces the earlier state
         self.methods = state_machine_of(self.instance)
-        self.apply = functools.partial(self.run, self.methods.apply)
+
+    def apply(self, command: bytes) -> bytes | str:
+        try:
+            if self.is_outdated:
+                raise TypeError(REUSED)
+            self.use.has_state = True
+            result = self.run(self.methods.apply, command)
+            return result if type(result) is bytes else result_of("apply", result)
+        except BaseException as error:  # noqa: BLE001  # also SystemExit, which ends nothing on this thread
+            return self.fail("apply", error)
 
     def __call__(self, name: str, data: bytes) -> bytes | str | None:
         try:
             if (method := getattr(self.methods, name, None)) is None:
                 return None
-            if self.is_outdated and name != "restore":
-                raise TypeError(REUSED)
-            self.use.has_state |= name != "query"
-            if name != "restore":
-                return self.convert(name, self.run(method, data))
+            if name == "query":
+                if self.is_outdated:
+                    raise TypeError(REUSED)
+                return result_of(name, self.run(method, data))
+            self.use.has_state = True
             self.run_beside_import(lambda: self.run(method, data))
             self.is_outdated = False
             return b""
-        except BaseException as error:  # noqa: BLE001  # also SystemExit, which ends nothing on this thread
+        except BaseException as error:  # noqa: BLE001
             return self.fail(name, error)
 
     def snapshot(self) -> Callable[[], bytes | str] | str | None:
@@ -173,12 +182,6 @@ class Machine:
                 return report(log, group, "snapshot", error)
 
         return next_piece
-
-    def convert(self, name: str, result: Any) -> bytes | str:
-        try:
-            return b"" if result is None else bytes_of(name, result)
-        except BaseException as error:  # noqa: BLE001
-            return self.fail(name, error)
 
     def fail(self, name: str, error: BaseException) -> str:
         return report(self.log, self.group, name, error)

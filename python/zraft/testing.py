@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from ._calls import as_bytes
 from ._command import simulated
-from ._machine import bytes_of, pieces_of, state_machine_of
+from ._machine import pieces_of, result_of, state_machine_of
 from ._objects import ObjectMachine, Proxy
 
 __all__ = ["check"]
@@ -47,7 +47,7 @@ class Run:
             result = self.context.run(self.machine.apply if step.is_command else self.machine.query, step.request)
         finally:
             self.context.run(simulated.set, None)
-        return b"" if result is None else bytes_of("apply" if step.is_command else "query", result)
+        return result_of("apply" if step.is_command else "query", result)
 
     def begin_snapshot(self) -> Iterator[bytes]:
         return pieces_of(self.context.run(self.machine.snapshot))
@@ -100,9 +100,9 @@ class Recorder:
     def query(self, query: bytes = b"", **_: object) -> bytes:
         return bytes(self.take(False, as_bytes(query), bytes))
 
-    def take(self, is_command: bool, request: bytes, result_of: Callable[[bytes], Any]) -> Any:
+    def take(self, is_command: bool, request: bytes, decode: Callable[[bytes], Any]) -> Any:
         self.steps.append(Step(is_command, request))
-        return result_of(self.run.take(len(self.steps) - 1, self.steps[-1]))
+        return decode(self.run.take(len(self.steps) - 1, self.steps[-1]))
 
 
 def check(kind: type, scenario: Callable[[Any], object] | Iterable[bytes], *, seconds: float = 1.0,

@@ -50,6 +50,15 @@ def test_an_instance_that_has_state_gets_no_commands_again(new_group):
     assert own.count == 1
 
 
+def test_a_machine_may_replace_its_apply(new_group):
+    class Switching(Counter):
+        def apply(self, command):
+            self.apply = lambda _: b"second"
+            return b"first"
+
+    assert new_group(Switching, size=1).start().leader().propose_many([b""] * 3) == [b"first", b"second", b"second"]
+
+
 def test_classes_whose_state_would_be_wrong_are_refused_before_the_start(tmp_path):
     def method(self):
         yield b""
