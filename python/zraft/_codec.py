@@ -10,8 +10,8 @@
 #   5 int, 6 Decimal, 7 UUID      its text; that of an int is hexadecimal
 #   8 date, 9 datetime            its text in ISO 8601
 #   10 timedelta                  days, seconds, microseconds
-#   11 a class of the program     its name, then: the fields of a dataclass as a map, the items of a named tuple, or the
-#                                 name of the member of an enum; that of a Flag is a number
+#   11 a class of the program     its name, then the fields of a dataclass or a named tuple as a map, or the name of the
+#                                 member of an enum; that of a Flag is a number
 import collections
 import dataclasses
 import datetime
@@ -28,6 +28,7 @@ import msgpack  # type: ignore[import-untyped]
 ATOMS = frozenset({type(None), bool, int, float, str, bytes})
 DEPTH_MAX = 32  # of nested extension types, because each level recurses through C
 ITEMS_IN_PIECE = 1024
+LEVELS_MAX = 200  # of all collections in an attribute; far below the depth at which msgpack cannot decode
 OWN_CLASS = 11
 # By type: its number, a function from a value to the list, and a function from the items of the list to the value.
 STANDARD: dict[type, tuple[int, Callable[[Any], list[Any]], Callable[..., Any]]] = {
@@ -45,11 +46,23 @@ STANDARD: dict[type, tuple[int, Callable[[Any], list[Any]], Callable[..., Any]]]
 BY_NUMBER = {number: make for number, _, make in STANDARD.values()}
 
 
+class UnknownError(LookupError):
+    """A call or a value needs a method, a class or a field that this release of the program does not have."""
+
+
 def is_value_class(kind: object) -> bool:
     if not isinstance(kind, type):
         return False
-    is_named_tuple = issubclass(kind, tuple) and hasattr(kind, "_fields")
-    return is_named_tuple or dataclasses.is_dataclass(kind) or issubclass(kind, enum.Enum)
+    if issubclass(kind, enum.Enum) or (issubclass(kind, tuple) and hasattr(kind, "_fields")):
+        return True
+    has_other_state = any(base.__module__ in ("builtins", "collections") for base in kind.__mro__[:-1])
+    return dataclasses.is_dataclass(kind) and not has_other_state
+
+
+def has_plain_zone(time: Any) -> bool:
+    if isinstance(time.tzinfo, datetime.timezone):
+        return bool(time.tzname() == datetime.timezone(time.utcoffset()).tzname(None))
+    return time.tzinfo is None
 
 
 def fields_of(value: Any) -> dict[str, Any]:
@@ -59,6 +72,16 @@ def fields_of(value: Any) -> dict[str, Any]:
     return fields
 
 
+def content_of(value: Any) -> Any:
+    if isinstance(value, enum.Flag):
+        return value.value
+    if not isinstance(value, enum.Enum):
+        return value._asdict() if isinstance(value, tuple) else fields_of(value)
+    if type(value).__members__.get(value.name) is not value:
+        raise TypeError(f"{value!r} cannot be replicated: its class does not list it")
+    return value.name
+
+
 def dataclass_of(kind: type, fields: dict[str, Any]) -> Any:
     """A field that a later release has added gets its default."""
     value: Any = object.__new__(kind)
@@ -66,15 +89,29 @@ def dataclass_of(kind: type, fields: dict[str, Any]) -> Any:
         if field.name not in fields and field.default_factory is not dataclasses.MISSING:
             fields[field.name] = field.default_factory()
         if fields.setdefault(field.name, field.default) is dataclasses.MISSING:
-            raise ValueError(f"the value has no {kind.__name__}.{field.name}: give that field a default")
+            raise UnknownError(f"the value has no {kind.__name__}.{field.name}: give that field a default")
         object.__setattr__(value, field.name, fields.pop(field.name))
     if fields:
-        raise ValueError(f"the value has {kind.__name__}.{min(fields)}, which the class lacks")
+        raise UnknownError(f"the value has {kind.__name__}.{min(fields)}, which the class lacks")
     return value
 
 
+def named_tuple_of(kind: Any, fields: dict[str, Any]) -> Any:
+    fields = kind._field_defaults | fields
+    if others := fields.keys() ^ set(kind._fields):
+        raise UnknownError(f"only one of the value and the class has {kind.__name__}.{min(others)}")
+    return kind._make(fields[name] for name in kind._fields)
+
+
+def member_of(kind: Any, content: str | int) -> Any:
+    try:
+        return kind(content) if issubclass(kind, enum.Flag) else kind[content]
+    except (KeyError, ValueError):
+        raise UnknownError(f"the value is {content} of {kind.__name__}, which the class lacks") from None
+
+
 def parts_of(value: Any) -> tuple[bool, Iterable[Iterable[Any]]]:
-    """Whether the value can change, and the collections of its parts."""
+    """Whether a copy of the value would not be as good as the value, and the collections of its parts."""
     kind = type(value)
     if kind is dict:
         return True, (value, value.values())
@@ -83,7 +120,7 @@ def parts_of(value: Any) -> tuple[bool, Iterable[Iterable[Any]]]:
     if isinstance(value, (tuple, frozenset)):
         return False, (value,)
     if dataclasses.is_dataclass(value) and not isinstance(value, (type, enum.Enum)):
-        return not kind.__dataclass_params__.frozen, (fields_of(value).values(),)
+        return not (kind.__dataclass_params__.frozen and kind.__dataclass_params__.eq), (fields_of(value).values(),)
     if isinstance(value, (bytearray, memoryview, msgpack.Timestamp)):
         raise TypeError(f"a {kind.__name__} would return as another type: use bytes")
     return False, ()
@@ -98,7 +135,11 @@ def refuse_shared_parts(state: dict[str, Any]) -> set[str]:
     flat = set()
     for name, attribute in state.items():
         level = [] if type(attribute) in ATOMS else [attribute]
-        while level:
+        for count in itertools.count():
+            if not level:
+                break
+            if count == LEVELS_MAX:
+                raise TypeError(f"the attribute {name} has more than {LEVELS_MAX} nested collections")
             deeper: list[Any] = []
             for value in level:
                 can_change, collections_of_parts = parts_of(value)
@@ -123,11 +164,11 @@ class Codec:
         self.classes = {name: one for names in modules for name, one in list(names.items())
                         if is_value_class(one) and one.__name__ == name}
 
-    def encode(self, value: Any, depth: int = 0) -> bytes:
-        """Raises TypeError or ValueError."""
+    def encode(self, value: Any, depth: int = 0, used: set[object] | None = None) -> bytes:
+        """Adds the classes and enum members in the value to `used`. Raises TypeError or ValueError."""
         if depth > DEPTH_MAX:
             raise ValueError(f"more than {DEPTH_MAX} tuples, sets and dataclasses are nested")
-        extend = functools.partial(self.extension_of, depth + 1)
+        extend = functools.partial(self.extension_of, depth + 1, used)
         packed: bytes = msgpack.Packer(default=extend, strict_types=True, buf_size=256).pack(value)
         return packed
 
@@ -140,7 +181,7 @@ class Codec:
         """Returns the pieces of `encode(state)`. Large, flat attributes are only copied now, and encoded later."""
         flat = refuse_shared_parts(state)
         pieces: list[Iterable[bytes]] = [(msgpack.Packer().pack_map_header(len(state)),)]
-        for name, value in sorted(state.items()):
+        for name, value in state.items():
             is_large = name in flat and len(value) > 1
             try:
                 pieces += [(self.encode(name),), self.pieces_of(value.copy()) if is_large else (self.encode(value),)]
@@ -159,9 +200,9 @@ class Codec:
             count = max(1, min(ITEMS_IN_PIECE, (len(some) << 20) // len(piece)))
             yield piece
 
-    def extension_of(self, depth: int, value: Any) -> Any:
+    def extension_of(self, depth: int, used: set[object] | None, value: Any) -> Any:
         kind = type(value)
-        if kind is datetime.datetime and (value.fold or not isinstance(value.tzinfo, datetime.timezone | None)):
+        if kind is datetime.datetime and (value.fold or not has_plain_zone(value)):
             raise TypeError("a datetime would lose its zone: use astimezone(datetime.timezone.utc)")
         if kind in STANDARD:
             number, list_of, _ = STANDARD[kind]
@@ -172,11 +213,11 @@ class Codec:
             advice = ("define or import it at the top of the module of the replicated class" if is_value_class(kind)
                       else "use None, numbers, texts, bytes, the built-in collections, dataclasses and enums")
             raise TypeError(f"a {kind.__name__} cannot be replicated: {advice}")
-        elif isinstance(value, enum.Enum):
-            number, items = OWN_CLASS, [kind.__name__, value.value if isinstance(value, enum.Flag) else value.name]
         else:
-            number, items = OWN_CLASS, [kind.__name__, list(value) if isinstance(value, tuple) else fields_of(value)]
-        return msgpack.ExtType(number, self.encode(items, depth))
+            number, items = OWN_CLASS, [kind.__name__, content_of(value)]
+            if used is not None:
+                used.add((kind, items[1]) if isinstance(value, enum.Enum) else kind)
+        return msgpack.ExtType(number, self.encode(items, depth, used))
 
     def value_of(self, depth: int, number: int, data: bytes) -> Any:
         items = self.decode(data, depth)
@@ -184,11 +225,7 @@ class Codec:
             return BY_NUMBER[number](*items)
         name, content = items
         if (kind := self.classes.get(name)) is None:
-            raise ValueError(f"the value has a {name}, and the module of the replicated class has no such class")
+            raise UnknownError(f"the value has a {name}, and the module of the replicated class has no such class")
         if issubclass(kind, enum.Enum):
-            return kind(content) if issubclass(kind, enum.Flag) else kind[content]
-        if not issubclass(kind, tuple):
-            return dataclass_of(kind, content)
-        defaults = kind._field_defaults
-        added = [defaults[field] for field in kind._fields[len(content):]]
-        return kind._make(content + added)
+            return member_of(kind, content)
+        return named_tuple_of(kind, content) if issubclass(kind, tuple) else dataclass_of(kind, content)

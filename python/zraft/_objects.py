@@ -59,7 +59,7 @@ def command(method: Any = None, /, *, since: int = 0) -> Any:
     process stop the member instead: MemoryError, ImportError, NameError, and OSError with an errno.
 
     The attributes, arguments and results may be None, numbers, texts, bytes, lists, tuples, dictionaries, sets, deques,
-    Decimal, UUID, dates and times, and the dataclasses, enums and named tuples at the top of the class's module. No
+    Decimal, UUID, date, datetime, timedelta, and the dataclasses, enums and named tuples at the top of the class's module. No
     list, dictionary or dataclass may be in the state twice. Anything else raises TypeError, but a bytearray that is an
     argument or a result arrives as bytes. If a command puts such a value into the state, the member logs an error, and
     refuses snapshots until the value is gone.
@@ -235,8 +235,8 @@ class ObjectMachine:
         if number != SNAPSHOT_FORMAT:
             raise ValueError(f"the snapshot has the format {number}: install a later zraft")
         first = {name: value for name, value in self.codec.decode(self.first_state).items() if name not in deleted}
-        vars(self.instance).clear()
-        vars(self.instance).update(first | attributes)
+        added = {name: value for name, value in first.items() if name not in attributes}
+        object.__setattr__(self.instance, "__dict__", attributes | added)  # in one step, for readers of `machine`
 
 
 class Proxy:

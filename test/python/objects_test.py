@@ -7,6 +7,7 @@ import dataclasses
 import datetime
 import decimal
 import enum
+import functools
 import os
 import random
 import subprocess
@@ -28,6 +29,22 @@ import zraft
 
 class Colour(enum.Enum):
     RED = 1
+
+    @classmethod
+    def _missing_(cls, value):
+        made = object.__new__(cls)
+        made._name_, made._value_ = "OTHER", value
+        return made
+
+
+@dataclasses.dataclass
+class Failure(Exception):
+    code: int
+
+
+@dataclasses.dataclass(frozen=True, eq=False)
+class Token:
+    pass
 
 
 class Point(typing.NamedTuple):
@@ -114,7 +131,9 @@ cycle.append(cycle)
 @pytest.mark.parametrize("value", [collections.defaultdict(int), collections.OrderedDict(), bytearray(b"x"), object(),
                                    [shared, (shared,)], cycle, threading.Lock(), "\ud800", type("Text", (str,), {})(),
                                    datetime.datetime(2027, 1, 1, fold=1, tzinfo=datetime.UTC),
-                                   dataclasses.make_dataclass("Box", [])()])
+                                   datetime.datetime(2027, 1, 1, tzinfo=datetime.timezone(datetime.timedelta(0), "Z")),
+                                   dataclasses.make_dataclass("Box", [])(), Failure(1), Colour(7), [Token()] * 2,
+                                   functools.reduce(lambda inner, _: [inner], range(300), [])])
 def test_a_state_that_would_not_return_unchanged_is_refused(value):
     with pytest.raises((TypeError, ValueError)):
         b"".join(CODEC.encode_state({"a": value}))
