@@ -7,7 +7,7 @@ import os
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from ._calls import Error, checked, options_of
+from ._calls import NotApplied, checked, options_of
 from ._group import Group
 from ._native import Inbox, Remote
 from ._options import ClientOptions
@@ -48,7 +48,7 @@ class Client(Group):
     @property
     def _native(self) -> Remote:  # type: ignore[override]
         if (remotes := self._remotes) is None:
-            raise Error("stopped", "the client is closed: make a new one")
+            raise NotApplied("stopped", "the client is closed: make a new one")
         return remotes.get(os.getpid()) or remotes.setdefault(os.getpid(), self._connect())
 
     def _connect(self) -> Remote:

@@ -15,6 +15,7 @@ import functools
 import inspect
 import itertools
 import logging
+import sys
 import weakref
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple, TypeVar, cast, overload
@@ -40,12 +41,25 @@ class Method(NamedTuple):
     since: int
 
 
-def mark(marked: Any, method: Method) -> Any:
+def check_plain(function: Any) -> None:
     tests = (inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction)
-    if not inspect.isfunction(method.function) or any(test(method.function) for test in tests):
-        raise TypeError(f"{method.function!r} must be a plain method, without async and yield")
+    if not inspect.isfunction(function) or any(test(function) for test in tests):
+        raise TypeError(f"{function!r} must be a plain method, without async and yield")
+
+
+def mark(marked: Any, method: Method) -> Any:
+    check_plain(method.function)
     marked._zraft_method = method
     return marked
+
+
+def mark_of(attribute: Any) -> Method | None:
+    """Also finds the mark below staticmethod, property and the like."""
+    if not callable(attribute) and not isinstance(attribute, (property, classmethod)):
+        return None
+    marks = (getattr(one, "_zraft_method", None) for one in
+             (attribute, getattr(attribute, "__func__", None), getattr(attribute, "fget", None)))
+    return next((one for one in marks if isinstance(one, Method)), None)
 
 
 @overload
@@ -90,7 +104,9 @@ class Interface:
 
     def __init__(self, kind: type, methods: dict[str, Method]) -> None:
         self.name, self.module, self.methods = kind.__name__, kind.__module__, methods
-        self.codec = Codec(inspect.unwrap(one.function).__globals__ for one in methods.values())
+        loaded = [sys.modules.get(base.__module__) for base in reversed(kind.__mro__)]
+        modules = [vars(one) for one in loaded if one is not None]
+        self.codec = Codec([*(inspect.unwrap(one.function).__globals__ for one in methods.values()), *modules])
 
     def name_of(self, exception: type) -> str:
         """The module of the class may be __main__ in one process, and imported in another."""
@@ -119,7 +135,7 @@ class Interface:
         with contextlib.suppress(TypeError, ValueError):  # the constructor of a program may take other arguments
             error = kind.__new__(kind)
             error = kind(*arguments) if kind.__module__ == "builtins" else error
-        error.args = tuple(arguments)
+        object.__setattr__(error, "args", tuple(arguments))  # it may be a frozen dataclass
         vars(error).update(attributes)
         return error
 
@@ -141,12 +157,22 @@ def interface_of(kind: type) -> Interface | None:
     """None: the class has no marked methods. Raises TypeError if its state cannot be replicated."""
     if kind not in interfaces:
         attributes = {name: one for base in reversed(kind.__mro__) for name, one in vars(base).items()}
-        methods = {name: one._zraft_method for name, one in attributes.items()
-                   if inspect.isfunction(one) and hasattr(one, "_zraft_method")}
+        marked = {name for base in kind.__mro__ for name, one in vars(base).items() if mark_of(one) is not None}
+        methods = {name: method_of(kind, name, one) for name, one in attributes.items() if name in marked}
         if methods:
             check_class(kind, attributes)
         interfaces[kind] = Interface(kind, methods) if methods else None
     return interfaces[kind]
+
+
+def method_of(kind: type, name: str, attribute: Any) -> Method:
+    """The function of the result includes the decorators above the mark."""
+    if (method := mark_of(attribute)) is None:
+        raise TypeError(f"{kind.__name__}.{name} replaces a marked method: mark it with zraft.command or zraft.query")
+    if name.startswith("__"):
+        raise TypeError(f"a proxy cannot have {kind.__name__}.{name}: give the method a plain name")
+    check_plain(attribute)
+    return method._replace(function=attribute)
 
 
 def check_class(kind: type, attributes: dict[str, Any]) -> None:
@@ -155,7 +181,7 @@ def check_class(kind: type, attributes: dict[str, Any]) -> None:
         can_change = isinstance(value, CHANGEABLE) or (is_record and not value.__dataclass_params__.frozen)
         if can_change and not name.startswith("__"):
             raise TypeError(f"{kind.__name__}.{name} belongs to the class, so it would outlive the object: set it in "
-                            "__init__, or make it a tuple")
+                            "__init__, or move a constant to the module")
     if issubclass(kind, CHANGEABLE) or any(vars(base).get("__slots__") for base in kind.__mro__):
         raise TypeError(f"{kind.__name__} must keep its state in plain attributes: give it no __slots__, and do not "
                         "derive it from a collection")
@@ -163,7 +189,7 @@ def check_class(kind: type, attributes: dict[str, Any]) -> None:
 
 def depends_on_process(error: Exception) -> bool:
     if isinstance(error, OSError):
-        return error.errno is not None
+        return isinstance(error.errno, int)
     return isinstance(error, (MemoryError, ImportError, NameError)) and not isinstance(error, UnboundLocalError)
 
 

@@ -71,6 +71,8 @@ def replicate(kind: type[T], name: str, peers: Iterable[str], data_dir: str | os
     on_change    see `Node.member`
     options      see `NodeOptions`
     """
+    if not isinstance(name, str):
+        raise TypeError(f'the name of the node is {name!r}: give a text, such as "{name}"')
     peers = peers.split(",") if isinstance(peers, str) else list(peers)
     addresses = dict(peer.partition("@")[::2] for peer in peers)
     if not addresses.get(name):

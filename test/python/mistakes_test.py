@@ -64,8 +64,12 @@ def test_classes_whose_state_would_be_wrong_are_refused_before_the_start(tmp_pat
         yield b""
 
     add = zraft.command(lambda self: None)
+    base = type("Base", (), {"add": add})
     for bases, attributes, told in [((), {"add": add, "items": []}, "belongs to the class"),
                                     ((), {"add": add, "__slots__": ("a",)}, "__slots__"),
+                                    ((base,), {"add": lambda self: None}, "replaces a marked"),
+                                    ((), {"add": property(add)}, "plain method"),
+                                    ((), {"__setitem__": add}, "plain name"),
                                     ((dict,), {"add": add}, "collection"),
                                     ((Counter,), {"snapshot": method}, "beside later commands")]:
         with pytest.raises(TypeError, match=told):
