@@ -3,14 +3,18 @@
 # What a member and a client have in common: they write and read a group.
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+import contextlib
+import time
+from collections.abc import Iterable, Iterator
 from typing import Any, TypeVar, cast
 
-from ._calls import as_bytes, checked, milliseconds, result_of_command, results_of_commands, send, wait
+from ._calls import Error, NotApplied, as_bytes, checked, milliseconds, result_of_command, results_of_commands, send, wait
 from ._native import Member, Remote
-from ._objects import Proxy
+from ._objects import MARKER, Call, ObjectMachine, Proxy
 
 T = TypeVar("T")
+FORMS_MAX = 1_000  # that are remembered; a method may take any keywords
+TIME_LEFT_MIN = 0.001  # seconds
 
 
 class Group:
@@ -21,23 +25,40 @@ class Group:
     """
 
     _native: Member | Remote
+    _tried: frozenset[object] = frozenset()  # the forms of calls that have passed their trial; see _objects.py
 
     def proxy(self, kind: type[T], *, timeout: float = 10.0) -> T:
         """Returns an object with the marked methods of this class, which the group replicates.
 
         A call of a method ends like `propose` or `query`, or with the exception that the method has raised.
         """
-        def call(is_command: bool, request: bytes, result_of: Callable[[bytes], Any]) -> Any:
-            return result_of((self.propose if is_command else self.query)(request, timeout=timeout))
+        def send_call(call: Call) -> Any:
+            if not call.is_command:
+                return call.result_of(self.query(call.request, timeout=timeout))
+            left = timeout
+            if self._needs_trial(call):
+                begun = time.monotonic()
+                with as_not_applied():
+                    self._end_trial(call, self.query(MARKER + call.request, timeout=timeout))
+                left = max(TIME_LEFT_MIN, begun + timeout - time.monotonic())
+            return call.result_of(self.propose(call.request, timeout=left))
 
-        return cast("T", Proxy(kind, call))
+        return cast("T", Proxy(kind, send_call))
 
     def proxy_async(self, kind: type, *, timeout: float = 10.0) -> Any:
         """Like `proxy`, but the methods must be awaited."""
-        async def call(is_command: bool, request: bytes, result_of: Callable[[bytes], Any]) -> Any:
-            return result_of(await (self.propose_async if is_command else self.query_async)(request, timeout=timeout))
+        async def send_call(call: Call) -> Any:
+            if not call.is_command:
+                return call.result_of(await self.query_async(call.request, timeout=timeout))
+            left = timeout
+            if self._needs_trial(call):
+                begun = time.monotonic()
+                with as_not_applied():
+                    self._end_trial(call, await self.query_async(MARKER + call.request, timeout=timeout))
+                left = max(TIME_LEFT_MIN, begun + timeout - time.monotonic())
+            return call.result_of(await self.propose_async(call.request, timeout=left))
 
-        return Proxy(kind, call)
+        return Proxy(kind, send_call)
 
     def propose(self, command: bytes, *, timeout: float = 10.0) -> bytes:
         """Lets the group apply a command, and returns its result. It is then on the disks of a majority.
@@ -69,6 +90,32 @@ class Group:
     async def query_async(self, query: bytes = b"", *, timeout: float = 10.0) -> bytes:
         """Like `query`."""
         return checked(await send(self._native.query, as_bytes(query), milliseconds(timeout)))[2]
+
+    def _own_object(self) -> ObjectMachine | None:
+        return None
+
+    def _needs_trial(self, call: Call) -> bool:
+        """A member tries the call itself, at once, so that its commands keep their order."""
+        if call.form in self._tried:
+            return False
+        if (own := self._own_object()) is not None:
+            self._end_trial(call, own.query(MARKER + call.request))
+        return own is None
+
+    def _end_trial(self, call: Call, answer: bytes) -> None:
+        if not answer.startswith(MARKER):
+            raise NotApplied("unsupported", "the group replicates no object with marked methods: use propose")
+        if answer != MARKER:
+            raise NotApplied("unsupported", answer[1:].decode(errors="replace"))
+        self._tried = (self._tried if len(self._tried) < FORMS_MAX else frozenset()) | {call.form}
+
+
+@contextlib.contextmanager
+def as_not_applied() -> Iterator[None]:
+    try:
+        yield
+    except Error as error:
+        raise NotApplied(error.code, str(error)) from None
 
 
 def list_of(commands: Iterable[bytes]) -> list[bytes]:

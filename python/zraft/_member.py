@@ -21,6 +21,7 @@ from ._calls import (
 )
 from ._group import Group
 from ._native import Member as NativeMember
+from ._objects import ObjectMachine
 from ._options import ChangeOptions, GroupOptions
 
 if TYPE_CHECKING:
@@ -179,6 +180,10 @@ class Member(Group):
     async def upgrade_async(self, *, timeout: float = 10.0) -> int:
         """Like `upgrade`."""
         return checked(await send(self._native.upgrade, milliseconds(timeout)))[3]
+
+    def _own_object(self) -> ObjectMachine | None:
+        methods = getattr(self.node._machines.get(self.group), "methods", None)
+        return methods if isinstance(methods, ObjectMachine) else None
 
     def _new_group(self, peers: Iterable[str], backend: str | None, options: GroupOptions) -> list[bytes]:
         if backend is None and len(self.node._factories) == 1:

@@ -3,9 +3,13 @@
 # Makes a state machine of an object with marked methods, and turns calls of these methods into commands and queries.
 # Everything is in the encoding of _codec.py:
 #
-#   request    [name, arguments, keywords]
+#   request    the byte 0xc1, the `since` of the method in four bytes (big endian), [name, arguments, keywords]
 #   result     [0, value], [1, names of the exception's classes, its arguments, its attributes], or [2, a refusal]
 #   snapshot   [1, attributes that were deleted, all attributes as a map]
+#
+# A member that skipped a command which its class cannot take would differ from the others, or lose writes at a replay.
+# So it stops. To keep such commands out of the log, a caller first sends each new form of a command as a query, with
+# a second 0xc1 in front: the *trial*. The answer is 0xc1, followed by the reason if the class cannot take the command.
 from __future__ import annotations
 
 import collections
@@ -21,12 +25,16 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple, TypeVar, cast, overload
 
 from ._calls import Error, NotApplied
-from ._codec import Codec
+from ._codec import Codec, UnknownError
 from ._command import current_command, running_command
 
 F = TypeVar("F", bound=Callable[..., Any])
 RETURNED, RAISED, REFUSED = range(3)
 SNAPSHOT_FORMAT = 1
+MARKER = b"\xc1"  # begins no MessagePack
+HEADER_SIZE = 5
+SINCE_MAX = 2**31 - 1  # so that only a trial begins with two markers
+NO_CALL = "these bytes are no call of a method; use a proxy"
 UNFIT = (TypeError, ValueError, AttributeError)  # what the codec raises for a value
 CHECKED_CALLS = frozenset({1, 4, 16, 64, 256})  # of each command; after these, the state is encoded on trial
 CHECKED_BYTES_MAX = 1 << 16  # of the state; a larger one would hold up the commands
@@ -78,11 +86,14 @@ def command(method: Any = None, /, *, since: int = 0) -> Any:
     argument or a result arrives as bytes. If a command puts such a value into the state, the member logs an error, and
     refuses snapshots until the value is gone.
 
-    A method that a later release adds needs `since`, the `program_version` of that release. It is then refused until
-    all members have it, and `Member.upgrade` has run.
+    A member stops at a call that its class cannot take. So a method that a later release adds, or that takes a new
+    parameter, class or field, needs `since`, the `program_version` of that release. It is then refused until all
+    members have it, and `Member.upgrade` has run.
     """
     if method is None:
         return functools.partial(command, since=since)
+    if not isinstance(since, int) or not 0 <= since <= SINCE_MAX:
+        raise ValueError(f"since is {since!r}: give the program_version of the release that adds the method")
 
     @functools.wraps(method)
     def guarded(self: Any, /, *arguments: Any, **keywords: Any) -> Any:
@@ -205,34 +216,69 @@ class ObjectMachine:
         weakref.finalize(instance, replicated.discard, id(instance))
 
     def apply(self, command: bytes, /) -> bytes:
-        return self.call(command, is_command=True)
+        """A refusal has the same text in each release, because members compare their results."""
+        since = int.from_bytes(command[1:HEADER_SIZE], "big") if command.startswith(MARKER) else 0
+        if since and current_command().program_version < since:
+            return self.codec.encode([REFUSED, "the method is too new; update all members, and call upgrade()"])
+        try:
+            if (call := self.decode_call(command)) is None:
+                return self.codec.encode([REFUSED, NO_CALL])
+            result = self.run(*call, is_command=True)
+        except UnknownError as error:
+            raise LookupError(f"the log has a call that {self.interface.name} cannot take: {error}. Run a release that "
+                              "can, and keep old methods, parameters and fields in later ones") from None
+        if self.calls is not None:
+            self.calls[call[0]] += 1
+            if self.calls[call[0]] in CHECKED_CALLS:
+                self.check_state(call[0])
+        return result
 
     def query(self, query: bytes, /) -> bytes:
-        return self.call(query, is_command=False)
-
-    def call(self, request: bytes, is_command: bool) -> bytes:
-        """A refusal has the same text in each release, because members compare their results."""
+        is_trial = query.startswith(MARKER * 2)
         try:
-            name, arguments, keywords = self.codec.decode(request)
-            method = self.interface.methods.get(name)
-        except MemoryError:
+            if (call := self.decode_call(query[is_trial:])) is None:
+                raise UnknownError(NO_CALL)
+            if not is_trial:
+                return self.run(*call, is_command=False)
+            self.check_call(*call, is_command=True)
+            return MARKER
+        except UnknownError as error:
+            why = f"the members cannot take the call: {error}; use the same classes as they do"
+            return MARKER + why.encode() if is_trial else self.codec.encode([REFUSED, why])
+
+    def decode_call(self, request: bytes) -> tuple[str, list[Any], dict[str, Any]] | None:
+        """None: no release can decode these bytes. Raises UnknownError if another release can."""
+        try:
+            name, arguments, keywords = self.codec.decode(request[HEADER_SIZE:]) if request[:1] == MARKER else ()
+        except (MemoryError, UnknownError):
             raise
         except Exception:  # noqa: BLE001
-            return self.codec.encode([REFUSED, "the members cannot decode the call; use the same classes as they do"])
-        is_there = method is not None and method.is_command == is_command
-        if method is None or not is_there or (method.since and current_command().program_version < method.since):
-            why = "the group has no such method; if it is new, update all members, and call upgrade()"
-            return self.codec.encode([REFUSED, why])
+            return None
+        is_call = type(name) is str and type(arguments) is list and type(keywords) is dict
+        return (name, arguments, keywords) if is_call else None
+
+    def function_of(self, name: str, is_command: bool) -> Callable[..., Any]:
+        method = self.interface.methods.get(name)
+        if method is None or method.is_command != is_command:
+            raise UnknownError(f"there is no {'command' if is_command else 'query'} {name}")
+        return method.function
+
+    def check_call(self, name: str, arguments: list[Any], keywords: dict[str, Any], is_command: bool) -> None:
         try:
-            result = method.function(self.instance, *arguments, **keywords)
+            inspect.signature(self.function_of(name, is_command)).bind(None, *arguments, **keywords)
+        except TypeError as error:
+            raise UnknownError(f"{name}() has other parameters: {error}") from None
+
+    def run(self, name: str, arguments: list[Any], keywords: dict[str, Any], is_command: bool) -> bytes:
+        function = self.function_of(name, is_command)
+        try:
+            result = function(self.instance, *arguments, **keywords)
         except Exception as error:
             if is_command and depends_on_process(error):
                 raise
+            if isinstance(error, TypeError):
+                self.check_call(name, arguments, keywords, is_command)
             return self.interface.encode_exception(error)
-        if is_command and self.calls is not None:
-            self.calls[name] += 1
-            if self.calls[name] in CHECKED_CALLS:
-                self.check_state(name)
         try:
             return self.codec.encode([RETURNED, result])
         except UNFIT as error:
@@ -265,24 +311,31 @@ class ObjectMachine:
         object.__setattr__(self.instance, "__dict__", attributes | added)  # in one step, for readers of `machine`
 
 
+class Call(NamedTuple):
+    is_command: bool
+    request: bytes
+    form: object  # is the same for calls that need the same method, parameters and classes
+    result_of: Callable[[bytes], Any]
+
+
 class Proxy:
-    """Has the marked methods of a class, and turns each call into a request.
+    """Has the marked methods of a class, and gives each call to `send`."""
 
-    `send` gets whether the request is a command, its bytes, and a function that decodes its result.
-    """
-
-    def __init__(self, kind: type, send: Callable[[bool, bytes, Callable[[bytes], Any]], Any]) -> None:
+    def __init__(self, kind: type, send: Callable[[Call], Any]) -> None:
         if not isinstance(kind, type) or (interface := interface_of(kind)) is None:
             raise TypeError(f"{kind!r} is no class with methods that are marked by zraft.command or zraft.query")
 
         def caller_of(name: str, method: Method) -> Callable[..., Any]:
             signature = inspect.signature(method.function)
+            header = MARKER + method.since.to_bytes(HEADER_SIZE - 1, "big")
 
             @functools.wraps(method.function)
             def call(*arguments: Any, **keywords: Any) -> Any:
                 signature.bind(None, *arguments, **keywords)
-                request = interface.codec.encode([name, list(arguments), keywords])
-                return send(method.is_command, request, interface.result_of)
+                used: set[object] = set()
+                request = header + interface.codec.encode([name, list(arguments), keywords], used=used)
+                form = (kind, name, len(arguments), frozenset(used.union(keywords)))
+                return send(Call(method.is_command, request, form, interface.result_of))
 
             return call
 

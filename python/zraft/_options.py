@@ -124,7 +124,8 @@ class GroupOptions(TypedDict, total=False):
     """The options of `Member.ensure_group`.
 
     if_unlisted           what this node does if the group exists, and has never listed it. "fail", the default: raises
-                          `Error`. "join": adds itself, as it stands in `peers`. "succeed": has no member, like a spare
+                          `Error`. "join": adds itself, as it stands in `peers`, and never founds the group.
+                          "succeed": has no member, like a spare
     priorities, notes     of the first members; see `ChangeOptions`
     founds_with_majority  a majority of the peers may form the group. UNSAFE: so may a majority that has lost its disks
     """

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 from ._calls import as_bytes
 from ._command import simulated
 from ._machine import pieces_of, result_of, state_machine_of
-from ._objects import ObjectMachine, Proxy
+from ._objects import Call, ObjectMachine, Proxy
 
 __all__ = ["check"]
 
@@ -69,7 +69,7 @@ class Run:
     def describe(self, number: int, step: Step) -> str:
         if not isinstance(self.machine, ObjectMachine):
             return f"step {number + 1}, the {'command' if step.is_command else 'query'} {step.request!r:.100}"
-        name, arguments, keywords = self.machine.codec.decode(step.request)
+        name, arguments, keywords = self.machine.decode_call(step.request) or ("", [], {})
         words = [*map(repr, arguments), *(f"{key}={value!r}" for key, value in keywords.items())]
         return f"step {number + 1}, {name}({', '.join(words):.100})"
 
@@ -95,14 +95,17 @@ class Recorder:
         self.steps: list[Step] = []
 
     def propose(self, command: bytes, **_: object) -> bytes:
-        return bytes(self.take(True, as_bytes(command), bytes))
+        return self.take(Step(True, as_bytes(command)))
 
     def query(self, query: bytes = b"", **_: object) -> bytes:
-        return bytes(self.take(False, as_bytes(query), bytes))
+        return self.take(Step(False, as_bytes(query)))
 
-    def take(self, is_command: bool, request: bytes, decode: Callable[[bytes], Any]) -> Any:
-        self.steps.append(Step(is_command, request))
-        return decode(self.run.take(len(self.steps) - 1, self.steps[-1]))
+    def send(self, call: Call) -> Any:
+        return call.result_of(self.take(Step(call.is_command, call.request)))
+
+    def take(self, step: Step) -> bytes:
+        self.steps.append(step)
+        return self.run.take(len(self.steps) - 1, step)
 
 
 def check(kind: type, scenario: Callable[[Any], object] | Iterable[bytes], *, seconds: float = 1.0,
@@ -137,7 +140,7 @@ def check(kind: type, scenario: Callable[[Any], object] | Iterable[bytes], *, se
     elif inspect.iscoroutinefunction(scenario):
         raise TypeError("the scenario must be a plain function, without async")
     else:
-        scenario(Proxy(kind, recorder.take) if isinstance(first.machine, ObjectMachine) else recorder)
+        scenario(Proxy(kind, recorder.send) if isinstance(first.machine, ObjectMachine) else recorder)
     if not any(step.is_command for step in recorder.steps):
         raise ValueError("the scenario has no command, so nothing would be tested")
     job = {"path": sys.path, "module": kind.__module__, "file": inspect.getsourcefile(kind), "name": kind.__qualname__,

@@ -23,6 +23,7 @@ from harness.programs import ROOT
 from harness.wait import PATIENCE
 from zraft._codec import Codec
 from zraft._machine import state_machine_of
+from zraft._objects import Proxy
 
 import zraft
 
@@ -142,7 +143,7 @@ def test_a_state_that_would_not_return_unchanged_is_refused(value):
 def test_a_command_that_spoils_the_state_is_named_at_once(caplog):
     machine = state_machine_of(Store())
     machine.instance.items = collections.defaultdict(list)
-    machine.apply(machine.codec.encode(["put", ["a", 1], {}]))
+    Proxy(Store, lambda call: machine.apply(call.request)).put("a", 1)
     assert "Store has no snapshots after put(): the attribute items" in caplog.text
 
 
@@ -151,15 +152,21 @@ def test_stored_bytes_keep_their_meaning():
     machine = state_machine_of(Store())
     machine.restore(stored)
     assert vars(machine.instance) == {"items": {(1,): Box(2)}, "total": 7}
+    machine.apply(bytes.fromhex("c10000000093a370757491c70e0b92a5506f696e7482a17801a1790281a576616c756503"))
+    assert machine.instance.items[Point(1, 2)] == 3
 
 
-def test_no_bytes_stop_a_member():
+def test_only_a_call_of_another_release_stops_a_member():
     machine, dice = state_machine_of(Store()), random.Random(1)
-    valid = CODEC.encode(["put", [(1, Point(2)), Box({Colour.RED})], {}])
+    valid = Proxy(Store, lambda call: call.request).put((1, Point(2)), Box({Colour.RED}))
     for _ in range(20_000):
         changed = bytearray(valid)
-        changed[dice.randrange(len(valid))] = dice.randrange(256)
-        assert isinstance(machine.apply(bytes(changed[:dice.choice([None, dice.randrange(len(valid))])])), bytes)
+        changed[dice.choice([0, *range(5, len(valid))])] = dice.randrange(256)
+        request = bytes(changed[:dice.choice([None, dice.randrange(len(valid))])])
+        try:
+            assert isinstance(machine.apply(request), bytes)
+        except LookupError:
+            assert b"cannot take" in machine.query(b"\xc1" + request), "its trial keeps it out of the log"
     assert isinstance(b"".join(machine.snapshot()), bytes)
 
 
@@ -210,6 +217,50 @@ def test_an_object_is_replicated_with_its_results_exceptions_and_snapshots(tmp_p
     finally:
         for replica in replicas:
             replica.close()
+
+
+class Renamed:
+    @zraft.command
+    def put(self, name, content=None):
+        pass
+
+    @zraft.command
+    def insert(self, key):
+        pass
+
+
+def test_a_call_that_a_class_cannot_take_stays_out_of_the_log_or_stops_its_member(tmp_path):
+    peers = [f"n@{free_address()}"]
+    with zraft.replicate(Store, "n", peers, tmp_path) as replica, zraft.Client(peers) as client:
+        replica.object.put("a", value=1)
+        for group in (replica, client):
+            with pytest.raises(zraft.NotApplied, match="no command insert"):
+                group.proxy(Renamed).insert("b")
+            with pytest.raises(zraft.NotApplied, match="other parameters"):
+                asyncio.run(group.proxy_async(Renamed).put("b", content=1))
+            assert b"no call" in group.propose(b"any bytes")
+        assert client.proxy(Store).add(0) == 1
+    with pytest.raises(zraft.Error, match="Renamed cannot take"), zraft.replicate(Renamed, "n", peers, tmp_path) as new:
+        new.wait()
+    with zraft.replicate(Store, "n", peers, tmp_path) as replica:
+        assert replica.object.get("a") == 1
+
+
+def refusing(method):
+    @functools.wraps(method)
+    def refuse(self, *_):
+        raise PermissionError("held by", "another")
+    return refuse
+
+
+class Guarded(Store):
+    put = refusing(Store.put)
+
+
+def test_a_decorator_above_the_mark_runs():
+    machine = state_machine_of(Guarded())
+    with pytest.raises(PermissionError, match="held by"):
+        Proxy(Guarded, lambda call: call.result_of(machine.apply(call.request))).put("a")
 
 
 def test_an_exception_that_depends_on_the_process_stops_the_member(tmp_path):
