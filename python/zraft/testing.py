@@ -22,7 +22,8 @@ from ._objects import Call, ObjectMachine, Proxy
 
 __all__ = ["check"]
 
-HASH_SEEDS = (1, 2, 3)
+HASH_SEEDS = range(1, 11)  # a set of two texts has the same order under all of them in one case of 500
+FULL_REPLAYS = 2  # under the other seeds, the steps run only once
 STEPS_AFTER_RESTORE = 100  # at most, so that the work does not grow with the square of all steps
 IN_REPLAY = "ZRAFT_TESTING_REPLAYS"  # a variable of the environment
 SHOWN_MAX = 300  # characters of a result
@@ -61,10 +62,11 @@ class Run:
                 if step.is_command:
                     raise
                 return type(error).__name__, ""
-        codec = self.machine.codec
-        result = self.take(number, step)
-        state = codec.decode(b"".join(self.begin_snapshot()))[2]
-        return text_of(codec.decode(result)[1:]), text_of(state)
+        return text_of(self.machine.codec.decode(self.take(number, step))[1:]), self.state()
+
+    def state(self) -> str:
+        is_object = isinstance(self.machine, ObjectMachine)
+        return text_of(self.machine.codec.decode(b"".join(self.begin_snapshot()))[2]) if is_object else ""
 
     def describe(self, number: int, step: Step) -> str:
         if not isinstance(self.machine, ObjectMachine):
@@ -164,7 +166,7 @@ def replay_elsewhere(job: dict[str, Any]) -> Iterator[dict[str, Any]]:
         program = "import json, sys; job = json.load(open(sys.argv[1])); sys.path[:] = job['path']; " \
                   "import zraft.testing; json.dump(zraft.testing.replay(job), open(sys.argv[1], 'w'))"
         for seed in HASH_SEEDS:
-            file.write_text(json.dumps(job))
+            file.write_text(json.dumps(job | {"is_full": seed in HASH_SEEDS[:FULL_REPLAYS]}))
             environment = os.environ | {"PYTHONHASHSEED": str(seed), IN_REPLAY: "1"}
             ran = subprocess.run([sys.executable, "-c", program, file], env=environment, stdin=subprocess.DEVNULL,
                                  capture_output=True, text=True, check=False)
@@ -212,7 +214,14 @@ def replay(job: dict[str, Any]) -> dict[str, Any]:
                 return differences.append((number, difference_of(seen[number], found, where)))
 
     first = start()
+    states = [first.state()]
     seen = [first.observe(number, step) for number, step in enumerate(steps)]
+    if not job["is_full"]:
+        return {"seen": seen, "difference": None}
+    states += [state for _, state in seen]
+    differences += [(number, difference_of(("", states[number + 1]), ("", states[number]), "before this query"))
+                    for number, step in enumerate(steps)
+                    if not step.is_command and states[number] != states[number + 1]]
     compare(start(), range(len(steps)), "in a second instance")
     commands = [number for number, step in enumerate(steps) if step.is_command]
     compare(start(), [*commands, *range(commands[-1] + 1, len(steps))], "without the queries, as at a follower,")

@@ -70,7 +70,7 @@ def test_sound_classes_pass():
 @pytest.mark.parametrize("name, told", [("all_names", r"step 2, all_names\(\): its result .* in another process"),
                                         ("note_time", "step 2, .* its state .*'when'"),
                                         ("use_global", "step 2, .* in a second instance"),
-                                        ("count_reads", "step 3, .* without the queries")])
+                                        ("count_reads", "step 2, .* before this query")])
 def test_the_first_difference_of_an_object_is_named(name, told):
     def scenario(careless):
         careless.sorted_names()
