@@ -7,6 +7,9 @@ import asyncio
 import itertools
 import math
 import os
+import sys
+import threading
+import traceback
 import weakref
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, cast
@@ -14,6 +17,7 @@ from typing import Any, cast
 from . import _native
 
 SIGNAL_PAUSE = 0.05  # seconds until a blocking call notices Ctrl-C
+IMPORTLIB = ("importlib._bootstrap", "_frozen_importlib")
 TIMES = {"attempt_timeout", "busy_patience", "election_timeout", "heartbeat_interval", "hello_timeout",
          "machine_patience", "quiesce_after", "request_timeout", "slow_request", "snapshot_backup_age", "spare_after"}
 
@@ -129,7 +133,23 @@ def wait(request: _native.Request, *arguments: Any, meanwhile: Callable[[], None
     while not (events := inbox.take([], SIGNAL_PAUSE)):
         if meanwhile is not None:
             meanwhile()
-    return events[0]
+    token, code, text, number = events[0]
+    if code is not None and (why := import_deadlock()):
+        text += f"; {why}".encode()
+    return token, code, text, number
+
+
+def import_deadlock() -> str:
+    """Says so if a state machine waits for a module that this thread is importing."""
+    for frame in sys._current_frames().values():
+        if frame.f_code.co_name != "acquire" or frame.f_globals.get("__name__") not in IMPORTLIB:
+            continue
+        lock = frame.f_locals.get("self")
+        is_machine = any(one.f_globals.get("__name__") == "zraft._machine" for one, _ in traceback.walk_stack(frame))
+        if is_machine and getattr(lock, "owner", None) == threading.get_ident():
+            return (f"a state machine imports {getattr(lock, 'name', 'a module')}, and waits until the import of that "
+                    "module ends: make this call in a function that runs after the import")
+    return ""
 
 
 def signal_of(inbox: _native.Inbox) -> int:

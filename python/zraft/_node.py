@@ -221,6 +221,8 @@ class Node:
 
     def _has_ended(self) -> bool:
         _calls.refuse_in_callback()
+        if is_importing() and (why := _calls.import_deadlock()):
+            raise ImportError(why)
         if self._handle.process != os.getpid():
             checked(wait(self._handle.wait))
         if not self._end and self._is_waited_for.acquire(blocking=False):
@@ -268,7 +270,7 @@ class Node:
 
 def is_importing() -> bool:
     frame: types.FrameType | None = sys._getframe()
-    while frame is not None and frame.f_globals.get("__name__") not in ("importlib._bootstrap", "_frozen_importlib"):
+    while frame is not None and frame.f_globals.get("__name__") not in _calls.IMPORTLIB:
         frame = frame.f_back
     return frame is not None
 

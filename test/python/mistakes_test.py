@@ -123,6 +123,21 @@ member.ensure_group(["n@n:1"])
         assert ran.stdout.strip() == count, ran.stderr
 
 
+def test_a_machine_that_waits_for_the_import_of_its_caller_is_named(tmp_path):
+    (tmp_path / "app.py").write_text("""
+import importlib, threading, zraft
+class Lazy:
+    def apply(self, command): importlib.import_module("app")
+    def query(self, query): pass
+replica = zraft.replicate(Lazy, "n", ["n@n:1"], "data", uses_unix_sockets=True, election_timeout=0.05)
+threading.Thread(target=replica.propose, args=(b"",), daemon=True).start()
+replica.wait()
+""")
+    ran = subprocess.run([sys.executable, "-c", "import app"], cwd=tmp_path, capture_output=True, text=True,
+                         timeout=PATIENCE, check=False)
+    assert "ImportError: a state machine imports app" in ran.stderr
+
+
 def test_metrics_ignore_the_locale(program, tmp_path, monkeypatch):
     definition = tmp_path / "comma"
     definition.write_text('LC_NUMERIC\ndecimal_point ","\nthousands_sep ""\ngrouping -1\nEND LC_NUMERIC\n')
