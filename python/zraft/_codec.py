@@ -73,11 +73,12 @@ def fields_of(value: Any) -> dict[str, Any]:
 
 
 def content_of(value: Any) -> Any:
+    kind: Any = type(value)
     if isinstance(value, enum.Flag):
         return value.value
     if not isinstance(value, enum.Enum):
-        return value._asdict() if isinstance(value, tuple) else fields_of(value)
-    if type(value).__members__.get(value.name) is not value:
+        return dict(zip(kind._fields, value, strict=True)) if isinstance(value, tuple) else fields_of(value)
+    if kind.__members__.get(value.name) is not value:
         raise TypeError(f"{value!r} cannot be replicated: its class does not list it")
     return value.name
 

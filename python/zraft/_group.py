@@ -8,7 +8,17 @@ import time
 from collections.abc import Iterable, Iterator
 from typing import Any, TypeVar, cast
 
-from ._calls import Error, NotApplied, as_bytes, checked, milliseconds, result_of_command, results_of_commands, send, wait
+from ._calls import (
+    Error,
+    NotApplied,
+    as_bytes,
+    checked,
+    milliseconds,
+    result_of_command,
+    results_of_commands,
+    send,
+    wait,
+)
 from ._native import Member, Remote
 from ._objects import MARKER, Call, ObjectMachine, Proxy
 

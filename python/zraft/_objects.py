@@ -81,10 +81,10 @@ def command(method: Any = None, /, *, since: int = 0) -> Any:
     process stop the member instead: MemoryError, ImportError, NameError, and OSError with an errno.
 
     The attributes, arguments and results may be None, numbers, texts, bytes, lists, tuples, dictionaries, sets, deques,
-    Decimal, UUID, date, datetime, timedelta, and the dataclasses, enums and named tuples at the top of the class's module. No
-    list, dictionary or dataclass may be in the state twice. Anything else raises TypeError, but a bytearray that is an
-    argument or a result arrives as bytes. If a command puts such a value into the state, the member logs an error, and
-    refuses snapshots until the value is gone.
+    Decimal, UUID, date, datetime, timedelta, and the dataclasses, enums and named tuples at the top of the class's
+    module. No list, dictionary or dataclass may be in the state twice. Anything else raises TypeError, but a bytearray
+    that is an argument or a result arrives as bytes. If a command puts such a value into the state, the member logs an
+    error, and refuses snapshots until the value is gone.
 
     A member stops at a call that its class cannot take. So a method that a later release adds, or that takes a new
     parameter, class or field, needs `since`, the `program_version` of that release. It is then refused until all
@@ -248,8 +248,10 @@ class ObjectMachine:
 
     def decode_call(self, request: bytes) -> tuple[str, list[Any], dict[str, Any]] | None:
         """None: no release can decode these bytes. Raises UnknownError if another release can."""
+        if not request.startswith(MARKER):
+            return None
         try:
-            name, arguments, keywords = self.codec.decode(request[HEADER_SIZE:]) if request[:1] == MARKER else ()
+            name, arguments, keywords = self.codec.decode(request[HEADER_SIZE:])
         except (MemoryError, UnknownError):
             raise
         except Exception:  # noqa: BLE001
