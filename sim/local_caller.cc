@@ -26,20 +26,22 @@ void LocalCaller::send_write(Duration timeout, std::optional<Duration> answer_li
   if (open == nullptr) return;
   const host::MemberHub::View view = open->view();
   const bool is_for_term = mixes_ && view->leads && random_.below(3) == 0;
+  using Errors = host::LocalMember::State::Errors;
+  const Errors errors = mixes_ && random_.below(3) == 0 ? Errors::at_once : Errors::in_order;
   const std::uint64_t write = ledger_.add_write(handle_number_, is_for_term);
   auto [command, done] = prepare(write, answer_limit);
   unanswered_->insert(write);
-  auto tell = [&ledger = ledger_, write, unanswered = unanswered_,
+  auto tell = [&ledger = ledger_, write, errors, unanswered = unanswered_,
                done = std::move(done)](Result<host::Proposed> result) mutable {
     const bool is_first = *unanswered->begin() == write;
     unanswered->erase(write);
-    if (!is_first && (result || result.error().code != Code::busy)) {
+    if (!is_first && (result || (errors == Errors::in_order && result.error().code != Code::busy))) {
       ledger.broken("I89", write, "ends before an earlier write of its handle");
     }
     done(result ? client::Outcome{.error = {}, .data = std::move(result->result)}
                 : client::Outcome{.error = result.error(), .data = {}});
   };
-  open->propose(std::move(command), timeout, std::move(tell),
+  open->propose(std::move(command), timeout, std::move(tell), errors,
                 is_for_term ? std::make_unique<node::Binding>(view->term, nullptr, view->group_id) : nullptr);
 }
 

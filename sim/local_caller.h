@@ -2,7 +2,8 @@
 //
 // A program in the process of a host, which uses a LocalMember. It opens a new handle after each start of the host, and
 // does nothing while the host is down. Law, besides those of the Ledger:
-//   I89 the callbacks of a handle's proposals run in the order of the calls, except for a refusal with `busy`
+//   I89 the callbacks of a handle's proposals run in the order of the calls, except for a refusal with `busy`, and
+//       for the errors of a caller that wants them at once
 #pragma once
 
 #include <cstddef>
