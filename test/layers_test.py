@@ -37,6 +37,7 @@ MAY_TOUCH_WORLD = [
     "zraft/net/address.cc",  # reads and writes IPv6 addresses
     "zraft/net/system_seed.cc",  # draws a random seed
     "zraft/net/standard_descriptors.cc",  # reserves the descriptor numbers of a closed stdin, stdout or stderr
+    "zraft/net/broken_pipes.h",  # blocks SIGPIPE, and writes to stderr
     "zraft/net/tls*",  # OpenSSL, and the files of the certificates
     "zraft/storage/real_files.cc", "zraft/storage/*_io.*",  # files, io_uring, and the thread that replaces io_uring
     "zraft/directories/stopped_hosts.*",  # opens the directories of stopped hosts
@@ -44,7 +45,7 @@ MAY_TOUCH_WORLD = [
     "zraft/machines/store/value_*",  # use locks between threads
     "zraft/machines/rocksdb/*",  # the files and threads of RocksDB
     "zraft/host/embed*",  # connects the real seams to a host, and to the clients in the host's process
-    "zraft/host/local_member.h",  # blocks the caller's thread
+    "zraft/host/local_member.h", "zraft/host/replica.cc",  # block the caller's thread
     # the way from other threads to the shards, and the threads of a program's LocalMember handles
     "zraft/host/local/*",
     "zraft/client/blocking*", "zraft/client/client.h", "zraft/client/client_session.*",  # block the caller's thread

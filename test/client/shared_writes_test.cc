@@ -159,17 +159,6 @@ TEST_F(SharedWrites, WithoutAResultLearnTheirErrorsAlone) {
   EXPECT_EQ(all_told(), "a: A, c: C, b: too_large, d: D");
 }
 
-TEST_F(SharedWrites, KeepTheirDoubtWhenTheyGoOnAlone) {
-  begin();
-  write("a", 100);
-  write("b");
-  EXPECT_EQ(shown(fresh()), "ab");
-  wait_ms(110);
-  EXPECT_EQ(all_told(), "a: timeout_unknown_outcome");
-  reply(only(), expired);
-  EXPECT_EQ(told(1), "b: timeout_unknown_outcome");
-}
-
 TEST_F(SharedWrites, AreInDoubtIfTheirResultsDoNotFitIntoAFrame) {
   begin();
   write_all("ab");

@@ -22,6 +22,7 @@ from harness.ports import free_address
 from harness.programs import ROOT
 from harness.wait import PATIENCE
 from zraft._codec import Codec
+from zraft._command import simulated
 from zraft._machine import state_machine_of
 from zraft._objects import Proxy
 
@@ -140,14 +141,21 @@ def test_a_state_that_would_not_return_unchanged_is_refused(value):
         b"".join(CODEC.encode_state({"a": value}))
 
 
-def test_a_command_that_spoils_the_state_is_named_at_once(caplog):
+@pytest.fixture
+def in_command():
+    token = simulated.set((1, 1, 0, 0))
+    yield
+    simulated.reset(token)
+
+
+def test_a_command_that_spoils_the_state_is_named_at_once(caplog, in_command):
     machine = state_machine_of(Store())
     machine.instance.items = collections.defaultdict(list)
     Proxy(Store, lambda call: machine.apply(call.request)).put("a", 1)
     assert "Store has no snapshots after put(): the attribute items" in caplog.text
 
 
-def test_stored_bytes_keep_their_meaning():
+def test_stored_bytes_keep_their_meaning(in_command):
     stored = bytes.fromhex("93019082a56974656d7381d5019101c70f0b92a3426f7881a7636f6e74656e7402a5746f74616c07")
     machine = state_machine_of(Store())
     machine.restore(stored)
@@ -156,7 +164,7 @@ def test_stored_bytes_keep_their_meaning():
     assert machine.instance.items[Point(1, 2)] == 3
 
 
-def test_only_a_call_of_another_release_stops_a_member():
+def test_only_a_call_of_another_release_stops_a_member(in_command):
     machine, dice = state_machine_of(Store()), random.Random(1)
     valid = Proxy(Store, lambda call: call.request).put((1, Point(2)), Box({Colour.RED}))
     for _ in range(20_000):
