@@ -78,7 +78,7 @@ def command(method: Any = None, /, *, since: int = 0) -> Any:
     """Marks a method that changes the object. Each member runs it, in the same order; the caller gets its result.
 
     The caller also gets its exception, and what it has changed until then stays changed. Exceptions that depend on the
-    process stop the member instead: MemoryError, ImportError, NameError, and OSError with an errno.
+    process stop the member instead: MemoryError, RecursionError, ImportError, NameError, OSError with an errno.
 
     The attributes, arguments and results may be None, numbers, texts, bytes, lists, tuples, dictionaries, sets, deques,
     Decimal, UUID, date, datetime, timedelta, and the dataclasses, enums and named tuples at the top of the class's
@@ -201,7 +201,9 @@ def check_class(kind: type, attributes: dict[str, Any]) -> None:
 def depends_on_process(error: Exception) -> bool:
     if isinstance(error, OSError):
         return isinstance(error.errno, int)
-    return isinstance(error, (MemoryError, ImportError, NameError)) and not isinstance(error, UnboundLocalError)
+    if isinstance(error, NameError):
+        return not isinstance(error, UnboundLocalError)
+    return isinstance(error, (MemoryError, RecursionError, ImportError))
 
 
 class ObjectMachine:
