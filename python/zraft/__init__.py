@@ -20,6 +20,7 @@ Each call that waits has a twin for asyncio, whose name ends in `_async`. Times 
 """
 from ._calls import Error, NotApplied, NotLeader, OutcomeUnknown, SomeFailed
 from ._client import Client
+from ._codec import new_field
 from ._command import Command, current_command
 from ._group import Group
 from ._machine import StateMachine
@@ -31,4 +32,4 @@ from ._replica import Replica, replicate
 
 __all__ = ["ChangeOptions", "Client", "ClientOptions", "Command", "Error", "Group", "GroupOptions", "Member", "Node",
            "NodeOptions", "NotApplied", "NotLeader", "OutcomeUnknown", "Peer", "Replica", "SomeFailed", "StateMachine",
-           "View", "command", "current_command", "query", "replicate"]
+           "View", "command", "current_command", "new_field", "query", "replicate"]

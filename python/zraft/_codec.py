@@ -11,7 +11,8 @@
 #   8 date, 9 datetime            its text in ISO 8601
 #   10 timedelta                  days, seconds, microseconds
 #   11 a class of the program     its name, then the fields of a dataclass or a named tuple as a map, or the name of the
-#                                 member of an enum; that of a Flag is a number
+#                                 member of an enum; that of a Flag is a number. A field of new_field() is left out while it
+#                                 has its default
 import collections
 import dataclasses
 import datetime
@@ -29,7 +30,11 @@ ATOMS = frozenset({type(None), bool, int, float, str, bytes})
 DEPTH_MAX = 32  # of nested extension types, because each level recurses through C
 ITEMS_IN_PIECE = 1024
 LEVELS_MAX = 200  # of all collections in an attribute; far below the depth at which msgpack cannot decode
+ARGUMENT_LEVELS_MAX = 100  # so that a command can store an argument, and recurse through it
 OWN_CLASS = 11
+SINCE = "zraft_since"  # in the metadata of a field
+SINCE_MAX = 2**31 - 1  # so that its first byte is never the marker of a trial; see _objects.py
+EMPTY = (list, dict, set, collections.deque)  # the only factories that give the same default at each member
 # By type: its number, a function from a value to the list, and a function from the items of the list to the value.
 STANDARD: dict[type, tuple[int, Callable[[Any], list[Any]], Callable[..., Any]]] = {
     tuple: (1, list, lambda *items: items),
@@ -48,6 +53,28 @@ BY_NUMBER = {number: make for number, _, make in STANDARD.values()}
 
 class UnknownError(LookupError):
     """A call or a value needs a method, a class or a field that this release of the program does not have."""
+
+
+def check_since(since: int) -> None:
+    if not isinstance(since, int) or not 0 <= since <= SINCE_MAX:
+        raise ValueError(f"since is {since!r}: give the program_version of the release that adds it")
+
+
+def new_field(default: Any, *, since: int) -> Any:
+    """Declares a field that the release with this `program_version` adds to a dataclass.
+
+    While the field has its default, earlier releases do not see it. A call with another value is refused until
+    `Member.upgrade` has run. The default must never change. For an empty collection, give its class, such as `list`.
+    """
+    check_since(since)
+    if default in EMPTY:
+        return dataclasses.field(default_factory=default, metadata={SINCE: since})
+    return dataclasses.field(default=default, metadata={SINCE: since})
+
+
+def default_of(field: dataclasses.Field[Any]) -> Any:
+    factory: Any = field.default_factory
+    return factory() if factory in EMPTY else field.default
 
 
 def is_value_class(kind: object) -> bool:
@@ -72,12 +99,28 @@ def fields_of(value: Any) -> dict[str, Any]:
     return fields
 
 
+def fields_in_use(value: Any) -> dict[str, Any]:
+    fields = fields_of(value)
+    for field in dataclasses.fields(value):
+        if SINCE in field.metadata:
+            own, default = fields[field.name], default_of(field)
+            if type(own) is type(default) and own == default and repr(own) == repr(default):
+                del fields[field.name]
+    return fields
+
+
+def items_of(value: Any) -> dict[str, Any]:
+    if others := getattr(value, "__dict__", None):
+        raise TypeError(f"{type(value).__name__}.{min(others)} would be lost: make it a field of the named tuple")
+    return dict(zip(value._fields, value, strict=True))
+
+
 def content_of(value: Any) -> Any:
     kind: Any = type(value)
     if isinstance(value, enum.Flag):
         return value.value
     if not isinstance(value, enum.Enum):
-        return dict(zip(kind._fields, value, strict=True)) if isinstance(value, tuple) else fields_of(value)
+        return items_of(value) if isinstance(value, tuple) else fields_in_use(value)
     if kind.__members__.get(value.name) is not value:
         raise TypeError(f"{value!r} cannot be replicated: its class does not list it")
     return value.name
@@ -87,10 +130,8 @@ def dataclass_of(kind: type, fields: dict[str, Any]) -> Any:
     """A field that a later release has added gets its default."""
     value: Any = object.__new__(kind)
     for field in dataclasses.fields(kind):
-        if field.name not in fields and field.default_factory is not dataclasses.MISSING:
-            fields[field.name] = field.default_factory()
-        if fields.setdefault(field.name, field.default) is dataclasses.MISSING:
-            raise UnknownError(f"the value has no {kind.__name__}.{field.name}: give that field a default")
+        if field.name not in fields and fields.setdefault(field.name, default_of(field)) is dataclasses.MISSING:
+            raise UnknownError(f"the value has no {kind.__name__}.{field.name}: declare that field with new_field()")
         object.__setattr__(value, field.name, fields.pop(field.name))
     if fields:
         raise UnknownError(f"the value has {kind.__name__}.{min(fields)}, which the class lacks")
@@ -118,13 +159,22 @@ def parts_of(value: Any) -> tuple[bool, Iterable[Iterable[Any]]]:
         return True, (value, value.values())
     if kind in (list, set, collections.deque):
         return True, (value,)
-    if isinstance(value, (tuple, frozenset)):
+    if isinstance(value, (tuple, frozenset)) and kind is not msgpack.ExtType:
         return False, (value,)
     if dataclasses.is_dataclass(value) and not isinstance(value, (type, enum.Enum)):
         return not (kind.__dataclass_params__.frozen and kind.__dataclass_params__.eq), (fields_of(value).values(),)
-    if isinstance(value, (bytearray, memoryview, msgpack.Timestamp)):
+    if isinstance(value, (bytearray, memoryview, msgpack.ExtType, msgpack.Timestamp)):
         raise TypeError(f"a {kind.__name__} would return as another type: use bytes")
     return False, ()
+
+
+def check_arguments(level: Iterable[Any]) -> None:
+    """Refuses what the encoder takes, but would change, or make a burden for the members. Requires: it has no cycle."""
+    for _ in range(ARGUMENT_LEVELS_MAX):
+        level = [part for value in level if type(value) not in ATOMS for parts in parts_of(value)[1] for part in parts]
+        if not level:
+            return
+    raise ValueError(f"an argument has more than {ARGUMENT_LEVELS_MAX} nested collections")
 
 
 def refuse_shared_parts(state: dict[str, Any]) -> set[str]:
@@ -158,6 +208,20 @@ def refuse_shared_parts(state: dict[str, Any]) -> set[str]:
     return flat
 
 
+class Used:
+    """What a value needs of the program: its classes with their fields, its enum members, and a `program_version`."""
+
+    def __init__(self) -> None:
+        self.parts: set[object] = set()
+        self.since = 0
+
+    def note(self, value: Any, content: Any) -> None:
+        self.parts.add((type(value), content if isinstance(value, enum.Enum) else tuple(content)))
+        for field in dataclasses.fields(value) if dataclasses.is_dataclass(value) and type(content) is dict else ():
+            if field.name in content:
+                self.since = max(self.since, field.metadata.get(SINCE, 0))
+
+
 class Codec:
     """Encodes the values of one replicated class. Knows the dataclasses, enums and named tuples of these modules."""
 
@@ -165,8 +229,8 @@ class Codec:
         self.classes = {name: one for names in modules for name, one in list(names.items())
                         if is_value_class(one) and one.__name__ == name}
 
-    def encode(self, value: Any, depth: int = 0, used: set[object] | None = None) -> bytes:
-        """Adds the classes and enum members in the value to `used`. Raises TypeError or ValueError."""
+    def encode(self, value: Any, depth: int = 0, used: Used | None = None) -> bytes:
+        """Notes in `used` what the value needs of the program. Raises TypeError or ValueError."""
         if depth > DEPTH_MAX:
             raise ValueError(f"more than {DEPTH_MAX} tuples, sets and dataclasses are nested")
         extend = functools.partial(self.extension_of, depth + 1, used)
@@ -177,6 +241,14 @@ class Codec:
         if depth > DEPTH_MAX:
             raise ValueError("the value is too deep")
         return msgpack.unpackb(data, ext_hook=functools.partial(self.value_of, depth + 1), strict_map_key=False)
+
+    def is_well_formed(self, data: bytes) -> bool:
+        """Does not look into extension types, so the answer is the same for each class."""
+        try:
+            msgpack.unpackb(data, strict_map_key=False)
+        except (ValueError, TypeError):
+            return False
+        return True
 
     def encode_state(self, state: dict[str, Any]) -> Iterator[bytes]:
         """Returns the pieces of `encode(state)`. Large, flat attributes are only copied now, and encoded later."""
@@ -201,7 +273,7 @@ class Codec:
             count = max(1, min(ITEMS_IN_PIECE, (len(some) << 20) // len(piece)))
             yield piece
 
-    def extension_of(self, depth: int, used: set[object] | None, value: Any) -> Any:
+    def extension_of(self, depth: int, used: Used | None, value: Any) -> Any:
         kind = type(value)
         if kind is datetime.datetime and (value.fold or not has_plain_zone(value)):
             raise TypeError("a datetime would lose its zone: use astimezone(datetime.timezone.utc)")
@@ -217,7 +289,7 @@ class Codec:
         else:
             number, items = OWN_CLASS, [kind.__name__, content_of(value)]
             if used is not None:
-                used.add((kind, items[1]) if isinstance(value, enum.Enum) else kind)
+                used.note(value, items[1])
         return msgpack.ExtType(number, self.encode(items, depth, used))
 
     def value_of(self, depth: int, number: int, data: bytes) -> Any:

@@ -3,7 +3,7 @@
 # Makes a state machine of an object with marked methods, and turns calls of these methods into commands and queries.
 # Everything is in the encoding of _codec.py:
 #
-#   request    the byte 0xc1, the `since` of the method in four bytes (big endian), [name, arguments, keywords]
+#   request    the byte 0xc1, the `since` of the call in four bytes (big endian), [name, arguments, keywords]
 #   result     [0, value], [1, names of the exception's classes, its arguments, its attributes], or [2, a refusal]
 #   snapshot   [1, attributes that were deleted, all attributes as a map]
 #
@@ -25,7 +25,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple, TypeVar, cast, overload
 
 from ._calls import Error, NotApplied
-from ._codec import Codec, UnknownError
+from ._codec import Codec, UnknownError, Used, check_arguments, check_since
 from ._command import current_command, running_command
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -33,11 +33,11 @@ RETURNED, RAISED, REFUSED = range(3)
 SNAPSHOT_FORMAT = 1
 MARKER = b"\xc1"  # begins no MessagePack
 HEADER_SIZE = 5
-SINCE_MAX = 2**31 - 1  # so that only a trial begins with two markers
 NO_CALL = "these bytes are no call of a method; use a proxy"
 UNFIT = (TypeError, ValueError, AttributeError)  # what the codec raises for a value
 CHECKED_CALLS = frozenset({1, 4, 16, 64, 256})  # of each command; after these, the state is encoded on trial
 CHECKED_BYTES_MAX = 1 << 16  # of the state; a larger one would hold up the commands
+NO_SELF = (None, inspect.Parameter.VAR_POSITIONAL)  # the kind of the first parameter
 CHANGEABLE = (list, dict, set, bytearray, collections.deque)
 
 replicated: set[int] = set()  # the ids of the objects of members
@@ -83,17 +83,16 @@ def command(method: Any = None, /, *, since: int = 0) -> Any:
     The attributes, arguments and results may be None, numbers, texts, bytes, lists, tuples, dictionaries, sets, deques,
     Decimal, UUID, date, datetime, timedelta, and the dataclasses, enums and named tuples at the top of the class's
     module. No list, dictionary or dataclass may be in the state twice. Anything else raises TypeError, but a bytearray
-    that is an argument or a result arrives as bytes. If a command puts such a value into the state, the member logs an
+    that is a result arrives as bytes. If a command puts such a value into the state, the member logs an
     error, and refuses snapshots until the value is gone.
 
     A member stops at a call that its class cannot take. So a method that a later release adds, or that takes a new
-    parameter, class or field, needs `since`, the `program_version` of that release. It is then refused until all
-    members have it, and `Member.upgrade` has run.
+    parameter, class or enum member, needs `since`, the `program_version` of that release. All its calls are then
+    refused until all members have that release, and `Member.upgrade` has run. For a new field, see `new_field`.
     """
     if method is None:
         return functools.partial(command, since=since)
-    if not isinstance(since, int) or not 0 <= since <= SINCE_MAX:
-        raise ValueError(f"since is {since!r}: give the program_version of the release that adds the method")
+    check_since(since)
 
     @functools.wraps(method)
     def guarded(self: Any, /, *arguments: Any, **keywords: Any) -> Any:
@@ -154,7 +153,7 @@ class Interface:
         try:
             how, *rest = self.codec.decode(data)
         except Exception as error:
-            raise Error("corrupt", f"the call has had its effect, but its result is not one of {self.name}: {error}; "
+            raise Error("corrupt", f"the method has run, but its result is not one of {self.name}: {error}; "
                         "use the same class as the members") from error
         if how == RETURNED:
             return rest[0]
@@ -183,6 +182,8 @@ def method_of(kind: type, name: str, attribute: Any) -> Method:
     if name.startswith("__"):
         raise TypeError(f"a proxy cannot have {kind.__name__}.{name}: give the method a plain name")
     check_plain(attribute)
+    if next((one.kind for one in inspect.signature(attribute).parameters.values()), None) in NO_SELF:
+        raise TypeError(f"{kind.__name__}.{name} has no parameter self: give its decorator functools.wraps")
     return method._replace(function=attribute)
 
 
@@ -221,7 +222,7 @@ class ObjectMachine:
         """A refusal has the same text in each release, because members compare their results."""
         since = int.from_bytes(command[1:HEADER_SIZE], "big") if command.startswith(MARKER) else 0
         if since and current_command().program_version < since:
-            return self.codec.encode([REFUSED, "the method is too new; update all members, and call upgrade()"])
+            return self.codec.encode([REFUSED, "the call is too new; update all members, and call upgrade()"])
         try:
             if (call := self.decode_call(command)) is None:
                 return self.codec.encode([REFUSED, NO_CALL])
@@ -256,7 +257,9 @@ class ObjectMachine:
             name, arguments, keywords = self.codec.decode(request[HEADER_SIZE:])
         except (MemoryError, UnknownError):
             raise
-        except Exception:  # noqa: BLE001
+        except Exception as error:  # noqa: BLE001
+            if self.codec.is_well_formed(request[HEADER_SIZE:]):
+                raise UnknownError(f"its values cannot be made: {error!r}") from None
             return None
         is_call = type(name) is str and type(arguments) is list and type(keywords) is dict
         return (name, arguments, keywords) if is_call else None
@@ -331,14 +334,18 @@ class Proxy:
 
         def caller_of(name: str, method: Method) -> Callable[..., Any]:
             signature = inspect.signature(method.function)
-            header = MARKER + method.since.to_bytes(HEADER_SIZE - 1, "big")
 
             @functools.wraps(method.function)
             def call(*arguments: Any, **keywords: Any) -> Any:
                 signature.bind(None, *arguments, **keywords)
-                used: set[object] = set()
-                request = header + interface.codec.encode([name, list(arguments), keywords], used=used)
-                form = (kind, name, len(arguments), frozenset(used.union(keywords)))
+                used = Used()
+                body = interface.codec.encode([name, list(arguments), keywords], used=used)
+                check_arguments((*arguments, *keywords.values()))
+                if used.parts:
+                    interface.codec.decode(body)  # a value that cannot be made again would stop the members
+                since = max(method.since, used.since) if method.is_command else 0
+                request = MARKER + since.to_bytes(HEADER_SIZE - 1, "big") + body
+                form = (kind, name, len(arguments), frozenset(used.parts.union(keywords)))
                 return send(Call(method.is_command, request, form, interface.result_of))
 
             return call

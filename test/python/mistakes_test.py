@@ -69,6 +69,7 @@ def test_classes_whose_state_would_be_wrong_are_refused_before_the_start(tmp_pat
                                     ((), {"add": add, "__slots__": ("a",)}, "__slots__"),
                                     ((base,), {"add": lambda self: None}, "replaces a marked"),
                                     ((), {"add": property(add)}, "plain method"),
+                                    ((), {"add": zraft.command(lambda *_: None)}, "functools.wraps"),
                                     ((), {"__setitem__": add}, "plain name"),
                                     ((dict,), {"add": add}, "collection"),
                                     ((Counter,), {"snapshot": method}, "beside later commands")]:

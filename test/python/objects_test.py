@@ -16,6 +16,7 @@ import threading
 import typing
 import uuid
 
+import msgpack
 import pytest
 from conftest import Counter, in_parallel
 from harness.ports import free_address
@@ -252,6 +253,52 @@ def test_a_call_that_a_class_cannot_take_stays_out_of_the_log_or_stops_its_membe
         new.wait()
     with zraft.replicate(Store, "n", peers, tmp_path) as replica:
         assert replica.object.get("a") == 1
+
+
+RELEASE = """
+import dataclasses, uuid, zraft
+@dataclasses.dataclass(frozen=True)
+class Item:
+    name: str
+    {}
+class Shop:
+    item = None
+    @zraft.command
+    def put(self, item):
+        self.item = item
+        return item
+"""
+
+
+def release(field=""):
+    exec(RELEASE.format(field), names := {"__name__": __name__})  # noqa: S102
+    return names["Item"], Proxy(names["Shop"], lambda call: call.request), state_machine_of(names["Shop"]())
+
+
+def test_a_new_field_is_invisible_to_the_old_release_until_the_upgrade(in_command):
+    _, _, old = release()
+    item, shop, new = release("price: int = zraft.new_field(0, since=1)")
+    for request in (shop.put(item("a")), shop.put(item("b", price=5))):
+        assert old.apply(request) == new.apply(request)
+    assert b"".join(old.snapshot()) == b"".join(new.snapshot())
+    assert new.instance.item == item("a")
+    simulated.set((2, 1, 0, 1))
+    assert new.interface.result_of(new.apply(shop.put(item("b", price=5)))) == item("b", price=5)
+
+
+@pytest.mark.parametrize("field", ["tags: list = zraft.new_field(list, since=1)",
+                                   "id: uuid.UUID = dataclasses.field(default_factory=uuid.uuid4)"])
+def test_an_old_value_that_a_release_cannot_make_again_stops_its_member(in_command, field):
+    item, shop, _ = release()
+    with pytest.raises(LookupError, match="cannot take"):
+        release(field)[2].apply(shop.put({item("a")}))
+
+
+@pytest.mark.parametrize("value", [functools.reduce(lambda inner, _: [inner], range(150), []), [bytearray(1)],
+                                   {"a": msgpack.ExtType(11, b"")}, cycle])
+def test_an_argument_that_would_change_or_endanger_the_members_is_refused(value):
+    with pytest.raises((TypeError, ValueError)):
+        Proxy(Store, lambda call: None).put("a", value=value)
 
 
 def refusing(method):
