@@ -3,10 +3,11 @@
 # What a member and a client have in common: they write and read a group.
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import time
 from collections.abc import Iterable, Iterator
-from typing import Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from ._calls import (
     Error,
@@ -21,6 +22,9 @@ from ._calls import (
 )
 from ._native import Member, Remote
 from ._objects import MARKER, Call, ObjectMachine, Proxy
+
+if TYPE_CHECKING:
+    from ._native import Event
 
 T = TypeVar("T")
 FORMS_MAX = 1_000  # that are remembered; a method may take any keywords
@@ -57,14 +61,19 @@ class Group:
 
     def proxy_async(self, kind: type, *, timeout: float = 10.0) -> Any:
         """Like `proxy`, but the methods must be awaited."""
+        trials: dict[object, asyncio.Future[Event]] = {}  # in progress; gathered calls of one form share theirs
+
         async def send_call(call: Call) -> Any:
             if not call.is_command:
                 return call.result_of(await self.query_async(call.request, timeout=timeout))
             left = timeout
             if self._needs_trial(call):
-                begun = time.monotonic()
+                begun, key = time.monotonic(), (asyncio.get_running_loop(), call.form)
+                if key not in trials:
+                    trials[key] = send(self._native.query, MARKER + call.request, milliseconds(timeout))
+                    trials[key].add_done_callback(lambda _: trials.pop(key))
                 with as_not_applied():
-                    self._end_trial(call, await self.query_async(MARKER + call.request, timeout=timeout))
+                    self._end_trial(call, checked(await asyncio.shield(trials[key]))[2])
                 left = max(TIME_LEFT_MIN, begun + timeout - time.monotonic())
             return call.result_of(await self.propose_async(call.request, timeout=left))
 
@@ -117,7 +126,8 @@ class Group:
             raise NotApplied("unsupported", "the group replicates no object with marked methods: use propose")
         if answer != MARKER:
             raise NotApplied("unsupported", answer[1:].decode(errors="replace"))
-        self._tried = (self._tried if len(self._tried) < FORMS_MAX else frozenset()) | {call.form}
+        if call.form not in self._tried:
+            self._tried = (self._tried if len(self._tried) < FORMS_MAX else frozenset()) | {call.form}
 
 
 @contextlib.contextmanager

@@ -25,7 +25,7 @@ from harness.wait import PATIENCE
 from zraft._codec import Codec
 from zraft._command import simulated
 from zraft._machine import state_machine_of
-from zraft._objects import Proxy
+from zraft._objects import ObjectMachine, Proxy
 
 import zraft
 
@@ -316,6 +316,18 @@ def test_a_decorator_above_the_mark_runs():
     machine = state_machine_of(Guarded())
     with pytest.raises(PermissionError, match="held by"):
         Proxy(Guarded, lambda call: call.result_of(machine.apply(call.request))).put("a")
+
+
+def test_gathered_calls_of_a_client_share_their_trial(tmp_path, monkeypatch):
+    async def gather(store):
+        return await asyncio.gather(*(store.add(1) for _ in range(100)))
+
+    queries, query = [], ObjectMachine.query
+    monkeypatch.setattr(ObjectMachine, "query", lambda self, request: queries.append(request) or query(self, request))
+    peers = [f"n@{free_address()}"]
+    with zraft.replicate(Store, "n", peers, tmp_path), zraft.Client(peers, attempt_timeout=PATIENCE) as client:
+        assert sorted(asyncio.run(gather(client.proxy_async(Store, timeout=PATIENCE)))) == list(range(1, 101))
+    assert len(queries) == 1
 
 
 def test_an_exception_that_depends_on_the_process_stops_the_member(tmp_path):
