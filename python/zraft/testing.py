@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import contextvars
+import dataclasses
+import enum
 import importlib
 import importlib.util
 import inspect
@@ -16,6 +18,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
 from ._calls import as_bytes
+from ._codec import fields_of
 from ._command import simulated
 from ._machine import pieces_of, result_of, state_machine_of
 from ._objects import Call, ObjectMachine, Proxy
@@ -82,8 +85,10 @@ def text_of(value: Any) -> str:
         return "{" + ", ".join(sorted(map(text_of, value))) + "}"
     if isinstance(value, dict):
         return "{" + ", ".join(f"{text_of(key)}: {text_of(one)}" for key, one in value.items()) + "}"
-    if hasattr(value, "__dataclass_fields__"):
-        return type(value).__name__ + text_of({name: getattr(value, name) for name in value.__dataclass_fields__})
+    if dataclasses.is_dataclass(value) and not isinstance(value, (type, enum.Enum)):
+        return type(value).__name__ + text_of(fields_of(value))
+    if type(value) is int and value.bit_length() > 64:
+        return hex(value)  # repr() has a limit
     if isinstance(value, Iterable) and not isinstance(value, (str, bytes)) and hasattr(value, "__getitem__"):
         return ("" if type(value) is list else type(value).__name__) + "[" + ", ".join(map(text_of, value)) + "]"
     return repr(value)
@@ -115,8 +120,8 @@ def check(kind: type, scenario: Callable[[Any], object] | Iterable[bytes], *, se
     """Raises AssertionError if members of this class would differ. It names the first step at which they do.
 
     It runs the scenario once, and notes its commands and queries. It replays them in processes with different hash
-    seeds, without the queries, and from a snapshot after each step. It compares the results, and the state of an object
-    with marked methods. So let the scenario of a `StateMachine` query its whole state.
+    seeds and time zones, without the queries, and from a snapshot after each step. It compares the results, and the
+    state of an object with marked methods. So let the scenario of a `StateMachine` query its whole state.
 
         def test_queue():
             def scenario(queue):
@@ -167,7 +172,7 @@ def replay_elsewhere(job: dict[str, Any]) -> Iterator[dict[str, Any]]:
                   "import zraft.testing; json.dump(zraft.testing.replay(job), open(sys.argv[1], 'w'))"
         for seed in HASH_SEEDS:
             file.write_text(json.dumps(job | {"is_full": seed in HASH_SEEDS[:FULL_REPLAYS]}))
-            environment = os.environ | {"PYTHONHASHSEED": str(seed), IN_REPLAY: "1"}
+            environment = os.environ | {"PYTHONHASHSEED": str(seed), "TZ": f"UTC{seed:+}", IN_REPLAY: "1"}
             ran = subprocess.run([sys.executable, "-c", program, file], env=environment, stdin=subprocess.DEVNULL,
                                  capture_output=True, text=True, check=False)
             if ran.returncode != 0:
@@ -199,6 +204,11 @@ def class_of(job: dict[str, Any]) -> Any:
     return found
 
 
+def constants_of(kind: type) -> list[str]:
+    return [text_of(value) for base in kind.__mro__ for name, value in vars(base).items()
+            if not name.startswith("__") and isinstance(value, (int, float, str, bytes, tuple))]
+
+
 def replay(job: dict[str, Any]) -> dict[str, Any]:
     """Returns what the first instance has shown, and the first step at which a later one differs."""
     kind = class_of(job)
@@ -215,7 +225,11 @@ def replay(job: dict[str, Any]) -> dict[str, Any]:
 
     first = start()
     states = [first.state()]
-    seen = [first.observe(number, step) for number, step in enumerate(steps)]
+    seen, constants = [], constants_of(kind)
+    for number, step in enumerate(steps):
+        seen.append(first.observe(number, step))
+        if constants_of(kind) != constants:
+            differences.append((number, "it changes an attribute of the class, which is in no snapshot"))
     if not job["is_full"]:
         return {"seen": seen, "difference": None}
     states += [state for _, state in seen]

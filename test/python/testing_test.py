@@ -14,6 +14,8 @@ everybody = []
 
 
 class Careless:
+    made = 0
+
     def __init__(self):
         self.names, self.reads = {"alice", "bob", "carol", "dave", "erin", "frank"}, 0
 
@@ -33,6 +35,14 @@ class Careless:
     def use_global(self):
         everybody.append(1)
         return len(everybody)
+
+    @zraft.command
+    def use_class(self):
+        type(self).made += 1
+
+    @zraft.command
+    def use_zone(self):
+        return time.localtime(0).tm_hour
 
     @zraft.query
     def count_reads(self):
@@ -70,6 +80,8 @@ def test_sound_classes_pass():
 @pytest.mark.parametrize("name, told", [("all_names", r"step 2, all_names\(\): its result .* in another process"),
                                         ("note_time", "step 2, .* its state .*'when'"),
                                         ("use_global", "step 2, .* in a second instance"),
+                                        ("use_class", "step 2, .* attribute of the class"),
+                                        ("use_zone", "step 2, .* in another process"),
                                         ("count_reads", "step 2, .* before this query")])
 def test_the_first_difference_of_an_object_is_named(name, told):
     def scenario(careless):
