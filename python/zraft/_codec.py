@@ -11,8 +11,8 @@
 #   8 date, 9 datetime            its text in ISO 8601
 #   10 timedelta                  days, seconds, microseconds
 #   11 a class of the program     its name, then the fields of a dataclass or a named tuple as a map, or the name of the
-#                                 member of an enum; that of a Flag is a number. A field of new_field() is left out while it
-#                                 has its default
+#                                 member of an enum; that of a Flag is a number. A field of new_field() is left out
+#                                 while it has its default
 import collections
 import dataclasses
 import datetime
