@@ -386,6 +386,40 @@ TEST_F(Handles, ANodeThatIsToJoinFoundsNoGroupAndResumesAnInterruptedAttempt) {
   EXPECT_EQ(first->status().value().membership.voters.size(), 2U);
 }
 
+TEST_F(Handles, ANodeThatKnowsOnlyAFollowerJoinsWithItsNote) {
+  start(3);
+  const auto second = handle(1);
+  const client::NewGroup first{.peers = {peers_[0], peers_[1]}, .backend = "journal", .priorities = {{peers_[1], 0}}};
+  ASSERT_EQ(outcome_of(second->ensure_group(first, timeout)), "ok");
+  const client::NewGroup further{.peers = {peers_[1], peers_[2]},
+                                 .backend = "journal",
+                                 .notes = {{peers_[2], "a note"}},
+                                 .if_unlisted = client::NewGroup::IfUnlisted::join};
+  ASSERT_EQ(outcome_of(handle(2)->ensure_group(further, timeout)), "ok");
+  EXPECT_EQ(handle(0)->status().value().membership.notes.begin()->second, "a note");
+}
+
+TEST_F(Handles, ANodeThatIsToJoinFoundsNoGroupWithAMemberThatHasLostItsData) {
+  start(2);
+  // Each of the two may be the one that would found the group.
+  for (const std::size_t joiner : {0U, 1U}) {
+    const std::size_t other = 1 - joiner;
+    const std::string name = "g" + std::to_string(joiner);
+    const auto member = nodes_[joiner]->member(name).value();
+    const auto old = nodes_[other]->member(name).value();
+    const raft::Membership lost = raft::membership_of({{{1}, peers_[other]}, {{2}, "gone@127.0.0.1:1"}});
+    const net::StartPeer start{name, {9}, "journal", {1}, peers_[other], lost};
+    ASSERT_EQ(nodes_[other]->call(start, timeout).error, Error{});
+    const client::NewGroup further{
+        .peers = {peers_[0], peers_[1]}, .backend = "journal", .if_unlisted = client::NewGroup::IfUnlisted::join};
+    EXPECT_NE(outcome_of(member->ensure_group(further, 300ms)), "ok");
+    ASSERT_EQ(nodes_[other]->call(net::UndoPeer{name, {9}, {1}}, timeout).error, Error{});
+    EXPECT_NE(outcome_of(old->ensure_group({.peers = {peers_[other], "gone@127.0.0.1:1"}, .backend = "journal"}, 2s)),
+              "ok");
+    EXPECT_EQ(member->view().state, GroupView::State::absent);
+  }
+}
+
 TEST_F(Handles, AReplicaStartsWithOneCallAndTellsIfItsMachineCannot) {
   ReplicaOptions options{.name = "a", .peers = {"b@127.0.0.1:1"}, .data_dir = (place_ / "a").string(), .log = {}};
   EXPECT_EQ(outcome_of(Replica::start<machines::MemoryKv>(options)), "bad_request");

@@ -49,6 +49,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     if (does(IfUnlisted::join) && (peers_.at(session_.home()).empty() || peers_.size() < 2)) {
       return finish(fail(Code::bad_request, "to join a group, list this node and some members among the peers"));
     }
+    // A node that is no first voter never founds the group, even if the members that it has seen lose their disks.
+    if (does(IfUnlisted::join)) std::erase(first_.voters, first_id_of({}, node_));
     look();
   }
 
@@ -85,7 +87,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       if (!is_member(row) || !member.is(net::MemberRole::removed)) row.status = std::move(member);
     }
     has_earlier_node_ |= reply.newest < versions::v13;
-    if (is_led(row) || reply.newest < versions::v13 || !may_wish_) return end_node();
+    const bool is_told = !does(IfUnlisted::join) || (is_home(address) && has_seen_member_);
+    if (is_led(row) || reply.newest < versions::v13 || !is_told) return end_node();
     net::EnsureGroup wish{group_.name,
                           group_.backend,
                           peers_.at(address),
@@ -111,8 +114,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       return std::ranges::any_of(rows_, [&holds](const auto& row) { return holds(row.second); });
     };
     const bool exists = any(is_member);
-    if (!may_wish_) {
-      may_wish_ = exists;
+    if (does(IfUnlisted::join) && !has_seen_member_) {
+      has_seen_member_ = exists;
       if (why_.code == Code::ok)
         why_ = {Code::timeout, "no peer has a member to join; start the first ones without join"};
       return exists ? look() : look_again();
@@ -140,9 +143,16 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       is_awaited |= is_home(address) && is_quick && row.status.is_joining();
     }
     if (Result<> good = check_clusters(session_, hosts); !good && !exists) return finish(std::move(good));
-    if (!exists && has_earlier_node_ && rows_.size() == peers_.size()) return create();
+    const bool may_create = !exists && !does(IfUnlisted::join);
+    if (may_create && has_earlier_node_ && rows_.size() == peers_.size()) return create();
     is_there_ = is_there_ || has_leader();
-    if (is_there_ && (does(IfUnlisted::fail) || does(IfUnlisted::join)) && is_unlisted()) return join_or_fail();
+    if (is_there_ && lacks_listed_member()) {
+      const net::PeerStatus* const leader = find_leader();
+      if (leader != nullptr && !lists_home(*leader)) return join_or_fail();
+      is_there_ = leader != nullptr && std::ranges::any_of(rows_, [this](const auto& row) {
+                    return is_home(row.first) && is_member(row.second);
+                  });
+    }
     if (is_there_ && !is_awaited) return finish({});
     look_again();
   }
@@ -160,17 +170,31 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     });
   }
 
-  // True if the group has a leader, and lists no member on the node at home. That node may still have a member, if an
-  // earlier attempt to add it was interrupted.
-  [[nodiscard]] bool is_unlisted() {
-    const auto home = rows_.find(session_.home());
-    if (home == rows_.end() || !has_leader()) return false;
-    if (!is_member(home->second)) return answers_[home->first].code == Code::ok;
+  [[nodiscard]] bool lists_home(const net::PeerStatus& status) const {
     const auto is_own = [this](const raft::Member& member) { return net::name_in(member.peer) == node_; };
-    return std::ranges::none_of(rows_, [&](const auto& row) {
-      const bool counts = is_led(row.second) || row.first == home->first;
-      return counts && std::ranges::any_of(row.second.status.membership.members, is_own);
-    });
+    return std::ranges::any_of(status.membership.members, is_own);
+  }
+
+  // True if the node at home must have a member, and has none that finds itself in its own log. Such a member may still
+  // be catching up, or be left from an attempt to add it that was interrupted. Only the leader knows which.
+  [[nodiscard]] bool lacks_listed_member() const {
+    const auto home = rows_.find(session_.home());
+    return (does(IfUnlisted::fail) || does(IfUnlisted::join)) &&
+           (home == rows_.end() || !lists_home(home->second.status));
+  }
+
+  // Null: the leader has not answered. If it is none of the peers, the next round asks it too.
+  [[nodiscard]] const net::PeerStatus* find_leader() {
+    const net::PeerStatus* found = nullptr;
+    for (const auto& [address, row] : rows_) {
+      if (row.status.is(net::MemberRole::leader) && (found == nullptr || found->term < row.status.term))
+        found = &row.status;
+    }
+    for (const auto& [address, row] : rows_) {
+      const bool names_other = is_led(row) && net::name_in(row.status.leader) != node_;
+      if (found == nullptr && names_other) peers_.try_emplace(net::address_in(row.status.leader), row.status.leader);
+    }
+    return found;
   }
 
   void join_or_fail() {
@@ -183,9 +207,21 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     for (const auto& [address, row] : rows_) {
       if (is_led(row)) session_.learn_host(address);
     }
-    change_members(loop_, session_,
-                   {.group = group_.name, .voters = {peers_.at(session_.home())}, .is_only_if_needed = true}, deadline_,
-                   random_.fork(), nullptr, std::exchange(done_, nullptr));
+    MemberChange change{.group = group_.name,
+                        .voters = {peers_.at(session_.home())},
+                        .priorities = group_.priorities,
+                        .notes = group_.notes,
+                        .is_only_if_needed = true};
+    const auto is_of_other = [this](const auto& one) { return net::name_in(one.first) != node_; };
+    std::erase_if(change.priorities, is_of_other);
+    std::erase_if(change.notes, is_of_other);
+    change_members(loop_, session_, std::move(change), deadline_, random_.fork(), nullptr,
+                   [self = shared_from_this()](Result<> joined) {
+                     if (!joined && joined.error().code == Code::denied) {
+                       joined.error().text += ". With roles, no node may add itself: run zraft add as an admin";
+                     }
+                     self->finish(std::move(joined));
+                   });
   }
 
   // Nodes before version 13 do not form a group by themselves.
@@ -224,8 +260,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
   Random random_;
   MoveOnlyFunction<void(Result<>)> done_;
   const std::string node_;
-  bool may_begin_again_ = node_.empty();     // for a program, its own node decides
-  bool may_wish_ = !does(IfUnlisted::join);  // a node that is to join must never found the group
+  bool may_begin_again_ = node_.empty();  // for a program, its own node decides
+  bool has_seen_member_ = false;          // only for a node that is to join
   bool is_first_round_ = true;
   raft::Membership first_;
   std::map<std::string, std::string> peers_;  // by the address at which they are asked; empty: at home, and no peer
