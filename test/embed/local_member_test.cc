@@ -304,6 +304,16 @@ TEST_F(Handles, ACallerThatWaitsIsNotHeldUpByTheLongerTimeoutOfAnother) {
   EXPECT_EQ(patient.wait_for(0s), std::future_status::timeout);
 }
 
+TEST_F(Handles, ACallerThatWaitsEndsInTimeWhileTheLoopIsHeldUp) {
+  const auto member = alone();
+  std::promise<void> opened;
+  nodes_[0]->post([gate = opened.get_future()](Host& /*host*/) { gate.wait(); });
+  auto patient = member->begin_propose("patient", timeout);
+  EXPECT_EQ(outcome_of(member->propose("hasty", 10ms)), "timeout_unknown_outcome");
+  opened.set_value();
+  EXPECT_EQ(outcome_of(patient.get()), "ok");
+}
+
 TEST_F(Handles, ADrainWaitsForProposalsThatWaitForRoom) {
   const auto member = alone();
   member->wait_for_room();

@@ -114,6 +114,18 @@ struct Copied {
   operator Bytes() const { return Bytes(bytes); }
 };
 
+// Blocking proposals avoid the form with a callback, which would wait for the timeouts of other threads' proposals.
+Result<c::Items> wait_for_many(LocalMember& handle, std::span<const zraft_bytes> commands, Duration timeout) {
+  if (const Result<> may = handle.may_block(); !may) return fail(may);
+  std::vector<std::future<Result<host::Proposed>>> begun;
+  begun.reserve(commands.size());
+  for (const zraft_bytes command : commands)
+    begun.push_back(handle.begin_propose(Bytes(c::bytes_from_c(command)), timeout));
+  c::Items items(begun.size());
+  for (std::size_t at = 0; at < begun.size(); ++at) give(&items[at], begun[at].get());
+  return items;
+}
+
 // The type of `request` selects the form with a callback.
 template <class... Parameters, class... Arguments>
 zraft_code ask(zraft_member* member, zraft_outcome* outcome, void (LocalMember::*request)(Parameters...),
@@ -259,23 +271,31 @@ zraft_code zraft_member_propose(zraft_member* member, zraft_bytes command, int64
   const auto wait = [&] {
     return give(outcome, member->handle->propose(Copied{c::bytes_from_c(command)}, duration_of(timeout_ms)));
   };
-  if (!is_callback(outcome)) return without_exceptions(wait);  // this form does not wait for other threads' timeouts
+  if (!is_callback(outcome)) return without_exceptions(wait);
   return ask(member, outcome, &LocalMember::propose, Copied{c::bytes_from_c(command)}, duration_of(timeout_ms));
 }
 
 zraft_code zraft_member_propose_many(zraft_member* member, const zraft_bytes* commands, size_t count,
                                      int64_t timeout_ms, zraft_outcome* outcome) {
-  LocalMember& handle = *member->handle;
-  const auto propose = [&](Bytes&& command, auto done) {
-    handle.propose(std::move(command), duration_of(timeout_ms), std::move(done));
-  };
-  return without_exceptions([&] { return c::propose_many(commands, count, outcome, handle.may_block(), propose); });
+  return without_exceptions([&] {
+    LocalMember& handle = *member->handle;
+    if (!is_callback(outcome)) return give(outcome, wait_for_many(handle, {commands, count}, duration_of(timeout_ms)));
+    return c::propose_many(commands, count, outcome, {}, [&](Bytes&& command, auto done) {
+      handle.propose(std::move(command), duration_of(timeout_ms), std::move(done));
+    });
+  });
 }
 
 zraft_code zraft_member_propose_in_term(zraft_member* member, uint64_t term, uint64_t group_id, zraft_bytes command,
                                         int64_t timeout_ms, zraft_outcome* outcome) {
-  return ask(member, outcome, &LocalMember::propose_in_term, host::GroupView{.term = {term}, .group_id = {group_id}},
-             Copied{c::bytes_from_c(command)}, nullptr, duration_of(timeout_ms));
+  const host::GroupView seen{.term = {term}, .group_id = {group_id}};
+  const auto wait = [&] {
+    return give(outcome, member->handle->propose_in_term(seen, Copied{c::bytes_from_c(command)}, nullptr,
+                                                         duration_of(timeout_ms)));
+  };
+  if (!is_callback(outcome)) return without_exceptions(wait);
+  return ask(member, outcome, &LocalMember::propose_in_term, seen, Copied{c::bytes_from_c(command)}, nullptr,
+             duration_of(timeout_ms));
 }
 
 zraft_code zraft_member_query(zraft_member* member, zraft_bytes query, int64_t timeout_ms, zraft_outcome* outcome) {

@@ -232,6 +232,14 @@ void LocalMember::State::end_overdue() {
     drop_from_inbox(count - std::min(taken, count));
     pass_on(ended, nullptr);
   }
+  const Error held_up = *unanswered("this node was held up");
+  for (const Callers& later : callers_) {
+    if (later.errors == Errors::in_order || late <= later.deadline) continue;
+    for (std::uint64_t number = std::max(later.first, first_number_); number < later.first + later.each.size();
+         ++number) {
+      refuse_ahead(number, Errors::at_once, held_up);
+    }
+  }
   is_shard_watched_ = !callers_.empty();
   if (is_shard_watched_) watch_shard();
 }
@@ -417,7 +425,7 @@ CallbackQueue::Callback LocalMember::State::take_callers(Ended& ended, std::uint
   Ended own{first_number_, first_number_ + count, ended.error};
   if (own.error == nullptr) own.results = take_part(ended.results, first_number_ - ended.first, count);
   std::vector<Done<Proposed>> callbacks = take_part(callers.each, first_number_ - callers.first, count);
-  const auto refused = own.error == nullptr ? 0 : std::count(callbacks.begin(), callbacks.end(), nullptr);
+  const auto refused = std::count(callbacks.begin(), callbacks.end(), nullptr);
   CallbackQueue::Callback series{.name = proposal_callback, .asked_in = callers.asked_in};
   series.series = std::make_shared<Results>(*this, std::move(own), std::move(callbacks), bytes,
                                             count - static_cast<std::size_t>(refused));
