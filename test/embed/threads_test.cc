@@ -2,6 +2,7 @@
 //
 // Programs that embed a host and call it from several threads, from its own callbacks, and after fork(); and user code
 // that fails. None of this may hang, or end the other groups.
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -250,6 +251,21 @@ TEST(LogToStderr, SendsNoSignalIfNobodyReads) {
   ::dup2(own, STDERR_FILENO);
   ::close(own);
   EXPECT_EQ(signals, 0);
+}
+
+TEST(LogToStderr, WritesToNothingElseThatHasGotItsNumber) {
+  std::array<int, 2> ends{};
+  ASSERT_EQ(::pipe2(ends.data(), O_NONBLOCK), 0);
+  const int own = ::dup(STDERR_FILENO);
+  ::dup3(ends[1], STDERR_FILENO, O_CLOEXEC);
+  host::log_to_stderr()(LogLevel::warning, "lost");
+  ::dup2(ends[1], STDERR_FILENO);
+  host::log_to_stderr()(LogLevel::warning, "kept");
+  ::dup2(own, STDERR_FILENO);
+  std::array<char, 100> text{};
+  EXPECT_GT(::read(ends[0], text.data(), text.size() - 1), 0);
+  EXPECT_STREQ(text.data(), "zraft: warning: kept\n");
+  for (const int descriptor : {ends[0], ends[1], own}) ::close(descriptor);
 }
 
 TEST_F(ThreadsOfAHost, GiveTheProgramItsHandlersBack) {

@@ -4,6 +4,7 @@
 // write, because code of the program runs on the same threads, and its child processes would inherit the mask.
 #pragma once
 
+#include <fcntl.h>
 #include <pthread.h>
 #include <unistd.h>
 
@@ -29,12 +30,14 @@ void without_sigpipe(Write write) {
   errno = cause;
 }
 
-// The text is lost if stderr is closed, or nobody reads it any more.
+// The text is lost if nobody reads stderr any more, or if the program has closed it. A socket or a file may then have
+// got its number, but unlike stderr these have FD_CLOEXEC.
 inline void write_to_stderr(std::string_view text) {
+  if (::fcntl(STDERR_FILENO, F_GETFD) != 0) return;
   without_sigpipe([text]() mutable {
     while (!text.empty()) {
       const ssize_t written = ::write(STDERR_FILENO, text.data(), text.size());
-      if (written <= 0 && errno != EINTR) return false;
+      if (written == 0 || (written < 0 && errno != EINTR)) return false;
       if (written > 0) text.remove_prefix(static_cast<std::size_t>(written));
     }
     return true;
