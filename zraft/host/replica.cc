@@ -26,7 +26,8 @@ Result<std::unique_ptr<Replica>> Replica::start(ReplicaOptions options, Factory 
   wanted.host.name = options.name;
   if (!options.data_dir.empty()) wanted.data_dir = options.data_dir;
   if (wanted.host.listen.empty()) wanted.host.listen = net::address_in(*self);
-  auto node = EmbeddedHost::start(std::move(wanted), {{options.group, std::move(factory)}}, std::move(options.log));
+  options.backends.insert_or_assign(options.group, std::move(factory));
+  auto node = EmbeddedHost::start(std::move(wanted), std::move(options.backends), std::move(options.log));
   if (!node) return fail(node);
   const auto member = (*node)->member(options.group, std::move(options.callbacks));
   if (!member) return fail(member);

@@ -30,6 +30,8 @@ struct ReplicaOptions {
   Duration timeout = Duration::seconds(60);  // for the group to have a leader
   // All other options of the node, such as `tls`. Without `host.listen`, it listens on the address of its peer.
   EmbedOptions node = {};
+  // Further state machines. Roles (docs/security.md) need "memory", a machines::MemoryKv.
+  Backends backends = {};
   MemberCallbacks callbacks = {};  // see Node::member()
   LogSink log = log_to_stderr();   // gets the messages of the node
 };
