@@ -355,6 +355,7 @@ TEST_F(Handles, RequestsThatWaitForRoomEndWithTheirHandle) {
   auto waiting = member->begin_propose("x", timeout);
   member.reset();
   EXPECT_EQ(outcome_of(waiting.get()), "stopped");
+  EXPECT_NE(outcome_of(first.get()), "ok");
 }
 
 TEST_F(Handles, ANodeThatTheGroupDoesNotListFailsOrJoinsAsItIsTold) {

@@ -82,6 +82,7 @@ zraft_code propose_many(const zraft_bytes* commands, std::size_t count, zraft_ou
     std::promise<Items> waited = {};
   };
   if (count == 0) return give<Items>(outcome, {});
+  // NOLINTNEXTLINE(bugprone-unhandled-exception-at-new): see the top of this file
   auto* const all = new Gathered{Items(count), count, is_callback(outcome) ? outcome : nullptr};
   std::future<Items> waited = is_callback(outcome) ? std::future<Items>() : all->waited.get_future();
   for (std::size_t at = 0; at < count; ++at) {

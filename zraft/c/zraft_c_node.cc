@@ -9,6 +9,7 @@
 #include <atomic>
 #include <chrono>
 #include <future>
+#include <span>
 #include <system_error>
 #include <thread>
 #include <utility>
