@@ -397,17 +397,21 @@ TEST_F(Handles, ANodeThatIsToJoinFoundsNoGroupAndResumesAnInterruptedAttempt) {
   EXPECT_EQ(first->status().value().membership.voters.size(), 2U);
 }
 
-TEST_F(Handles, ANodeThatKnowsOnlyAFollowerJoinsWithItsNote) {
+TEST_F(Handles, ANodeThatKnowsOnlyAFollowerJoinsWithItsPriorityAndNote) {
   start(3);
   const auto second = handle(1);
   const client::NewGroup first{.peers = {peers_[0], peers_[1]}, .backend = "journal", .priorities = {{peers_[1], 0}}};
   ASSERT_EQ(outcome_of(second->ensure_group(first, timeout)), "ok");
   const client::NewGroup further{.peers = {peers_[1], peers_[2]},
                                  .backend = "journal",
+                                 .priorities = {{peers_[2], 0}},
                                  .notes = {{peers_[2], "a note"}},
                                  .if_unlisted = client::NewGroup::IfUnlisted::join};
   ASSERT_EQ(outcome_of(handle(2)->ensure_group(further, timeout)), "ok");
-  EXPECT_EQ(handle(0)->status().value().membership.notes.begin()->second, "a note");
+  const raft::Membership now = handle(0)->status().value().membership;
+  ASSERT_EQ(now.notes.size(), 1U);
+  EXPECT_EQ(now.notes.begin()->second, "a note");
+  EXPECT_EQ(now.find(now.notes.begin()->first)->priority, 0U);
 }
 
 TEST_F(Handles, ANodeThatIsToJoinFoundsNoGroupWithAMemberThatHasLostItsData) {

@@ -209,19 +209,27 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     }
     MemberChange change{.group = group_.name,
                         .voters = {peers_.at(session_.home())},
-                        .priorities = group_.priorities,
-                        .notes = group_.notes,
+                        .notes = own_of(group_.notes),
                         .is_only_if_needed = true};
-    const auto is_of_other = [this](const auto& one) { return net::name_in(one.first) != node_; };
-    std::erase_if(change.priorities, is_of_other);
-    std::erase_if(change.notes, is_of_other);
     change_members(loop_, session_, std::move(change), deadline_, random_.fork(), nullptr,
-                   [self = shared_from_this()](Result<> joined) {
-                     if (!joined && joined.error().code == Code::denied) {
-                       joined.error().text += ". With roles, no node may add itself: run zraft add as an admin";
-                     }
-                     self->finish(std::move(joined));
-                   });
+                   [self = shared_from_this()](Result<> joined) { self->on_joined(std::move(joined)); });
+  }
+
+  // Only a member can get a priority.
+  void on_joined(Result<> joined) {
+    if (!joined && joined.error().code == Code::denied) {
+      joined.error().text += ". With roles, no node may add itself: run zraft add as an admin";
+    }
+    MemberChange change{.group = group_.name, .priorities = own_of(group_.priorities)};
+    if (!joined || change.priorities.empty()) return finish(std::move(joined));
+    change_members(loop_, session_, std::move(change), deadline_, random_.fork(), nullptr,
+                   std::exchange(done_, nullptr));
+  }
+
+  template <class Value>
+  [[nodiscard]] std::map<std::string, Value> own_of(std::map<std::string, Value> by_peer) const {
+    std::erase_if(by_peer, [this](const auto& one) { return net::name_in(one.first) != node_; });
+    return by_peer;
   }
 
   // Nodes before version 13 do not form a group by themselves.
