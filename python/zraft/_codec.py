@@ -34,7 +34,8 @@ ARGUMENT_LEVELS_MAX = 100  # so that a command can store an argument, and recurs
 OWN_CLASS = 11
 SINCE = "zraft_since"  # in the metadata of a field
 SINCE_MAX = 2**31 - 1  # so that its first byte is never the marker of a trial; see _objects.py
-EMPTY = (list, dict, set, collections.deque)  # the only factories that give the same default at each member
+# The only factories that give the same default at each member.
+EMPTY = (list, dict, set, collections.deque, tuple, frozenset)
 # By type: its number, a function from a value to the list, and a function from the items of the list to the value.
 STANDARD: dict[type, tuple[int, Callable[[Any], list[Any]], Callable[..., Any]]] = {
     tuple: (1, list, lambda *items: items),
@@ -64,11 +65,14 @@ def new_field(default: Any, *, since: int) -> Any:
     """Declares a field that the release with this `program_version` adds to a dataclass.
 
     While the field has its default, earlier releases do not see it. A call with another value is refused until
-    `Member.upgrade` has run. The default must never change. For an empty collection, give its class, such as `list`.
+    `Member.upgrade` has run. The default is a plain value, or the class of an empty collection, such as `list`. Later
+    releases must keep it.
     """
     check_since(since)
-    if default in EMPTY:
-        return dataclasses.field(default_factory=default, metadata={SINCE: since})
+    if any(default is one for one in EMPTY):
+        return dataclasses.field(default_factory=default, hash=False, metadata={SINCE: since})
+    if type(default) not in ATOMS | (STANDARD.keys() - set(EMPTY)) and not isinstance(default, enum.Enum):
+        raise TypeError(f"{default!r} cannot be this default: give a plain value, or a class such as list")
     return dataclasses.field(default=default, metadata={SINCE: since})
 
 
@@ -99,12 +103,13 @@ def fields_of(value: Any) -> dict[str, Any]:
     return fields
 
 
-def fields_in_use(value: Any) -> dict[str, Any]:
+def fields_in_use(value: Any, encode: Callable[[Any], bytes]) -> dict[str, Any]:
     fields = fields_of(value)
     for field in dataclasses.fields(value):
         if SINCE in field.metadata:
             own, default = fields[field.name], default_of(field)
-            if type(own) is type(default) and own == default and repr(own) == repr(default):
+            is_filled = type(own) in EMPTY and len(own) > 0
+            if type(own) is type(default) and not is_filled and encode(own) == encode(default):
                 del fields[field.name]
     return fields
 
@@ -115,12 +120,12 @@ def items_of(value: Any) -> dict[str, Any]:
     return dict(zip(value._fields, value, strict=True))
 
 
-def content_of(value: Any) -> Any:
+def content_of(value: Any, encode: Callable[[Any], bytes]) -> Any:
     kind: Any = type(value)
     if isinstance(value, enum.Flag):
         return value.value
     if not isinstance(value, enum.Enum):
-        return items_of(value) if isinstance(value, tuple) else fields_in_use(value)
+        return items_of(value) if isinstance(value, tuple) else fields_in_use(value, encode)
     if kind.__members__.get(value.name) is not value:
         raise TypeError(f"{value!r} cannot be replicated: its class does not list it")
     return value.name
@@ -287,7 +292,7 @@ class Codec:
                       else "use None, numbers, texts, bytes, the built-in collections, dataclasses and enums")
             raise TypeError(f"a {kind.__name__} cannot be replicated: {advice}")
         else:
-            number, items = OWN_CLASS, [kind.__name__, content_of(value)]
+            number, items = OWN_CLASS, [kind.__name__, content_of(value, self.encode)]
             if used is not None:
                 used.note(value, items[1])
         return msgpack.ExtType(number, self.encode(items, depth, used))

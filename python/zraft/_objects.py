@@ -288,7 +288,9 @@ class ObjectMachine:
             return self.interface.encode_exception(error)
         try:
             return self.codec.encode([RETURNED, result])
-        except UNFIT as error:
+        except Exception as error:
+            if is_command and depends_on_process(error):
+                raise
             return self.interface.encode_exception(TypeError(f"{name}() has run, but its result is lost: {error}"))
 
     def check_state(self, command: str) -> None:

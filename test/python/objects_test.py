@@ -256,7 +256,7 @@ def test_a_call_that_a_class_cannot_take_stays_out_of_the_log_or_stops_its_membe
 
 
 RELEASE = """
-import dataclasses, uuid, zraft
+import dataclasses, decimal, uuid, zraft
 @dataclasses.dataclass(frozen=True)
 class Item:
     name: str
@@ -286,7 +286,19 @@ def test_a_new_field_is_invisible_to_the_old_release_until_the_upgrade(in_comman
     assert new.interface.result_of(new.apply(shop.put(item("b", price=5)))) == item("b", price=5)
 
 
-@pytest.mark.parametrize("field", ["tags: list = zraft.new_field(list, since=1)",
+def test_a_new_field_keeps_every_value_and_takes_no_default_that_can_change(in_command):
+    simulated.set((1, 1, 0, 1))
+    item, shop, machine = release("price: object = zraft.new_field(decimal.Decimal(0), since=1)")
+    for price in map(decimal.Decimal, ("sNaN", "0.0", "0")):
+        assert str(machine.interface.result_of(machine.apply(shop.put(item("a", price)))).price) == str(price)
+    item, _, _ = release("tags: list = zraft.new_field(list, since=1)")
+    assert item("a") in {item("a")}
+    for default in (Point([]), ([],), collections.Counter):
+        with pytest.raises(TypeError, match="plain value"):
+            zraft.new_field(default, since=1)
+
+
+@pytest.mark.parametrize("field", ["tags: list = dataclasses.field(default_factory=list)",
                                    "id: uuid.UUID = dataclasses.field(default_factory=uuid.uuid4)"])
 def test_an_old_value_that_a_release_cannot_make_again_stops_its_member(in_command, field):
     item, shop, _ = release()
