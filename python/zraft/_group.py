@@ -68,13 +68,16 @@ class Group:
                 return call.result_of(await self.query_async(call.request, timeout=timeout))
             left = timeout
             if self._needs_trial(call):
-                begun, key = time.monotonic(), (asyncio.get_running_loop(), call.form)
-                if key not in trials:
-                    trials[key] = send(self._native.query, MARKER + call.request, milliseconds(timeout))
-                    trials[key].add_done_callback(lambda _: trials.pop(key))
-                with as_not_applied():
-                    self._end_trial(call, checked(await asyncio.shield(trials[key]))[2])
-                left = max(TIME_LEFT_MIN, begun + timeout - time.monotonic())
+                deadline, key = time.monotonic() + timeout, (asyncio.get_running_loop(), call.form)
+                while call.form not in self._tried:
+                    if is_own := key not in trials:
+                        trials[key] = send(self._native.query, MARKER + call.request, milliseconds(left))
+                        trials[key].add_done_callback(lambda _: trials.pop(key))
+                    answer = await asyncio.shield(trials[key])
+                    left = max(TIME_LEFT_MIN, deadline - time.monotonic())
+                    if is_own or answer[1] is None or left == TIME_LEFT_MIN:  # another call may have failed by itself
+                        with as_not_applied():
+                            self._end_trial(call, checked(answer)[2])
             return call.result_of(await self.propose_async(call.request, timeout=left))
 
         return Proxy(kind, send_call)

@@ -339,7 +339,13 @@ def test_gathered_calls_of_a_client_share_their_trial(tmp_path, monkeypatch):
     peers = [f"n@{free_address()}"]
     with zraft.replicate(Store, "n", peers, tmp_path), zraft.Client(peers, attempt_timeout=PATIENCE) as client:
         assert sorted(asyncio.run(gather(client.proxy_async(Store, timeout=PATIENCE)))) == list(range(1, 101))
-    assert len(queries) == 1
+        assert len(queries) == 1
+
+        async def with_large_first(store):
+            return await asyncio.gather(store.put("a", bytes(80 << 20)), store.put("b", b""), return_exceptions=True)
+
+        large, small = asyncio.run(with_large_first(client.proxy_async(Store, timeout=PATIENCE)))
+        assert (type(large), small) == (zraft.NotApplied, 101)
 
 
 def test_an_exception_that_depends_on_the_process_stops_the_member(tmp_path):
