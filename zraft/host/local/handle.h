@@ -204,7 +204,10 @@ template <class T, class Begin>
 void LocalMember::State::add_waiting(const char* name, std::size_t bytes, Instant deadline, Done<T> done, Begin begin) {
   auto go = [this, name, done = std::move(done), begin = std::move(begin)](const Result<>& may) mutable {
     if (may) return begin(std::move(done));
-    refuse(name, [done = std::move(done), unused = std::move(begin), may]() mutable { done(fail(may)); });
+    refuse(name, [done = std::move(done), unused = std::move(begin), may]() mutable {
+      static_cast<void>(unused);
+      done(fail(may));
+    });
   };
   waiting_.emplace_back(bytes, deadline, std::move(go));
   has_waiting_ = true;
