@@ -274,8 +274,10 @@ void Cluster::check_creation() {
   const std::size_t left_at = std::min(why.find("data may remain at "), why.find("may lack its member at "));
   const bool exists = created_under_faults_->has_value() || why.contains("was kept");
   for (const auto& host : hosts_) {
-    const bool is_there = has_peer_of(*host->host(), extra_group);
     if (left_at != std::string::npos && why.find("@" + host->address(), left_at) != std::string::npos) continue;
+    const auto has_peer = [&] { return has_peer_of(*host->host(), extra_group); };
+    // The last failing read may have stopped the member, which then restarts by itself.
+    const bool is_there = has_peer() || (exists && run_until(Duration::seconds(5), has_peer));
     const std::string what = is_there ? " has a peer, although: " + why : " has no peer of what was created";
     expect(is_there == exists, "creation", world_.name_of(host->id()) + what);
   }
