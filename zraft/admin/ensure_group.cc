@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // ensure_group() of async_admin.h. The nodes form the group by themselves (host/forming/forming.h). This reads their
-// status in rounds, and tells the wish to each node whose member knows no leader, until the group has one. If the
-// group does not list the caller's node, NewGroup::if_unlisted decides.
+// status in rounds, and sends net::EnsureGroup to each node whose member knows no leader, until the group has a leader.
+// NewGroup::if_unlisted says what happens if the group has no member on the caller's node.
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -49,7 +49,7 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     if (does(IfUnlisted::join) && (peers_.at(session_.home()).empty() || peers_.size() < 2)) {
       return finish(fail(Code::bad_request, "to join a group, list this node and some members among the peers"));
     }
-    // A node that is no first voter never founds the group, even if the members that it has seen lose their disks.
+    // Only a voter of `first_` can found the group. A joining node must not, even if the members lose their disks.
     if (does(IfUnlisted::join)) std::erase(first_.voters, first_id_of({}, node_));
     look();
   }
@@ -175,15 +175,15 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     return std::ranges::any_of(status.membership.members, is_own);
   }
 
-  // True if the node at home must have a member, and has none that finds itself in its own log. Such a member may still
-  // be catching up, or be left from an attempt to add it that was interrupted. Only the leader knows which.
+  // True if the caller's node must have a member, but has no member whose own membership lists the node. A member that
+  // is not listed may be catching up, or be left from an interrupted join. Only the leader's membership tells which.
   [[nodiscard]] bool lacks_listed_member() const {
     const auto home = rows_.find(session_.home());
     return (does(IfUnlisted::fail) || does(IfUnlisted::join)) &&
            (home == rows_.end() || !lists_home(home->second.status));
   }
 
-  // Null: the leader has not answered. If it is none of the peers, the next round asks it too.
+  // Returns the leader's status, or null if the leader has not answered. Then adds its address to `peers_`.
   [[nodiscard]] const net::PeerStatus* find_leader() {
     const net::PeerStatus* found = nullptr;
     for (const auto& [address, row] : rows_) {
@@ -215,7 +215,7 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
                    [self = shared_from_this()](Result<> joined) { self->on_joined(std::move(joined)); });
   }
 
-  // Only a member can get a priority.
+  // Sets the priority of the joined node in a second change, because only an existing member can get a priority.
   void on_joined(Result<> joined) {
     if (!joined && joined.error().code == Code::denied) {
       joined.error().text += ". With roles, no node may add itself: run zraft add as an admin";
@@ -269,7 +269,7 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
   MoveOnlyFunction<void(Result<>)> done_;
   const std::string node_;
   bool may_begin_again_ = node_.empty();  // for a program, its own node decides
-  bool has_seen_member_ = false;          // only for a node that is to join
+  bool has_seen_member_ = false;          // with IfUnlisted::join: some peer has shown a member
   bool is_first_round_ = true;
   raft::Membership first_;
   std::map<std::string, std::string> peers_;  // by the address at which they are asked; empty: at home, and no peer

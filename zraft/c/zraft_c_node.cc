@@ -115,7 +115,8 @@ struct Copied {
   operator Bytes() const { return Bytes(bytes); }
 };
 
-// Blocking proposals avoid the form with a callback, which would wait for the timeouts of other threads' proposals.
+// Proposes the commands and waits for their outcomes. Uses futures, because a callback gets its error only after all
+// earlier proposals of the handle have ended, also those of other threads.
 Result<c::Items> wait_for_many(LocalMember& handle, std::span<const zraft_bytes> commands, Duration timeout) {
   if (const Result<> may = handle.may_block(); !may) return fail(may);
   std::vector<std::future<Result<host::Proposed>>> begun;

@@ -40,7 +40,7 @@ Client::~Client() {
   static_cast<void>(closed.wait());
   world_->thread.reset();
   world_->has_stopped = true;
-  // Their requests end now, and the callbacks run on this thread.
+  // Destroying these objects ends their requests. The callbacks run on this thread.
   world_->watches.reset();
   world_->writes.reset();
   world_->session.reset();

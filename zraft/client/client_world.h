@@ -14,9 +14,9 @@ namespace zraft::client {
 class StatusReader;
 
 struct ClientInside::World {
-  // These two come first, because the callback of a request that ends with the loop may make another request.
+  // These two fields must outlive `loop`, whose destructor ends requests. Their callbacks may call the client.
   Settings settings;
-  bool has_stopped = false;  // the client's thread
+  bool has_stopped = false;  // true once ~Client() has stopped the client's thread
   std::unique_ptr<net::EventLoop> loop;
   std::unique_ptr<node::Network> network;
   std::unique_ptr<AsyncClient> session;

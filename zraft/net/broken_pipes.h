@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Writes that have no flag like MSG_NOSIGNAL, without a SIGPIPE for the program. The signal is blocked only during the
-// write, because code of the program runs on the same threads, and its child processes would inherit the mask.
+// write(2) and sendfile(2) raise SIGPIPE if the reader has gone, and have no flag like MSG_NOSIGNAL. These functions
+// keep that signal from the program. They block SIGPIPE only during the write, because the program's code runs on the
+// same threads, and a child process that this code starts would inherit the signal mask.
 #pragma once
 
 #include <fcntl.h>
@@ -14,7 +15,8 @@
 
 namespace zraft::net {
 
-// Calls `write`, which returns true if it has written everything. Otherwise discards a SIGPIPE. Keeps errno.
+// Calls `write` while SIGPIPE is blocked. `write` returns false after a short or failed write; a pending SIGPIPE is
+// then discarded. Afterwards, errno is as `write` has left it.
 template <class Write>
 void without_sigpipe(Write write) {
   sigset_t broken_pipe;
@@ -30,8 +32,8 @@ void without_sigpipe(Write write) {
   errno = cause;
 }
 
-// The text is lost if nobody reads stderr any more, or if the program has closed it. A socket or a file may then have
-// got its number, but unlike stderr these have FD_CLOEXEC.
+// Writes the text to stderr, or drops the text if the program has closed stderr. In that case a socket or a file of
+// zraft may have become descriptor 2. All descriptors of zraft have FD_CLOEXEC, and a real stderr normally has not.
 inline void write_to_stderr(std::string_view text) {
   if (::fcntl(STDERR_FILENO, F_GETFD) != 0) return;
   without_sigpipe([text]() mutable {

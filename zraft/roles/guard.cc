@@ -15,8 +15,8 @@ constexpr Right of_all_keys = right_of(Port::listen, "SessionWrites");
 
 using Way = net::Requester::Way;
 
-// Checks a request that a front end has joined from those of several clients. After a refusal, the front end sends each
-// write or renewal alone, so that each client gets its own verdict.
+// Checks a request in which a front end has batched the writes of several clients. After a refusal, the front end sends
+// each write or renewal alone, so that each client gets its own verdict.
 Result<> check_shared(const KnownRoles& known, const net::Requesters& clients, const net::RequestBody& request) {
   for (const auto& client : clients) {
     const Rights rights = rights_of(known, *client);

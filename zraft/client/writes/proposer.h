@@ -72,7 +72,7 @@ class Proposer final : private SessionLease::Owner {
   [[nodiscard]] bool write_all(const raft::Commands& commands, Instant deadline, DoneAll done);
   // Tells at once whether write() would refuse because the group is overloaded (write_limit.h). Errors: busy.
   [[nodiscard]] Result<> admit(Instant deadline) { return limit_.admit(under_way(), deadline); }
-  // From now on, writes wait in an overload, and none is refused for it.
+  // From now on, an overload of the state machine makes writes wait, and no longer refuses them with `busy`.
   void wait_for_room() { limit_.refuse_none(); }
   // Sends now what would be sent after the present task. Callbacks of other writes may run.
   void flush();

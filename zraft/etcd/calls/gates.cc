@@ -22,7 +22,8 @@ bool needs_store_first(const roles::Right& right) {
          right.name == "Auth/UserChangePassword" || right.name == "Auth/AuthDisable";
 }
 
-// These calls need a check of the JWT here. The store refuses an outdated JWT for keys, but lets root use any lease.
+// True for the calls on a lease whose JWT this front end must check against the user's current password. The store
+// refuses an outdated JWT for keys, but lets root use any lease.
 bool names_lease(const roles::Right& right) {
   return right.name == "Lease/LeaseRevoke" || right.name == "Lease/LeaseTimeToLive";
 }

@@ -123,8 +123,8 @@ void list(GroupClient& group, std::shared_ptr<LeaseList> all, kv::Renewal after,
   });
 }
 
-// The renewals of clients that need no user, and may write all keys, share requests. A shared request may be denied
-// because of another client, so after a denial this call sends its renewals alone.
+// While etcd's authentication is off, the renewals of clients that may write all keys are batched. A batch may be
+// denied because of another client, so after a denial this call sends its renewals in requests of its own.
 class KeepAliveCall final : public Call {
  public:
   KeepAliveCall(ServedGroup& group, node::Allowance renewals, std::shared_ptr<Answers> answers)

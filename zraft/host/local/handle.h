@@ -35,7 +35,7 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
                                                            MemberCallbacks callbacks);
   State(MemberHub& hub, std::string group, MemberCallbacks callbacks);
 
-  // When the callback of a proposal gets an error: after the results of earlier proposals, or at once.
+  // Says when the callback of a proposal gets an error: after the results of earlier proposals, or at once.
   enum class Errors : std::uint8_t { in_order, at_once };
   void propose(Bytes&& command, Duration timeout, Done<Proposed>&& done, Errors errors,
                std::unique_ptr<node::Binding> binding = nullptr);

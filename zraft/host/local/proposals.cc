@@ -403,7 +403,8 @@ void LocalMember::State::pass_on(std::vector<Ended>& ended, Pipeline* from) {
   if (closed_) finish_closing();
 }
 
-// Gives a proposal its error ahead of the results of earlier proposals, if its caller has asked for at least that.
+// Gives a proposal its error ahead of the results of earlier proposals. With `least` = at_once, only a proposal that
+// was made with Errors::at_once gets the error; with in_order, every proposal does.
 void LocalMember::State::refuse_ahead(std::uint64_t number, Errors least, const Error& why) {
   Callers& callers = *std::prev(std::ranges::upper_bound(callers_, number, {}, &Callers::first));
   Done<Proposed>& done = callers.each[number - callers.first];

@@ -21,7 +21,7 @@ namespace zraft::host {
 [[nodiscard]] bool may_restrict_users(const net::RequestBody& request);
 // Sets kv::Caller::lease_keys. Requires: the request has a command or a query.
 void sign_lease_keys(const std::vector<kv::KeyPrefix>& prefixes, net::RequestBody& request);
-// Removes kv::Caller::lease_keys from the request, and returns them.
+// Removes the key prefixes in kv::Caller::lease_keys from the request, and returns these prefixes.
 [[nodiscard]] std::vector<kv::KeyPrefix> take_lease_keys(net::RequestBody& request);
 // Returns the store's refusal of a lease, if the reply has one. The request has passed StoreUsers::limit_leases().
 [[nodiscard]] Result<> verdict_on_leases(const net::Reply& reply, bool is_write);
