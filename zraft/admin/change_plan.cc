@@ -20,7 +20,7 @@ namespace {
 constexpr std::uint64_t random_bits = UINT32_MAX;  // of the id of a successor
 
 bool is_to_vote(const raft::Membership& membership, const raft::Member* member) {
-  return member != nullptr && (is_among(membership.voters, member->id) || is_among(membership.promoting, member->id));
+  return member != nullptr && membership.will_vote(member->id);
 }
 
 void let_catch_up(raft::Membership& membership, raft::NodeId id) {
