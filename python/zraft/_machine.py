@@ -138,10 +138,13 @@ class Machine:
         self.is_outdated = self.use.has_state  # until a snapshot replaces the earlier state
         self.methods = state_machine_of(self.instance)
 
+    def refuse_outdated(self) -> None:
+        if self.is_outdated:
+            raise TypeError(REUSED)
+
     def apply(self, command: bytes) -> bytes | str:
         try:
-            if self.is_outdated:
-                raise TypeError(REUSED)
+            self.refuse_outdated()
             self.use.has_state = True
             result = self.run(self.methods.apply, command)
             return result if type(result) is bytes else result_of("apply", result)
@@ -153,8 +156,7 @@ class Machine:
             if (method := getattr(self.methods, name, None)) is None:
                 return None
             if name == "query":
-                if self.is_outdated:
-                    raise TypeError(REUSED)
+                self.refuse_outdated()
                 return result_of(name, self.run(method, data))
             self.use.has_state = True
             self.run_beside_import(lambda: self.run(method, data))
@@ -169,8 +171,7 @@ class Machine:
             return None
         log, group, run = self.log, self.group, contextvars.Context().run  # the task does not keep the machine alive
         try:
-            if self.is_outdated:
-                raise TypeError(REUSED)
+            self.refuse_outdated()
             pieces = pieces_of(self.run(method))
         except BaseException as error:  # noqa: BLE001
             return self.fail("snapshot", error)
