@@ -123,26 +123,7 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     is_new_ |= !exists;
     // The others did not know yet what the node at home has answered.
     if (std::exchange(is_first_round_, false) && may_begin_again_ && !node_.empty()) return look();
-    std::vector<std::string> hosts;
-    bool is_awaited = false;  // a node that runs, and will vote in a moment
-    for (const auto& [address, row] : rows_) {
-      hosts.push_back(address);
-      const Error& told = answers_[address];
-      const bool is_final = !is_led(row) && told.code != Code::ok && !may_pass(told);
-      // A node that an operator has left out goes on running until the deadline, so that it can be added again.
-      const bool ends_call = is_final && told.code != Code::not_found && (is_home(address) || !exists);
-      if (ends_call) return finish(fail(told.code, name_at(address) + told.text));
-      if (!is_led(row) && !told.text.empty() && (why_.code == Code::ok || is_home(address) || (is_final && !exists))) {
-        const bool lacks_node = !is_final && !exists && rows_.size() < peers_.size();
-        why_ = {lacks_node ? Code::all_failed : told.code, name_at(address) + told.text};
-      }
-      const bool votes = is_led(row) && !row.status.is_joining() && !row.status.is(net::MemberRole::incomplete);
-      is_awaited |= is_new_ && !is_final && !votes && (is_member(row) || told.code != Code::ok);
-      const bool is_quick =
-          row.status.is(net::MemberRole::learner, net::MemberRole::follower) && row.status.fetching.bytes_total == 0;
-      is_awaited |= is_home(address) && is_quick && row.status.is_joining();
-    }
-    if (Result<> good = check_clusters(session_, hosts); !good && !exists) return finish(std::move(good));
+    if (Result<> good = weigh_answers(exists); !good) return finish(std::move(good));
     const bool may_create = !exists && !does(IfUnlisted::join);
     if (may_create && has_earlier_node_ && rows_.size() == peers_.size()) return create();
     is_there_ = is_there_ || has_leader();
@@ -153,8 +134,44 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
                     return is_home(row.first) && is_member(row.second);
                   });
     }
-    if (is_there_ && !is_awaited) return finish({});
+    if (is_there_ && !awaits_voter()) return finish({});
     look_again();
+  }
+
+  // True if a node has no leader, and has refused to found or join the group for a reason that will not pass.
+  [[nodiscard]] static bool is_final(const MemberStatus& row, const Error& told) {
+    return !is_led(row) && told.code != Code::ok && !may_pass(told);
+  }
+
+  // Fails if an answer ends the call. Otherwise keeps in `why_` the best reason to give at the deadline.
+  [[nodiscard]] Result<> weigh_answers(bool exists) {
+    std::vector<std::string> hosts;
+    for (const auto& [address, row] : rows_) {
+      hosts.push_back(address);
+      const Error& told = answers_[address];
+      const bool is_last = is_final(row, told);
+      // A node that an operator has left out goes on running until the deadline, so that it can be added again.
+      const bool ends_call = is_last && told.code != Code::not_found && (is_home(address) || !exists);
+      if (ends_call) return fail(told.code, name_at(address) + told.text);
+      if (!is_led(row) && !told.text.empty() && (why_.code == Code::ok || is_home(address) || (is_last && !exists))) {
+        const bool lacks_node = !is_last && !exists && rows_.size() < peers_.size();
+        why_ = {lacks_node ? Code::all_failed : told.code, name_at(address) + told.text};
+      }
+    }
+    return exists ? Result<>() : check_clusters(session_, hosts);
+  }
+
+  // True if a node runs, and will vote in a moment.
+  [[nodiscard]] bool awaits_voter() {
+    return std::ranges::any_of(rows_, [this](const auto& one) {
+      const auto& [address, row] = one;
+      const Error& told = answers_[address];
+      const bool votes = is_led(row) && !row.status.is_joining() && !row.status.is(net::MemberRole::incomplete);
+      if (is_new_ && !is_final(row, told) && !votes && (is_member(row) || told.code != Code::ok)) return true;
+      const bool is_quick =
+          row.status.is(net::MemberRole::learner, net::MemberRole::follower) && row.status.fetching.bytes_total == 0;
+      return is_home(address) && is_quick && row.status.is_joining();
+    });
   }
 
   // For the node at home: its own member has a leader, or belongs to a group that has one, or it needs no member.
