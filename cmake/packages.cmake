@@ -53,6 +53,9 @@ keys, locks, leader election and watches.")
 set(CPACK_DEBIAN_SERVER_PACKAGE_DEPENDS
   "systemd | systemd-standalone-sysusers, systemd | systemd-standalone-tmpfiles")
 set(CPACK_DEBIAN_SERVER_PACKAGE_RECOMMENDS zraft)
+# The etcd-server of 0.6.0 needs exactly its own version of this package. Without this line, apt would remove it, and so
+# stop its member, if an upgrade named only this package.
+set(CPACK_DEBIAN_SERVER_PACKAGE_PROVIDES "zraft-server (= 0.6.0-1)")
 set(CPACK_DEBIAN_SERVER_PACKAGE_CONTROL_EXTRA
   ${debian}/conffiles ${debian}/postinst ${debian}/prerm ${debian}/postrm)
 

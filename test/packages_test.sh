@@ -5,7 +5,8 @@
 # docs/operations.md shows, and removes them. In copies of that system, installs etcd-server over Debian's and without
 # it, and runs the commands of deploy/Dockerfile that make and start the image. Uses the archive in Debian 11, which has
 # older libraries, and the wheel in Debian 12 and 13.
-# Neither systemd nor a container engine runs: the test starts the commands of their files.
+# Neither systemd nor a container engine runs: the test starts the commands of their files. package_upgrade_test.sh has
+# a real systemd.
 # Needs root and a network for apt. With a second argument, the new systems are kept in this directory, and the next run
 # uses copies of them.
 #
