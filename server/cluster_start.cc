@@ -349,13 +349,16 @@ void ClusterThread::rehearse_while_waiting(const Settings& settings, const LogSi
     std::mutex unshared;
     std::unique_lock lock(unshared);
     const auto is_stopped = [&stop] { return stop.stop_requested(); };
-    const std::chrono::nanoseconds wait(wait_before_rehearsal.ns);
-    if (std::condition_variable_any().wait_for(lock, stop, wait, is_stopped)) return;
+    const auto wait = [&] {
+      const std::chrono::nanoseconds pause(wait_before_rehearsal.ns);
+      return !std::condition_variable_any().wait_for(lock, stop, pause, is_stopped);
+    };
+    if (!wait()) return;
     const auto tell = [&log](const Finding& finding) {
       const LogLevel level = finding.kind == Finding::Kind::good ? LogLevel::info : LogLevel::warning;
       log(finding.kind == Finding::Kind::problem ? LogLevel::error : level, "rehearsal: " + finding.text);
     };
-    rehearse(settings, tell, {.is_beside_etcd = false, .is_stopped = is_stopped});
+    rehearse(settings, tell, {.is_beside_etcd = false, .is_stopped = is_stopped, .wait_for_peers = wait});
   });
 }
 

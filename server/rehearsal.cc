@@ -82,14 +82,29 @@ class Rehearsal {
     }
     if (is_stopped()) return false;
     if (problems_ != 0) {
-      tell_({Kind::problem, "verdict: do not swap this member. Mend the problems above, and rehearse again"});
-    } else {
-      tell_({Kind::good, "verdict: this member will serve after the swap"});
+      const bool may_pass = options_.wait_for_peers && problems_ == problems_with_peers_;
+      tell_({Kind::problem, std::string("verdict: do not swap this member. Mend the problems above, and ") +
+                                (may_pass ? "wait for the next verdict" : "rehearse again")});
+      if (!may_pass || !await_peers()) return false;
     }
-    return problems_ == 0;
+    tell_({Kind::good, "verdict: this member will serve after the swap"});
+    return true;
   }
 
  private:
+  // Another member may be restarting with zraft too.
+  bool await_peers() {
+    while (!refusing_urls_.empty()) {
+      if (!options_.wait_for_peers()) return false;
+      std::erase_if(refusing_urls_, [this](const std::string& url) {
+        const bool accepts = check_handshake_with(settings_, url).empty();
+        if (accepts) say(Kind::good, "this member and " + url + " accept each other");
+        return accepts;
+      });
+    }
+    return !is_stopped();
+  }
+
   [[nodiscard]] bool is_stopped() const { return options_.is_stopped && options_.is_stopped(); }
 
   // What is read may stay in memory, and etcd grows too. So the memory is measured again and again.
@@ -197,7 +212,10 @@ class Rehearsal {
       const std::string& url = member.peer_urls.front();
       if (member.id != found.member_id) {
         urls_.push_back(url);
-        tell_all(check_handshake_with(settings_, url), "this member and " + url + " accept each other");
+        const std::vector<std::string> problems = check_handshake_with(settings_, url);
+        tell_all(problems, "this member and " + url + " accept each other");
+        problems_with_peers_ += static_cast<int>(problems.size());
+        if (!problems.empty()) refusing_urls_.push_back(url);
       } else if (options_.is_beside_etcd) {
         check_own_url(url, found.members.size() > 1);
       }
@@ -318,6 +336,8 @@ class Rehearsal {
   std::size_t unchecked_bytes_ = 0;  // that may be read before the memory is measured again
   bool has_asked_for_hashes_ = false;
   int problems_ = 0;
+  int problems_with_peers_ = 0;
+  std::vector<std::string> refusing_urls_;
 };
 
 }  // namespace

@@ -24,6 +24,9 @@ struct RehearsalOptions {
   // Compares the imported store with the hash that each etcd gives its peers. An etcd takes no writes while it hashes.
   bool asks_for_hashes = false;
   std::function<bool()> is_stopped = nullptr;  // ends the rehearsal without a verdict
+  // If set, and the only problems are those with other members: waits a moment, after which these members are tried
+  // again, until the verdict is good. Returns false to give up.
+  std::function<bool()> wait_for_peers = nullptr;
 };
 
 // Calls `tell` for each finding, and last for the verdict. Returns true if there was no problem. Blocks. Requires: the
