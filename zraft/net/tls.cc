@@ -39,6 +39,7 @@ constexpr std::size_t large_output = 10 * TlsStream::record_max;
 
 std::vector<X509*> certificates_of_cert(SSL_CTX* context) {
   std::vector<X509*> all{SSL_CTX_get0_certificate(context)};
+  if (all.front() == nullptr) return {};
   STACK_OF(X509)* chain = nullptr;
   SSL_CTX_get0_chain_certs(context, &chain);
   for (int i = 0; i < sk_X509_num(chain); ++i) all.push_back(sk_X509_value(chain, i));

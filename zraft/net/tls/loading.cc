@@ -124,6 +124,8 @@ Result<Owned<SSL_CTX>> load_files(const TlsFiles& files, const std::string& name
   if (!context) return context;
   SSL_CTX* const raw = context->get();
   ERR_clear_error();
+  // A server that has issued its own certificate asks for none.
+  if (rules.trusts_any_server && files.cert.empty() && files.key.empty()) return context;
   Result<> good =
       rules.identity == TlsIdentity::node ? load_pair(raw, files) : load_pair_as_go(raw, files.cert, files.key);
   if (good) good = load_authorities(raw, files, rules);
