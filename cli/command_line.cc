@@ -33,11 +33,22 @@ constexpr const char* statuses =
     "  0  success\n"
     "  1  the key does not exist, a condition does not hold, or a group is not healthy\n"
     "  2  invalid usage\n"
-    "  3  no node or leader found before the timeout; or a command with several steps is not finished\n"
+    "  3  no node or leader found before the timeout; or a change of members is not finished\n"
     "  4  no answer to a write: it may or may not have been applied\n"
     "  5  refused or failed; the message says why, and whether earlier steps have taken effect\n"
     "  6  the inspected data is damaged\n"
     "Put arguments that begin with a dash after `--`: zraft put -- KEY -VALUE";
+
+std::vector<Task> all_tasks() {
+  return {{"Read and write keys", {"put", "get", "del", "cas", "txn", "scan", "count", "watch"}},
+          {"Coordinate programs", {"session", "lock", "elect"}},
+          {"Look at a cluster", {"health", "status", "groups", "members", "top", "why", "bench"}},
+          {"Manage groups", {"create", "store", "upgrade", "transfer", "destroy"}},
+          {"Change members",
+           {"add", "remove", "replace", "promote", "demote", "prioritize", "set-members", "delete-copy", "spares"}},
+          {"Back up and repair", {"backup", "restore", "recover", "snapshot", "log"}},
+          {"Secure a cluster", {"certs", "role"}}};
+}
 
 constexpr const char* no_key = "the key must not be empty";
 constexpr double timeout_max = 86'400;
@@ -78,6 +89,8 @@ struct Words {
   double wait = 0;
   std::vector<std::string> command;
   net::TlsFiles tls;
+  std::string tls_identity = "node";
+  std::string spares_change;
   CreateCertificates certificates;
   ChangeRole role;
 };
@@ -168,6 +181,11 @@ class Grammar {
     on("bench", {.action = [](const Words& words) { return words.bench; }});
     add_sessions();
     add_tls(app_, words_.tls, words_.certificates);
+    app_.add_option("--tls-identity", words_.tls_identity,
+                    "What the certificate of a node must show: its name, its address, or nothing.")
+        ->check(CLI::IsMember({"node", "address", "none"}))
+        ->envname("ZRAFT_TLS_IDENTITY")
+        ->capture_default_str();
     on("certs", {.action = [](const Words& words) { return words.certificates; }});
     add_role(app_, words_.role);
     add_if_needed(add_dry_run(app_.get_subcommand("role")->get_subcommand("remove")),
@@ -320,6 +338,14 @@ class Grammar {
     on_any_group("top", "Show commit rate, lag and disk of all members, or of the named group, each second.",
                  {.group = Group::option_or_all, .action = [](const Words& words) { return Top{words.is_once}; }})
         ->add_flag("--once", words_.is_once, "Print one frame and exit.");
+    add("spares", "Print the spares, or pause them for a maintenance, or resume them.",
+        {.group = Group::all,
+         .action =
+             [](const Words& words) {
+               return words.spares_change.empty() ? Spares{} : Spares{.is_paused = words.spares_change == "pause"};
+             }})
+        ->add_option("CHANGE", words_.spares_change, "Leave it out to change nothing.")
+        ->check(CLI::IsMember({"pause", "resume"}));
     on_group("members", "Print the members of a group.", always(Members{}));
     add_changes();
     on_group("transfer", "Transfer the leadership to PEER, or to the most suitable member.",
@@ -332,17 +358,24 @@ class Grammar {
   }
 
   void add_destroy() {
-    auto* destroy = on_group("destroy", "Stop a group and delete its data, on all members or only on PEER.",
-                             [](const Words& words) {
-                               Destroy action;
-                               if (!words.peers.empty()) action.at = words.peers.front();
-                               if (words.id) action.id = raft::GroupId{*words.id};
-                               return action;
-                             });
-    destroy->add_option("PEER", words_.peers, "NAME@HOST:PORT")->expected(0, 1);
-    destroy->add_option("--id", words_.id, "Only the group with this id, and no other one with its name.")
-        ->type_name("NUMBER");
-    add_if_needed(add_force(add_dry_run(destroy)), "Succeed even if no node remembers the group.");
+    const auto add_one = [this](const std::string& name, const std::string& what) {
+      auto* command = on_group(name, what, [](const Words& words) {
+        Destroy action;
+        if (!words.peers.empty()) action.at = words.peers.front();
+        if (words.id) action.id = raft::GroupId{*words.id};
+        return action;
+      });
+      command->add_option("--id", words_.id, "Only the group with this id, and no other one with its name.")
+          ->type_name("NUMBER");
+      return add_if_needed(add_force(add_dry_run(command)), "Succeed even if no node remembers the group.");
+    };
+    add_one("destroy", "Stop a whole group, and delete its data on all its nodes.")
+        ->add_option("PEER", words_.peers, "The older form of delete-copy.")
+        ->expected(0, 1);
+    add_one("delete-copy", "Delete the data of one member, if the group does not need it.")
+        ->add_option("PEER", words_.peers, "NAME@HOST:PORT")
+        ->required()
+        ->expected(1);
   }
 
   // A command whose first argument is the group.
@@ -577,11 +610,6 @@ class Grammar {
   Meaning chosen_;
 };
 
-template <class... Kinds>
-bool is_any(const Action& action) {
-  return (std::holds_alternative<Kinds>(action) || ...);
-}
-
 // These commands can get the addresses of the nodes from their peers.
 bool is_creation(const Action& action) { return is_any<Create, Restore>(action); }
 
@@ -621,7 +649,7 @@ std::variant<Command, Instead> parse(std::vector<std::string> arguments, const s
   try {
     grammar.parse(arguments);
   } catch (const CLI::CallForHelp&) {
-    return Instead{help_text(grammar.innermost())};
+    return Instead{help_text(grammar.innermost(), all_tasks())};
   } catch (const CLI::CallForVersion& version_asked) {
     return Instead{std::string(version_asked.what()) + "\n"};
   } catch (const CLI::ParseError& error) {
@@ -643,6 +671,12 @@ std::variant<Command, Instead> parse(std::vector<std::string> arguments, const s
   Result<Action> action = meaning.action(words);
   if (!action) return refusal(action.error().text);
   if (const std::string problem = problem_of(*action, words); !problem.empty()) return refusal(problem);
+  if (words.tls_identity != "node" && is_any<Backup, BackupAll, Restore>(*action)) {
+    return refusal("backups need certificates that name the nodes; leave out --tls-identity");
+  }
+  if (words.tls_identity == "none" && !words.tls.ca.empty()) {
+    return refusal("--tls-identity none checks no certificate, and would ignore --tls-ca; leave out one of them");
+  }
   if (is_any<Restore>(*action) && !grammar.is_group_named()) {
     return refusal("the new group needs a name; pass --group NAME");
   }
@@ -662,6 +696,8 @@ std::variant<Command, Instead> parse(std::vector<std::string> arguments, const s
   command.group = is_argument ? words.key : is_about_all ? "" : words.group;
   command.timeout = seconds_of(words.timeout);
   command.tls = words.tls;
+  if (words.tls_identity != "node")
+    command.tls_identity = words.tls_identity == "address" ? TlsIdentity::address : TlsIdentity::none;
   command.format = words.output == "json" ? Format::json : Format::table;
   command.is_forced = words.is_forced;
   command.is_only_if_needed = words.is_only_if_needed;

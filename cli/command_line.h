@@ -68,6 +68,10 @@ struct Status {};
 struct Groups {};
 struct Members {};
 struct Health {};
+// Prints the spares, after pausing or resuming them.
+struct Spares {
+  std::optional<bool> is_paused = {};  // no value: only print
+};
 struct Top {
   bool is_once = false;  // print one frame and exit
 };
@@ -195,10 +199,18 @@ struct Elect {
   Duration session_timeout = Duration::seconds(10);
 };
 
-using Action = std::variant<Create, Put, Get, Delete, Compare, Txn, Scan, Count, Status, Groups, Members, Health, Top,
-                            Why, Change, Transfer, Destroy, Upgrade, Take, Recover, Inspect, Backup, BackupAll,
-                            BackupInspect, Restore, CreateCertificates, ChangeRole, Bench, Watch, Session, Lock, Elect,
-                            ConfigureStore>;
+using Action =
+    std::variant<Create, Put, Get, Delete, Compare, Txn, Scan, Count, Status, Groups, Members, Health, Top, Why, Change,
+                 Transfer, Destroy, Upgrade, Take, Recover, Inspect, Backup, BackupAll, BackupInspect, Restore,
+                 CreateCertificates, ChangeRole, Bench, Watch, Session, Lock, Elect, ConfigureStore, Spares>;
+
+template <class... Kinds>
+[[nodiscard]] bool is_any(const Action& action) {
+  return (std::holds_alternative<Kinds>(action) || ...);
+}
+
+// What the certificate of a node must show.
+enum class TlsIdentity : std::uint8_t { node, address, none };
 
 enum class Format { table, json };
 
@@ -207,6 +219,7 @@ struct Command {
   std::string group = "kv";
   Duration timeout = Duration::seconds(5);
   net::TlsFiles tls;
+  TlsIdentity tls_identity = TlsIdentity::node;
   std::shared_ptr<net::TlsContext> loaded_tls;  // set by run()
   Format format = Format::table;
   // Only the commands that have these flags set them.

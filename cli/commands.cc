@@ -17,6 +17,7 @@
 #include "cli/backup_all.h"
 #include "cli/bench.h"
 #include "cli/certs.h"
+#include "cli/connecting.h"
 #include "cli/explanation.h"
 #include "cli/inspect.h"
 #include "cli/monitoring.h"
@@ -162,7 +163,7 @@ class Conversation {
                                         .is_only_if_needed = command_.is_only_if_needed,
                                         .is_dry_run = command_.is_dry_run},
                                        command_.timeout);
-    if (!peers) return failed(peers.error());
+    if (!peers) return cli::failed(command_, peers.error());
     std::string text = "destroyed group " + command_.group + (at.empty() ? "" : " on " + at) + "\n";
     if (command_.is_dry_run) text.clear();
     for (const std::string& peer : command_.is_dry_run ? *peers : std::vector<std::string>()) {
@@ -199,6 +200,7 @@ class Conversation {
     return outcome;
   }
   Outcome operator()(const Health&) { return run_health(command_, client_); }
+  Outcome operator()(const Spares& spares) { return run_spares(command_, spares, client_); }
   Outcome operator()(const Top& top) { return run_top(command_, top, client_); }
   Outcome operator()(const ConfigureStore& store) { return run_store(command_, store, client_); }
   Outcome operator()(const Why&) { return run_why(command_, client_); }
@@ -328,8 +330,7 @@ struct Alone {
   Outcome operator()(const ChangeRole& action) const { return run_role(command, action); }
   Outcome operator()(const Bench& action) const {
     // Another state machine than a key-value store could misinterpret the writes.
-    const auto store = client::KvClient::connect(
-        {.hosts = command.hosts, .group = command.group, .name = "zraft bench", .tls = command.tls});
+    const auto store = client::KvClient::connect(settings_of(command, command.group));
     const auto read = store && action.op != Bench::Op::sessions ? (*store)->get("", command.timeout) : std::nullopt;
     if (!read && read.error().code == Code::unsupported) return failed(command, read.error());
     const bool is_live = action.op == Bench::Op::sessions || action.op == Bench::Op::watch;
@@ -363,8 +364,7 @@ struct Alone {
   // Adds which members answer, if the command has failed because the group has no leader.
   [[nodiscard]] Outcome explained(Outcome outcome) const {
     if (outcome.status != Exit::unreachable || outcome.problem.empty()) return outcome;
-    const auto client = Client::connect(
-        {.hosts = command.hosts, .group = command.group, .name = "zraft", .tls = command.tls});
+    const auto client = Client::connect(settings_of(command, command.group));
     if (!client) return outcome;
     const std::string why = no_leader((*client)->status(std::min(command.timeout, explanation_timeout)));
     if (!why.empty()) outcome.problem += "zraft: " + why + "\n";
@@ -380,6 +380,7 @@ bool writes(const Action& action) {
         if constexpr (std::is_same_v<T, Recover>) return one.applies;
         if constexpr (std::is_same_v<T, Restore>) return !one.is_dry_run;
         if constexpr (std::is_same_v<T, ChangeRole>) return one.what != ChangeRole::What::list;
+        if constexpr (std::is_same_v<T, Spares>) return one.is_paused.has_value();
         if constexpr (std::is_same_v<T, ConfigureStore>) return one.wanted != kv::Configure{};
         constexpr bool only_reads = std::is_same_v<T, Get> || std::is_same_v<T, Scan> || std::is_same_v<T, Count> ||
                                     std::is_same_v<T, Status> || std::is_same_v<T, Groups> ||
@@ -409,7 +410,7 @@ Outcome failed(const Command& command, const Error& error) {
 
 Outcome run(Command command) {
   if (!std::holds_alternative<CreateCertificates>(command.action)) {
-    auto loaded = net::TlsContext::load(command.tls);
+    auto loaded = load_certificates(command);
     if (!loaded) return failed(command, loaded.error());
     command.loaded_tls = std::move(*loaded);
   }
@@ -419,8 +420,7 @@ Outcome run(Command command) {
         if constexpr (requires { alone(action); }) {
           return alone(action);
         } else {
-          auto client = client::KvClient::connect(
-              {.hosts = command.hosts, .group = command.group, .name = "zraft", .tls = command.tls});
+          auto client = client::KvClient::connect(settings_of(command, command.group));
           return client ? Conversation(command, **client)(action) : failed(command, client.error());
         }
       },

@@ -38,7 +38,14 @@ constexpr std::initializer_list<Details> texts_of_commands = {
 )"},
     {"health", nullptr, R"(
   Fails if there is no group, a group has no leader, a voter does not answer, or a member reports
-  a problem. Also fails for a full store, and for two different groups with one name.
+  a problem. Also fails if writes are refused, if a disk is nearly full, if a spare does not answer,
+  and for two different groups with one name.
+)"},
+    {"spares", nullptr, R"(
+  A paused spare takes no voter's place, also after a restart, until you resume it.
+
+  STATE  ready, paused, unreachable, or misnamed: another node answers at its address
+  VOTES  the number of groups in which the spare has become a voter
 )"},
     {"members", nullptr, R"(
   MEMBER is voter, learner, or catching-up: a learner that becomes a voter when it has caught up.
@@ -48,7 +55,7 @@ constexpr std::initializer_list<Details> texts_of_commands = {
     {"add", nullptr, R"(
   If this or another change of the members is interrupted or times out, run the command again. It
   does the remaining steps. If you abandon the change instead, the new member may stay on its node,
-  unused. Delete it with `zraft --hosts HOST:PORT destroy GROUP PEER`.
+  unused. Delete it with `zraft delete-copy GROUP PEER`.
 )"},
     {"prioritize", nullptr, R"(
   The voter with the highest priority leads, provided that it keeps up with the log. A voter with
@@ -62,11 +69,12 @@ constexpr std::initializer_list<Details> texts_of_commands = {
   also deletes the data of a member that works.
 )"},
     {"destroy", nullptr, R"(
-  Without PEER, deletes the group on all its nodes. If two groups have this name, it deletes both,
-  unless --id names one. For a node that does not answer, it prints the command to run later.
-
-  With PEER, deletes one member's data. That is refused unless the group has a working majority
-  without the member, has gone on without it, or has never given it a write.
+  If two groups have this name, it deletes both, unless --id names one. If a node does not answer, it
+  deletes the other copies, exits with status 5, and prints the command to run later.
+)"},
+    {"delete-copy", nullptr, R"(
+  Is refused unless the group has a working majority without the member, has gone on without it, or
+  has never given it a write. If the group has moved, --hosts must name one of its nodes.
 )"},
     {"recover", nullptr, R"(
   A copy is the data that one member, voter or learner, has of the group. The command makes the

@@ -45,7 +45,33 @@ inline std::string help_details(const CLI::Option& option) {
   return details + help_list(" Needs:", option.get_needs()) + help_list(" Excludes:", option.get_excludes());
 }
 
-inline std::string help_text(const CLI::App& app) {
+// Commands that the help lists together.
+struct Task {
+  std::string title;
+  std::vector<std::string> commands;
+};
+
+// Lists the subcommands by task if `tasks` has them all, and otherwise in one block.
+inline std::string help_commands(const CLI::App& app, const std::vector<Task>& tasks) {
+  const std::vector<const CLI::App*> all = app.get_subcommands({});
+  std::string rows;
+  std::size_t listed = 0;
+  for (const Task& task : tasks) {
+    rows += " -- " + task.title + " --\n";
+    for (const std::string& name : task.commands) {
+      const auto command = std::ranges::find(all, name, &CLI::App::get_name);
+      if (command == all.end()) continue;
+      rows += help_row(name, (*command)->get_description());
+      ++listed;
+    }
+  }
+  if (listed == all.size() && listed != 0) return rows;
+  rows.clear();
+  for (const CLI::App* command : all) rows += help_row(command->get_name(), command->get_description());
+  return rows;
+}
+
+inline std::string help_text(const CLI::App& app, const std::vector<Task>& tasks = {}) {
   std::string usage = "Usage: " + app.get_name() + " [OPTIONS]";
   std::string positionals;
   std::string options;
@@ -62,10 +88,7 @@ inline std::string help_text(const CLI::App& app) {
     }
     usage += option->get_required() ? ' ' + name : " [" + name + ']';
   }
-  std::string commands;
-  for (const CLI::App* command : app.get_subcommands({})) {
-    commands += help_row(command->get_name(), command->get_description());
-  }
+  const std::string commands = help_commands(app, tasks);
   if (!commands.empty()) usage += app.get_require_subcommand_min() > 0 ? " SUBCOMMAND" : " [SUBCOMMAND]";
 
   const auto section = [](const std::string& title, const std::string& rows) {

@@ -12,10 +12,13 @@
 #include <thread>
 #include <utility>
 
+#include "cli/connecting.h"
 #include "cli/explanation.h"
-#include "cli/health.h"
+#include "cli/health_report.h"
 #include "cli/monitoring_report.h"
 #include "cli/printing.h"
+#include "zraft/base/versions.h"
+#include "zraft/etcd/group/notes.h"
 
 namespace zraft::cli {
 namespace {
@@ -38,18 +41,75 @@ Outcome no_answer(const Command& command, const std::vector<client::MemberStatus
 
 bool is_reachable(const client::MemberStatus& row) { return row.error.code == Code::ok; }
 
-std::vector<std::string> tls_options(const net::TlsFiles& tls) {
-  if (tls.cert.empty()) return {};
-  return {"--tls-cert", tls.cert, "--tls-key", tls.key, "--tls-ca", tls.ca};
+std::vector<std::string> tls_options(const Command& command) {
+  std::vector<std::string> words;
+  const net::TlsFiles& tls = command.tls;
+  if (!tls.cert.empty()) words = {"--tls-cert", tls.cert, "--tls-key", tls.key};
+  if (!tls.ca.empty()) words.insert(words.end(), {"--tls-ca", tls.ca});
+  if (command.tls_identity != TlsIdentity::node)
+    words.insert(words.end(), {"--tls-identity", command.tls_identity == TlsIdentity::address ? "address" : "none"});
+  return words;
+}
+
+client::ClusterStatus examine(const Command& command, client::Client& client) {
+  return client::examine_cluster(client, settings_of(command, command.group), command.timeout);
+}
+
+// The address of a node that has this spare in its settings; if possible, of one with a member, which knows the roles.
+std::string node_naming(const client::ClusterStatus& cluster, const std::string& spare) {
+  const auto rank = [&](const auto& node) {
+    const auto is_there = [&node](const auto& row) { return is_reachable(row) && row.address == node.first; };
+    return std::pair(std::ranges::count(node.second.status.spares, spare) != 0,
+                     std::ranges::any_of(cluster.members, is_there));
+  };
+  return std::ranges::max_element(cluster.nodes, {}, rank)->first;
 }
 
 }  // namespace
 
 Outcome run_health(const Command& command, client::Client& client) {
-  const auto problems = health_problems(client.patient_status(command.timeout));
+  const client::ClusterStatus cluster = examine(command, client);
+  const auto problems = health::problems_of(cluster, {etcd::first_term_of, etcd::public_id_of});
+  const auto spares = health::spares_of(cluster);
+  const bool is_json = command.format == Format::json;
   return {problems.empty() ? Exit::done : Exit::none,
-          command.format == Format::json ? health_json(problems, tls_options(command.tls)) : health_text(problems),
+          is_json ? health_json(problems, tls_options(command), spares) : health_text(problems, spares),
           {}};
+}
+
+// A spare that does not answer keeps its state, so the command fails for it, and can be run again.
+Outcome run_spares(const Command& command, const Spares& wanted, client::Client& client) {
+  const client::ClusterStatus cluster = examine(command, client);
+  if (cluster.nodes.empty()) return no_answer(command, cluster.members);
+  std::vector<health::Spare> spares = health::spares_of(cluster);
+  const auto old = std::ranges::find_if(cluster.members, [](const client::MemberStatus& row) {
+    return is_reachable(row) && row.status.version_newest < versions::v14;
+  });
+  if (old != cluster.members.end() && wanted.is_paused.value_or(true)) {
+    return failed(command,
+                  {Code::unsupported, "the node of " + old->peer +
+                                          " runs a release before 0.7.0, which neither names its spares nor heeds a "
+                                          "pause: upgrade it, or stop the spares instead; nothing was changed"});
+  }
+  if (spares.empty() && wanted.is_paused) {
+    return failed(command, {Code::not_found, "the nodes have no spares in their settings; nothing was changed"});
+  }
+  Outcome outcome;
+  for (health::Spare& spare : spares) {
+    if (!wanted.is_paused || spare.state == health::Spare::State::misnamed) continue;
+    const Error error =
+        client.ask(node_naming(cluster, spare.peer), net::PauseSpare{*wanted.is_paused, spare.peer}, command.timeout)
+            .error;
+    if (error.code == Code::ok) {
+      spare.state = *wanted.is_paused ? health::Spare::State::paused : health::Spare::State::ready;
+      continue;
+    }
+    outcome.status = Exit::refused;
+    outcome.problem += "zraft: " + spare.peer + (*wanted.is_paused ? " is not paused: " : " is not resumed: ") +
+                       error.text + "; run the command again when that is mended\n";
+  }
+  outcome.out = command.format == Format::json ? spares_json(spares) : spares_table(spares);
+  return outcome;
 }
 
 Outcome run_top(const Command& command, const Top& top, client::Client& client) {

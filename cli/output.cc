@@ -31,7 +31,10 @@ std::string decimals(double value, int places) {
 
 // The problem of this member. Empty: none is known.
 std::string problem_of(const client::MemberStatus& row) {
-  return row.error.code == Code::ok ? row.status.problem : row.error.text;
+  if (row.error.code != Code::ok) return row.error.text;
+  const node::Condition& condition = row.status.condition;
+  const bool is_shown = row.status.problem.empty() && condition.can_read;  // the column LEADER shows the rest
+  return is_shown ? condition.why : row.status.problem;
 }
 
 // A state machine may give any text, such as a traceback. `zraft health` shows all of it.

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cli/connecting.h"
 #include "cli/output.h"
 #include "zraft/admin/recovery_check.h"
 #include "zraft/directories/stopped_hosts.h"
@@ -89,10 +90,8 @@ std::string report(const Recovery& recovery, const std::string& node) {
   if (chosen.membership.is_joint()) text += "A membership change was in progress. The recovery ends it.\n";
   text += lost_text(recovery) + cut_off_text(recovery);
   if (!recovery.made) return text + "Nothing was changed.\n";
-  return text + "Next:\n- start zraftd on " + node + "\n- zraft add " + group +
-         " NAME@HOST:PORT, for each new member" +
-         "\n- before an old member can come back: zraft --hosts HOST:PORT destroy " + group +
-         " NAME@HOST:PORT\n";
+  return text + "Next:\n- start zraftd on " + node + "\n- zraft add " + group + " NAME@HOST:PORT, for each new member" +
+         "\n- zraft health, for the copies of the old members\n";
 }
 
 // A node loses its rights only if the group of the roles removes it.
@@ -142,11 +141,9 @@ Outcome run_recover(const Command& command, const Recover& recover) {
             command.format == Format::json ? recovery_json(recovery) : copy.entry.peer + " is the only voter already\n",
             {}};
   }
-  Result<> may =
-      command.is_forced
-          ? Result<>()
-          : client::ask_before_recovery(directories::status_of(copy), stopped,
-                                        {.hosts = command.hosts, .name = "zraft", .tls = command.tls}, command.timeout);
+  Result<> may = command.is_forced ? Result<>()
+                                   : client::ask_before_recovery(directories::status_of(copy), stopped,
+                                                                 settings_of(command, command.group), command.timeout);
   for (const directories::GroupCopy& other : recovery.survey.copies) {
     const bool is_newer = other.entry.group_id == copy.entry.group_id &&
                           copy.last() < storage::last_write(other.log.entries, other.log.base.last);

@@ -10,6 +10,7 @@
 #include <set>
 #include <utility>
 
+#include "cli/connecting.h"
 #include "zraft/admin/advice.h"
 #include "zraft/admin/json.h"
 #include "zraft/base/versions.h"
@@ -42,7 +43,7 @@ Result<Stored> read(client::KvClient& store, Duration timeout) {
 // Creates the group if it does not exist. Checks that each node has a member, because other nodes do not know the
 // roles. Returns the names of the nodes that have a member.
 Result<std::set<std::string>> prepare(const Command& command) {
-  auto client = client::Client::connect({.hosts = command.hosts, .group = "", .name = "zraft", .tls = command.tls});
+  auto client = client::Client::connect(settings_of(command, ""));
   if (!client) return fail(client);
   std::map<std::string, std::string> peers;  // by the name of the node
   std::set<std::string> covered;
@@ -188,14 +189,14 @@ Result<> check_loss_of_roles(const std::vector<client::MemberStatus>& rows, cons
   if (!has_others) return {};
   const std::string group = roles::roles_group;
   return fail(Code::conflict, "the node " + node->name + " has other groups, and without a member of " + group +
-                                  " it would let every client do everything; first destroy its other members, or make "
+                                  " it would let every client do everything; first delete its other copies, or make "
                                   "this one anew: " +
                                   client::shell_line(client::command_of({}, "replace", {group, peer, peer})));
 }
 
 Result<> check_loss_of_roles(const Command& command, const std::string& peer) {
   if (command.group != roles::roles_group || peer.empty()) return {};
-  auto client = client::Client::connect({.hosts = command.hosts, .group = "", .name = "zraft", .tls = command.tls});
+  auto client = client::Client::connect(settings_of(command, ""));
   if (!client) return fail(client);
   return check_loss_of_roles((*client)->status(command.timeout), peer);
 }
@@ -206,8 +207,8 @@ bool enrol_refused(const Command& command, const std::vector<std::string>& peers
   if (refused == peers.end() || command.is_dry_run) return false;
   std::vector<std::string> hosts = command.hosts;
   for (const std::string& peer : peers) hosts.push_back(net::address_in(peer));
-  auto client =
-      client::Client::connect({.hosts = hosts, .group = roles::roles_group, .name = "zraft", .tls = command.tls});
+  auto client = client::Client::connect(
+      {.hosts = hosts, .group = roles::roles_group, .name = "zraft", .loaded_tls = command.loaded_tls});
   // The node may still have a member that was removed.
   return client && (*client)->change_members({.group = roles::roles_group,
                                               .learners = {*refused},
@@ -227,8 +228,7 @@ Outcome run_role(const Command& command, const ChangeRole& wanted) {
                 roles::roles_group + "; if it has left, run: zraft remove " + roles::roles_group + " PEER\n";
     }
   }
-  auto store = client::KvClient::connect(
-      {.hosts = command.hosts, .group = roles::roles_group, .name = "zraft", .tls = command.tls});
+  auto store = client::KvClient::connect(settings_of(command, roles::roles_group));
   if (!store) return failed(command, store.error());
   if (wanted.what != What::list) {
     const auto roles = change(**store, wanted, command, warning);

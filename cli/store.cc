@@ -168,11 +168,20 @@ Outcome run_store(const Command& command, const ConfigureStore& store, client::C
   }
   if (!status) return failed(command, status.error());
   std::uint64_t quota = status->settings.quota();
-  if (status->settings.chosen_quota == 0) {
-    const std::vector<client::MemberStatus> rows = client.status(command.timeout);
-    if (const client::MemberStatus* leader = client::leader_of(rows)) quota = leader->status.quota_bytes;
+  std::string note;
+  const std::vector<client::MemberStatus> rows = client.status(command.timeout);
+  if (const client::MemberStatus* leader = client::leader_of(rows)) {
+    const net::PeerStatus& led = leader->status;
+    if (status->settings.chosen_quota == 0) quota = led.quota_bytes;
+    // A leader before version 14 does not tell what runs out.
+    if (!led.condition.can_write) {
+      note = "zraft: " + led.peer + ": " + led.condition.why + "\n";
+    } else if (led.condition.next != node::Resource::none && led.quota_bytes != 0 && led.quota_bytes < quota) {
+      note = std::string("zraft: the ") + name_of(led.condition.next) + " of a node is full at about " +
+             size_text(led.quota_bytes) + " of data, before the quota is reached\n";
+    }
   }
-  return {Exit::done, command.format == Format::json ? store_json(*status, quota) : store_text(*status, quota), {}};
+  return {Exit::done, command.format == Format::json ? store_json(*status, quota) : store_text(*status, quota), note};
 }
 
 }  // namespace zraft::cli

@@ -42,6 +42,7 @@ set(ZRAFT_PUBLIC_HEADERS
   zraft/net/read_choice.h
   zraft/net/status.h
   zraft/net/tls_files.h
+  zraft/node/condition.h
   zraft/node/disk_state_machine.h
   zraft/node/older_forms.h
   zraft/node/settings.h

@@ -1,4 +1,5 @@
-# A minimal Prometheus configuration for three nodes: the addresses are those of their admin ports.
+# A minimal Prometheus configuration for three nodes: the addresses are those of their admin ports. In etcd's place,
+# take those of --listen-metrics-urls or --listen-client-urls.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s

@@ -34,6 +34,7 @@
 #include "server/systemd.h"
 #include "server/wording.h"
 #include "zraft/etcd/front_end.h"
+#include "zraft/etcd/group/notes.h"
 #include "zraft/etcd/version.h"
 #include "zraft/host/embed.h"
 #include "zraft/host/host.h"
@@ -92,21 +93,28 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const 
   settings.etcd = fitted.etcd;
   const std::shared_ptr<node::MemoryAccount> account = fitted.host.host.memory->account;
   const std::string scheme = host.tls() != nullptr ? "https://" : "http://";
-  const auto open_admin = [&, settings, scheme, limits = server::admin_limits_of(account)]() -> Result<> {
-    auto admin = http::AdminServer::start(
-        {.listen = settings.admin_listen,
-         .directories = {settings.host.data_dir, settings.host.log_dir, settings.host.snapshot_dir},
-         .log = log,
-         .limits = limits,
-         .election_timeout = settings.host.host.election_timeout,
-         .etcd_tls = ends.etcd_tls},
-        host, recent_log);
+  const std::vector directories{settings.host.data_dir, settings.host.log_dir, settings.host.snapshot_dir};
+  const health::EtcdNotes notes{etcd::first_term_of, etcd::public_id_of};
+  // A node that serves only its peers has no other group whose status its clients should not see.
+  std::optional<http::NodeMonitor::Options> monitor;
+  if (settings.admin_listen == "none" && settings.host.host.serves_only_peers)
+    monitor = {.directories = directories, .log = &recent_log, .notes = notes};
+  const auto open_admin = [&, settings, scheme, directories, notes,
+                           limits = server::admin_limits_of(account)]() -> Result<> {
+    auto admin = http::AdminServer::start({.listen = settings.admin_listen,
+                                           .directories = directories,
+                                           .log = log,
+                                           .limits = limits,
+                                           .election_timeout = settings.host.host.election_timeout,
+                                           .etcd_tls = ends.etcd_tls,
+                                           .notes = notes},
+                                          host, recent_log);
     if (!admin) return fail(admin);
     ends.admin = std::move(*admin);
     log(LogLevel::info, "dashboard and metrics: " + scheme + ends.admin->address());
     return {};
   };
-  const auto open_etcd = [&, settings, account]() -> Result<> {
+  const auto open_etcd = [&, settings, account, monitor]() -> Result<> {
     const LogSink header_log = settings.logs_etcd_headers ? server::log_to_stderr(server::LogFormat::text) : nullptr;
     auto front_end = etcd::FrontEnd::start({.listen = settings.etcd_listen,
                                             .directory = settings.host.data_dir,
@@ -119,7 +127,8 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const 
                                             .auth = settings.auth,
                                             .header_log = header_log,
                                             .memory = account,
-                                            .election_timeout = settings.host.host.election_timeout},
+                                            .election_timeout = settings.host.host.election_timeout,
+                                            .monitor = monitor},
                                            host);
     if (!front_end) return fail(front_end);
     const std::lock_guard lock(ends.opening);

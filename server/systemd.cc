@@ -7,6 +7,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <cstdlib>
@@ -15,7 +16,10 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <utility>
 
+#include "zraft/base/printable.h"
+#include "zraft/http/pages.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/thread_name.h"
 
@@ -24,6 +28,9 @@ namespace {
 
 constexpr std::chrono::milliseconds ready_patience{10'000};
 constexpr std::chrono::milliseconds ready_pause{10};
+constexpr std::chrono::milliseconds status_pause{1'000};
+constexpr std::chrono::milliseconds status_pause_for_each{2};  // member, whose status costs its loop time
+constexpr std::size_t status_bytes_max = 1'000;
 
 // Errors are ignored: systemd restarts a service that it does not hear from.
 void notify(std::string_view state) {
@@ -62,12 +69,22 @@ std::jthread notify_systemd(host::EmbeddedHost& host, const std::atomic<bool>& i
     for (auto left = ready_patience; !is_ready && left.count() > 0; left -= ready_pause) {
       if (!goes_on(ready_pause)) return;
     }
-    notify(is_ready ? "READY=1" : "READY=1\nSTATUS=started before its cluster was ready; see its log");
-    const std::chrono::microseconds pause = watchdog_period() / 2;
-    while (pause.count() > 0 && goes_on(pause)) {
+    notify("READY=1");
+    const std::chrono::microseconds watchdog_pause = watchdog_period() / 2;
+    std::string told;
+    std::chrono::microseconds pause{};
+    do {
       // Every loop contributes to the answer. If one hangs, the call does not return.
-      if (host.call(net::GetStatus{}, Duration::seconds(1)).error.code != Code::stopped) notify("WATCHDOG=1");
-    }
+      const net::Reply reply = host.call(net::GetStatus{}, Duration::seconds(1));
+      if (reply.error.code == Code::stopped) return;
+      const auto* const status = std::get_if<net::Status>(&reply.body);
+      const std::string line =
+          printable(status == nullptr ? reply.error.text : http::summary_of(*status)).substr(0, status_bytes_max);
+      if (watchdog_pause.count() > 0) notify("WATCHDOG=1");
+      if (std::exchange(told, line) != line) notify("STATUS=" + line);
+      pause = status_pause + (status == nullptr ? 0 : std::ssize(status->peers)) * status_pause_for_each;
+      if (watchdog_pause.count() > 0) pause = std::min(pause, watchdog_pause);
+    } while (goes_on(pause));
   });
 }
 

@@ -35,8 +35,9 @@ class Command:
 
     @staticmethod
     def entries(text, section):
-        found = re.search(rf"^{section}:\n((?:  .*\n)*)", text, re.M)
-        lines, entries = found[1].splitlines() if found else [], []
+        found = re.search(rf"^{section}:\n((?: .*\n)*)", text, re.M)
+        lines = [line for line in (found[1].splitlines() if found else []) if not line.startswith(" -- ")]  # tasks
+        entries = []
         for line, after in zip(lines, [*lines[1:], ""]):
             if after.startswith(" " * COLUMN):  # a long term, and its description on the next line
                 entries.append((line.strip(), after.strip()))

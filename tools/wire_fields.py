@@ -12,11 +12,11 @@ from typing import NamedTuple
 ROOT = pathlib.Path(__file__).resolve().parents[1] / "zraft"
 LISTS = ["raft/message_fields.h", "net/wire_service.cc", "net/wire_bulk.cc", "net/wire_watch.cc", "node/opening.h"]
 STRUCTS = ["raft/message.h", "raft/types.h", "net/wire.h", "net/wire_bulk.h", "net/status.h", "node/settled.h"]
-STRUCTS += ["node/state_machine.h", "node/opening.h"]
+STRUCTS += ["node/state_machine.h", "node/opening.h", "node/condition.h"]
 VARIANTS = {"Peer messages": "Body", "Snapshots": "BulkMessage", "Requests": "AnyRequest", "Replies": "ReplyBody"}
 TYPES = {
     "boolean": "bool",
-    "u8": "Consistency What",  # like every enumeration
+    "u8": "Consistency What Obstacle Resource",  # like every enumeration
     "u16": "Version",
     "u64": "Term Index NodeId GroupId SessionId Round",
     "i64": "Duration Instant ClusterTime",
@@ -118,7 +118,8 @@ class Wire:
 
     def members_of(self, struct: str) -> dict[str, str]:
         body = enclosed(self.structs, self.structs.index(f"struct {struct} {{") + len(f"struct {struct} "))[0]
-        return {name: kind for kind, name in re.findall(r"([\w:<>]+) (\w+)(?:\[\d\])?(?: = [^;]+)?;", body)}
+        found = re.findall(r"([\w:<>]+) (\w+)(?:\[\d\])?(?: = [^;]+)?;", body)
+        return {name: kind for kind, name in found if kind != "return"}
 
     def kind_of(self, declared: str) -> str:
         declared = re.sub(r"\w+::", "", declared)
@@ -144,9 +145,7 @@ class Wire:
             start = statement.index("(")
             head, (inside, end) = statement[:start].strip().split("::")[-1], enclosed(statement, start)
             arguments, rest = split(inside, ","), statement[end:].strip()
-            if head.startswith("if") and rest == "continue":
-                conditions = ("since version " + inside.removeprefix("version < versions::v"),)
-            elif head == "if constexpr":
+            if head == "if constexpr":
                 if re.findall(r"(?:self|peer)\.(\w+)", inside)[0] in self.members_of(struct):
                     yield from self.rows_of(struct, rest.strip("{} "), conditions)
             elif head == "if":
@@ -183,9 +182,10 @@ class Wire:
     def describe(self, struct: str, with_later: bool = True) -> str:
         rows = IRREGULAR[struct][1] if struct in IRREGULAR else list(self.rows_of(struct, self.bodies[struct]))
         later = self.bodies.get(struct + "+", "") if with_later else ""
-        if each := re.fullmatch(r"for \(auto& peer : status\.peers\) \{(.*)\}", later):
+        if each := re.fullmatch(r"for \(auto& peer : status\.peers\) \{(.*)\}(.*)", later):
             further = self.table("PeerStatus", list(self.rows_of("PeerStatus", each[1])))
-            return self.table(struct, rows) + "\nThen, for each of the `peers` in turn:\n" + further
+            last = self.table(struct, list(self.rows_of(struct, each[2].replace("status.", "self."))))
+            return f"{self.table(struct, rows)}\nThen, for each of the `peers` in turn:\n{further}\nAnd last:\n{last}"
         entries = [Row("entries", "list of [records](log_format.md#records)")] if struct == "Append" else []
         return self.table(struct, [*rows, *entries, *self.rows_of(struct, later)])
 

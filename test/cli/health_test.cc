@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What `zraft health` finds and advises. test/suites/careless follows the advice on real processes.
-#include "cli/health.h"
+#include "zraft/health/health.h"
 
 #include <gtest/gtest.h>
 
 #include <algorithm>
 
+#include "cli/health_report.h"
 #include "cli/output.h"
 #include "test/cli/three_voters.h"
 #include "zraft/admin/advice.h"
@@ -20,10 +21,18 @@ using three_voters::member;
 using three_voters::peer_of;
 using three_voters::silent;
 
+using health::Advice;
+using health::Stops;
+using node::Obstacle;
+
+std::vector<health::Problem> health_problems(const std::vector<client::MemberStatus>& rows) {
+  return health::problems_of({.members = rows});
+}
+
 // The commands of all advice, one on each line.
 std::string commands_for(const std::vector<client::MemberStatus>& rows) {
   std::string lines;
-  for (const HealthProblem& problem : health_problems(rows)) {
+  for (const health::Problem& problem : health_problems(rows)) {
     if (!problem.advice.command.empty()) lines += client::shell_line(problem.advice.command) + "\n";
   }
   return lines;
@@ -98,8 +107,8 @@ TEST(Health, TellsAMemberThatWasRemovedWhileItsNodeDidNotRun) {
   old.status.term = {6};
   old.status.membership.members.push_back({.id = {4}, .peer = peer_of(4)});
   const std::string problem =
-      "group kv: n4@h:4: the group continues without it, and does not need its data: run: zraft --hosts h:4 destroy kv "
-      "n4@h:4\n";
+      "group kv: n4@h:4: the group continues without it, and does not need its data: run: zraft --hosts h:4,h:3 "
+      "delete-copy kv n4@h:4\n";
   EXPECT_EQ(health_text(health_problems({member(1), member(2), member(3), old})), problem);
 
   client::MemberStatus third = member(3);
@@ -108,7 +117,7 @@ TEST(Health, TellsAMemberThatWasRemovedWhileItsNodeDidNotRun) {
   third.status.group_id = {99};
   client::MemberStatus rebuilt = member(1);
   rebuilt.status.membership.removed = {raft::mark_of({99})};
-  EXPECT_NE(health_text(health_problems({rebuilt, member(2), third})).find("destroy kv n3@h:3"), std::string::npos)
+  EXPECT_NE(health_text(health_problems({rebuilt, member(2), third})).find("delete-copy kv n3@h:3"), std::string::npos)
       << "the group was rebuilt under another id";
 }
 
@@ -187,13 +196,17 @@ TEST(Health, DoesNotAdviseDeletingTheCopyOfAnotherGroupThatMayBeItsLast) {
   EXPECT_TRUE(health_text(health_problems(rows)).contains("two different groups have this name"));
 }
 
-TEST(Health, AdvisesDeletingAnEmptySuccessorAndNotTheGroupWithData) {
+TEST(Health, SaysWhatEachOfTwoGroupsHasAndDeletesNeither) {
   std::vector rows{member(1), member(2), without_leader(member(3))};
   rows[2].status.group_id = {99};
   for (client::MemberStatus& row : rows) row.status.has_revisions = true;
   rows[0].status.applied = rows[0].status.last;
   rows[0].status.group_id = rows[1].status.group_id = {7};
-  EXPECT_EQ(commands_for(rows), "zraft --hosts h:1 destroy kv --id 7\n");
+  rows[2].status.data_bytes = 55;
+  EXPECT_EQ(commands_for(rows), "") << "the empty group may get a write at any moment";
+  const std::string text = health_text(health_problems(rows));
+  EXPECT_TRUE(text.contains("The first is at n1@h:1, n2@h:2, takes writes, and has never had a key")) << text;
+  EXPECT_TRUE(text.contains("is at n3@h:3, has no leader, and has 100 log entries and 55 bytes of data")) << text;
   rows[0].status.data_bytes = 1;
   EXPECT_EQ(commands_for(rows), "");
 }
@@ -224,15 +237,101 @@ TEST(Health, NamesAMemberWithTooLittleMemory) {
   EXPECT_TRUE(health_text(health_problems(rows)).contains("start this node, with at least 200 MiB"));
 }
 
-TEST(Health, FindsAFullStore) {
+TEST(Health, ShowsTheConditionOfTheLeaderAsThatOfTheGroup) {
   std::vector rows{member(1), member(2), member(3)};
-  rows[0].status.quota_bytes = 1 << 20;
-  EXPECT_TRUE(health_problems(rows).empty());
-  rows[0].status.has_alarm = true;
-  EXPECT_TRUE(health_text(health_problems(rows)).contains("alarm disarm"));
-  rows[0].status.has_alarm = false;
-  rows[0].status.data_bytes = 1 << 20;
-  EXPECT_TRUE(health_text(health_problems(rows)).contains("is full"));
+  for (client::MemberStatus& row : rows) {
+    row.status.condition = {.can_write = false, .obstacle = Obstacle::quota, .why = "the store is full"};
+  }
+  EXPECT_EQ(health_text(health_problems(rows)), "group kv: the store is full\n");
+  EXPECT_TRUE(health_json(health_problems(rows)).contains(R"("stops":"writes","cause":"quota")"));
+}
+
+TEST(Health, DoesNotSayThatWritesStopAtTheDiskOfAFollower) {
+  std::vector rows{member(1), member(2), member(3)};
+  rows[1].status.condition = {.obstacle = Obstacle::disk_full, .why = "its disk is full"};
+  rows[1].status.problem = "its disk is full";
+  const auto problems = health_problems(rows);
+  EXPECT_EQ(health_text(problems), "group kv: n2@h:2: its disk is full\n");
+  EXPECT_EQ(problems.at(0).stops, Stops::nothing);
+  EXPECT_EQ(problems.at(0).cause, Obstacle::disk_full);
+}
+
+TEST(Health, SaysThatWritesStopIfNoVoterHasRoomToLead) {
+  std::vector rows{member(1), member(2), member(3)};
+  for (client::MemberStatus& row : rows) {
+    EXPECT_EQ(std::ranges::count(health_problems(rows), Stops::writes, &health::Problem::stops), 0);
+    row.status.condition = {.obstacle = Obstacle::disk_nearly_full, .why = "its disk is nearly full"};
+  }
+  EXPECT_EQ(std::ranges::count(health_problems(rows), Stops::writes, &health::Problem::stops), 1);
+}
+
+TEST(Health, NamesANodeThatIsNotReadyBesideHealthyGroups) {
+  client::ClusterStatus cluster{.members = {member(1), member(2), member(3)}};
+  cluster.nodes["h:1"] = {.name = "n1", .status = {.problem = "it lacks a member", .silent_peer = peer_of(5)}};
+  const auto problems = health::problems_of(cluster);
+  EXPECT_EQ(health_text(problems), "n1@h:1 is not ready: it lacks a member\n");
+  EXPECT_EQ(problems.at(0).advice.action, Advice::Action::start);
+  EXPECT_EQ(problems.at(0).advice.node, peer_of(5));
+}
+
+TEST(Health, SaysThatAGroupWithoutALeaderServesNothing) {
+  const auto problems = health_problems({without_leader(member(1)), silent(2), silent(3)});
+  EXPECT_EQ(std::ranges::count(problems, Stops::everything, &health::Problem::stops), 1);
+  EXPECT_EQ(problems.at(0).cause, Obstacle::no_leader);
+  EXPECT_EQ(health_problems({silent(1)}).at(0).stops, Stops::everything);
+  EXPECT_EQ(health_problems({member(1), member(2), silent(3)}).at(0).stops, Stops::nothing);
+}
+
+TEST(Health, AdvisesToWaitOnlyWhileAnElectionCanSucceed) {
+  std::vector rows{without_leader(member(1)), without_leader(member(2)), without_leader(member(3))};
+  EXPECT_EQ(health_problems(rows).at(0).advice.action, Advice::Action::wait);
+  std::swap(rows[0].address, rows[1].address);
+  EXPECT_EQ(health_problems(rows).at(0).advice.action, Advice::Action::wait) << "the others reach the third";
+  std::swap(rows[1].address, rows[2].address);
+  EXPECT_EQ(health_problems(rows).at(0).advice.action, Advice::Action::decide);
+  EXPECT_TRUE(health_problems(rows).at(0).text.contains("n1@h:1 answers at h:2"));
+
+  rows = {without_leader(member(1)), without_leader(member(2)), without_leader(member(3))};
+  for (client::MemberStatus& row : rows) row.status.condition.obstacle = Obstacle::no_leader;
+  EXPECT_EQ(health_problems(rows).at(0).advice.action, Advice::Action::decide);
+  EXPECT_EQ(health_problems({member(1), member(2), rows[2]}).at(0).advice.action, Advice::Action::decide);
+}
+
+TEST(Health, LetsNoScriptReviveAGroupWhoseCopiesWereDeleted) {
+  client::ClusterStatus cluster{.members = {without_leader(member(3))}};
+  EXPECT_EQ(health::problems_of(cluster).at(0).advice.action, Advice::Action::run_stopped);
+  cluster.nodes["h:1"].deleted = {"kv"};
+  EXPECT_EQ(health::problems_of(cluster).at(0).advice.action, Advice::Action::decide);
+}
+
+TEST(Health, NeedsSparesThatAnswerAndAcceptsPausedOnes) {
+  client::ClusterStatus cluster{.members = {member(1), member(2), member(3)}};
+  cluster.nodes["h:1"] = {.name = "n1", .status = {.spares = {peer_of(4)}}};
+  cluster.nodes["h:4"] = {.name = "n4", .status = {.is_paused = true}};
+  EXPECT_EQ(health_text(health::problems_of(cluster), health::spares_of(cluster)),
+            "healthy\nnote: the spare n4@h:4 is paused until you run: zraft spares resume\n");
+  cluster.members[2] = silent(3);
+  EXPECT_TRUE(health_text(health::problems_of(cluster)).contains("No spare replaces it until"));
+  cluster.members[2] = member(3);
+  cluster.nodes["h:4"].name = "other";
+  EXPECT_TRUE(health_text(health::problems_of(cluster)).contains("is named other"));
+  cluster.nodes.erase("h:4");
+  cluster.members.emplace_back(silent(4)).address = "h:4";
+  const auto problems = health::problems_of(cluster);
+  ASSERT_EQ(problems.size(), 1U) << health_text(problems);
+  EXPECT_TRUE(problems[0].text.starts_with("the spare n4@h:4 does not answer"));
+  EXPECT_EQ(problems[0].advice.action, Advice::Action::start);
+}
+
+TEST(Health, SaysThatClientsCannotFindAGroupThatOnlyASpareKnows) {
+  client::ClusterStatus cluster{.members = {member(1), member(2), member(3)}, .hosts = {"h:8", "h:1"}};
+  cluster.nodes["h:8"].name = "n8";
+  cluster.nodes["h:1"].name = "n1";
+  EXPECT_TRUE(health::problems_of(cluster).empty());
+  cluster.hosts.pop_back();
+  const auto problems = health::problems_of(cluster);
+  ASSERT_EQ(problems.size(), 1U);
+  EXPECT_EQ(client::shell_line(problems[0].advice.command), "zraft --hosts h:3 add kv n8@h:8");
 }
 
 TEST(Health, AdvisesNoRecoveryBesideADamagedCopy) {

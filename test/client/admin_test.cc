@@ -305,7 +305,7 @@ TEST_F(AdminTest, SaysWhetherTheGroupCanBeDestroyedLater) {
   for (const auto& [why, text] :
        {std::pair(Error{Code::denied, "alice may not"}, "x@a:1: alice may not"),
         {Error{Code::io, "no disk"},
-         "x@a:1: no disk; destroy the group again when this node is back: zraft --hosts a:1 destroy kv x@a:1"}}) {
+         "x@a:1: no disk; when this node is back, delete its copy with: zraft --hosts a:1 delete-copy kv x@a:1"}}) {
     destroy(loop_, *session_, {.group = "kv", .peer = "x@a:1"}, loop_.now() + Duration::seconds(1),
             [this](const auto& gone) { results_.push_back(gone ? Result<>() : fail(gone)); });
     loop_.run_posted();

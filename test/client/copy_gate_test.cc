@@ -94,6 +94,29 @@ TEST(CopyGate, ACopyThatIsNewerThanTheRecoveredOneStays) {
   EXPECT_FALSE(may_go(voter(1, "removed"), {})) << "nobody says why it was stopped";
 }
 
+TEST(CopyGate, ACopyThatShowsNoLogMayBeNewerThanTheRecoveredOne) {
+  net::PeerStatus recovered = voter(2, "leader");
+  recovered.group_id = {78};
+  recovered.membership.removed = node::marks_of_recovery({77}, {{5}, {100}});
+  for (const char* role : {"loading", "damaged"}) {
+    EXPECT_FALSE(may_go({.group = "kv", .group_id = {77}, .self = {1}, .role = role}, {recovered})) << role;
+  }
+}
+
+TEST(CopyGate, ARecoveryIncludesOnlyCopiesThatAreNeitherNewerNorLonger) {
+  net::PeerStatus recovered = voter(2, "leader");
+  recovered.group_id = {78};
+  const auto includes = [&recovered](raft::Position point) {
+    recovered.membership.removed = node::marks_of_recovery({77}, point);
+    return is_within_recovery(voter(1), recovered);
+  };
+  EXPECT_TRUE(includes({{5}, {100}}));
+  EXPECT_FALSE(includes({{4}, {200}}));
+  EXPECT_FALSE(includes({{6}, {99}}));
+  recovered.membership.removed = {raft::mark_of({77})};
+  EXPECT_FALSE(is_within_recovery(voter(1), recovered)) << "an earlier release has not noted where the log ended";
+}
+
 TEST(CopyGate, ALearnerThatIsBeingPromotedCountsAsAVoter) {
   net::PeerStatus leader = voter(1, "leader", 2);
   leader.membership.voters = {{1}};

@@ -535,7 +535,7 @@ TEST_F(MembersTest, W67_DestroysAGroupOnAllMembersOrOnOne) {
 TEST_F(MembersTest, NamesAHostWhereDataRemains) {
   dead_ = {"c:1"};
   destroy();
-  expect_refused(Code::all_failed, "z@c:1");
+  expect_refused(Code::io, "z@c:1");
   EXPECT_EQ(destroyed_, (std::set<std::string>{"a:1", "b:1"}));
 }
 

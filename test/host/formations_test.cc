@@ -244,6 +244,58 @@ TEST_F(Formation, ASpareReplacesADeadVoterOfAnIdleGroupAndNoOther) {
   EXPECT_EQ(now.find(status(3).self)->priority, 2U);
 }
 
+TEST_F(Formation, APausedSpareWaitsAlsoAfterItsRestart) {
+  name_spares();
+  ASSERT_EQ(ensure(0).text, "");
+  for (const std::size_t spare : {3U, 4U}) {
+    ASSERT_EQ(hosts_[spare].told(net::PauseSpare{}).error.code, Code::ok);
+    hosts_[spare].end(sim::Ending::power_lost);
+    hosts_[spare].must_start();
+  }
+  hosts_[2].end();
+  run_seconds(30);
+  EXPECT_EQ(status(3).role + status(4).role, "");
+  ASSERT_EQ(hosts_[4].told(net::PauseSpare{.is_paused = false}).error.code, Code::ok);
+  run_seconds(30);
+  EXPECT_TRUE(votes(4));
+  EXPECT_EQ(status(3).role, "");
+}
+
+TEST_F(Formation, ANodeIsNotReadyUntilItHasAllItsMembersAgain) {
+  const auto problem = [this] { return std::get<net::Status>(hosts_[2].told(net::GetNodeStatus{}).body).node.problem; };
+  for (const char* name : {"orders", "kv"}) {
+    wanted_.name = name;
+    ASSERT_EQ(ensure(0).text, "");
+  }
+  run_seconds(5);
+  EXPECT_EQ(problem(), "");
+  wipe(2);
+  ASSERT_EQ(ensure(2).text, "");
+  EXPECT_NE(problem(), "");
+  hosts_[2].restart();
+  run_seconds(3);
+  EXPECT_TRUE(has(problem(), "count it as a voter: orders.")) << problem();
+  hosts_[0].end();
+  hosts_[1].end();
+  run_seconds(30);
+  EXPECT_TRUE(has(problem(), "orders")) << "silence is no cure";
+  EXPECT_TRUE(has(problem(), "no longer answers: start its node")) << problem();
+  hosts_[0].must_start();
+  hosts_[1].must_start();
+  wanted_.name = "orders";
+  ASSERT_EQ(ensure(2).text, "");
+  EXPECT_EQ(problem(), "");
+}
+
+TEST_F(Formation, TheCopyOfADestroyedGroupKeepsNoNodeFromBeingReady) {
+  ASSERT_EQ(ensure(0).text, "");
+  hosts_[2].end();
+  EXPECT_EQ(destroy().error().code, Code::io) << "a timeout would mean that nothing was changed";
+  hosts_[2].must_start();
+  run_seconds(10);
+  EXPECT_EQ(std::get<net::Status>(hosts_[0].told(net::GetNodeStatus{}).body).node.problem, "");
+}
+
 TEST_F(Formation, GroupsWithoutAUsableSpareHoldUpNoOthers) {
   for (HostWorld& host : hosts_) {
     host.options.spares = {peer(3)};

@@ -356,6 +356,8 @@ TEST_F(Links, ReportTheSendersOfMessagesForUnknownMembers) {
     caller.send(FrameKind::peer, joined(net::encode(heartbeat_of(77, 101))));
   }
   caller.run(Duration::milliseconds(500));
+  // The only voter of the group 77 stops at the heartbeat of a later voter, and may reject the next one.
+  std::erase_if(caller.turned_away, [](const auto& one) { return has(one.why, "was removed"); });
   ASSERT_EQ(caller.turned_away.size(), 1U);
   EXPECT_EQ(caller.turned_away[0].group, raft::GroupId{78});
   EXPECT_EQ(caller.turned_away[0].to, raft::NodeId{101});

@@ -148,7 +148,7 @@ TEST_F(HostMembers, P56_AreNotStartedAgainAfterTheirRemovalBeforeTheirDataIsDest
   for (int i = 0; i < 100 && status_of(goes).role != "removed"; ++i) world_.run(Duration::milliseconds(50));
   const net::Reply refused = world_.told(peer(goes, leader().membership));
   EXPECT_EQ(refused.error.code, Code::already_present);
-  EXPECT_TRUE(has(refused.error.text, "was removed") && has(refused.error.text, "destroy")) << refused.error.text;
+  EXPECT_TRUE(has(refused.error.text, "was removed") && has(refused.error.text, "delete-copy")) << refused.error.text;
   net::StartPeer other = peer(goes, leader().membership);
   other.self = {199};
   EXPECT_EQ(world_.told(other).error.code, Code::already_present);

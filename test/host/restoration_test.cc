@@ -187,7 +187,7 @@ TEST_F(RestorationTest, IsRefusedIfTheNameIsInUse) {
   const Error error = answer_to(wanted);
   EXPECT_EQ(error.code, Code::already_present) << error.text;
   EXPECT_TRUE(has(error.text, "already has p1@n1:1")) << error.text;
-  EXPECT_TRUE(has(error.text, "or destroy this member if its group was given up")) << error.text;
+  EXPECT_TRUE(has(error.text, "or see zraft health")) << error.text;
 }
 
 TEST_F(RestorationTest, ReservesTheNameWhenItBegins) {

@@ -64,6 +64,20 @@ TEST(Readiness, WaitsForAMemberThatCatchesUp) {
   EXPECT_NE(problems_of(replaying).find("catching up"), std::string::npos);
 }
 
+TEST(Readiness, FollowsTheConditionButNotAFullStore) {
+  net::Status status = leader_of_three();
+  EXPECT_EQ(summary_of(status), "clients can read and write");
+  status.peers[0].condition = {.can_write = false, .obstacle = node::Obstacle::quota, .why = "it is full"};
+  EXPECT_EQ(problems_of(status), "");
+  EXPECT_EQ(summary_of(status), "clients cannot write to the group kv: it is full");
+  EXPECT_TRUE(metrics_of(status).contains("\nzraft_obstacle{group=\"kv\",cause=\"quota\"} 1\n"));
+  status.peers[0].condition.obstacle = node::Obstacle::disk_nearly_full;
+  EXPECT_EQ(summary_of(status), "not ready: group kv, n1@a:1: it is full");
+  status.peers[0].condition = {};
+  status.node.problem = "it lacks a member";
+  EXPECT_EQ(problems_of(status), "it lacks a member\n");
+}
+
 TEST(Readiness, NeedsAMember) {
   net::Status status = leader_of_three();
   EXPECT_NE(metrics_of(status).find("\nzraft_is_ready 1\n"), std::string::npos);
@@ -130,7 +144,9 @@ TEST(Metrics, HaveCumulativeHistograms) {
 
 // The alert rules and the dashboard of Grafana use only metrics that a node has.
 TEST(Metrics, ThatTheAlertsAndTheDashboardUseExist) {
-  const std::string text = metrics_of(leader_of_three()) + metrics_text({{.setting = "tls_cert"}});
+  net::Status status = leader_of_three();
+  status.peers[0].condition = {.obstacle = node::Obstacle::disk_nearly_full, .disk = {99, 100}};
+  const std::string text = metrics_of(status) + metrics_text({{.setting = "tls_cert"}});
   const std::regex metric("zraft_[a-z_]+");
   for (const char* name : {"alerts.yml", "grafana.json"}) {
     std::stringstream file;

@@ -114,6 +114,14 @@ std::vector<Sample> messages() {
   };
 }
 
+EnsureGroup lasting_group() {
+  return {.group = "kv",
+          .backend = "memory",
+          .peer = "n2@127.0.0.1:7102",
+          .first = joint_with_learner(),
+          .is_lasting = true};
+}
+
 std::vector<Sample> requests() {
   return {
       {"propose", request(Propose{.group = "kv", .data = "set x"})},
@@ -133,11 +141,9 @@ std::vector<Sample> requests() {
       {"upgrade_group", request(UpgradeGroup{"kv"})},
       {"query_changes", request(QueryChanges{.group = "kv", .after = Index{9}, .data = "changes"})},
       {"await_status", request(AwaitStatus{.group = "kv", .seen = Index{9}})},
-      {"ensure_group", request(EnsureGroup{.group = "kv",
-                                           .backend = "memory",
-                                           .peer = "n2@127.0.0.1:7102",
-                                           .first = joint_with_learner(),
-                                           .is_lasting = true})},
+      {"ensure_group", request(lasting_group())},
+      {"get_node_status", request(GetNodeStatus{})},
+      {"pause_spare", request(PauseSpare{.is_paused = false, .spare = "d@h:4"})},
       {"destroy_checked", request(DestroyPeer{.group = "kv", .group_id = group, .self = {2}, .is_checked = true})},
       {"destroy_last", request(DestroyPeer{.group = "kv", .group_id = group, .self = NodeId{2}, .ends_group = true})},
       {"save_current", request(SaveSnapshot{.group = "kv", .is_current = true})},
@@ -158,8 +164,8 @@ std::vector<Sample> requests() {
                                            .opening = node::Opening{.after = {8}, .timeout_ms = 10'000}},
                       .is_for_leader = true})},
       {"session_writes",
-       request(SessionWrites{
-           .group = "kv", .session = {9}, .sequence = 4, .acknowledged = 3, .commands = {"set x", ""}})},
+       request(
+           SessionWrites{.group = "kv", .session = {9}, .sequence = 4, .acknowledged = 3, .commands = {"set x", ""}})},
       {"keep_alive", request(KeepAlive{.group = "kv", .session = {9}, .acknowledged = 3})},
       {"close_session", request(CloseSession{.group = "kv", .session = {9}})},
       {"watch", request(Watch{.group = "kv",
@@ -221,12 +227,18 @@ std::vector<Sample> replies() {
       {"data", reply({}, "", Data{.data = "41", .index = Index{7}, .term = Term{2}, .time = {9}})},
       {"not_leader", reply({Code::not_leader, "ask the leader"}, "b@h:1", Nothing{})},
       {"status_none", reply({}, "", Status{.host = "n1", .version = "0.1.0", .peers = {}})},
-      {"status", reply({}, "", Status{.host = "n1", .version = "0.1.0", .peers = {status_of_leader(), stopped}})},
+      {"status", reply({}, "",
+                       Status{.host = "n1",
+                              .version = "0.1.0",
+                              .peers = {status_of_leader(), stopped},
+                              .node = {.spares = {"d@h:4"},
+                                       .is_paused = true,
+                                       .problem = "it lacks a member",
+                                       .silent_peer = "b@h:2"}})},
       {"results", reply({}, "", Results{.each = {{"41", Index{7}}, {}}, .term = Term{2}, .window = 8})},
       {"session_opened", reply({}, "", SessionOpened{.session = {9}})},
       {"early_results", reply({}, "", EarlyResults{.from = 3, .results = {.each = {{"41", Index{7}}}}})},
-      {"watching",
-       reply({}, "", Watching{.data = "41", .index = {7}, .watchable = {{"x", false}, {"y/", true}}})},
+      {"watching", reply({}, "", Watching{.data = "41", .index = {7}, .watchable = {{"x", false}, {"y/", true}}})},
   };
 }
 

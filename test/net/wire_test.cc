@@ -413,6 +413,22 @@ TEST(Wire, BuildsBeforeVersion14AreToldThatAnEmptySuccessorIsIncomplete) {
   EXPECT_EQ(role_for(14), "learner");
 }
 
+TEST(Wire, TheConditionOfAnEarlierMemberIsInferred) {
+  const auto obstacle_of = [](const PeerStatus& sent) {
+    const Bytes bytes = encode(Reply{.body = Status{.peers = {sent}}}, 13);
+    const node::Condition condition = std::get<Status>(decode_reply(bytes, 13).value().body).peers.at(0).condition;
+    EXPECT_EQ(condition.can_write, condition.obstacle == node::Obstacle::none);
+    return condition.obstacle;
+  };
+  using enum node::Obstacle;
+  EXPECT_EQ(obstacle_of({.role = "leader", .leader = "a@h:1", .quota_bytes = 1 << 20}), none);
+  EXPECT_EQ(obstacle_of({.role = "leader", .leader = "a@h:1", .data_bytes = 1 << 20, .quota_bytes = 1 << 20}), quota);
+  EXPECT_EQ(obstacle_of({.role = "leader", .leader = "a@h:1", .has_alarm = true}), alarm);
+  EXPECT_EQ(obstacle_of({.role = "leader", .leader = "a@h:1", .problem = "the disk of its log is full"}), log_full);
+  EXPECT_EQ(obstacle_of({.role = "follower"}), electing);
+  EXPECT_EQ(obstacle_of({.role = "damaged"}), not_running);
+}
+
 TEST(Wire, TheDecoderTranslatesTextsToValues) {
   const auto decoded = [](const PeerStatus& sent) {
     return std::get<Status>(decode_reply(encode(Reply{.body = Status{.peers = {sent}}})).value().body).peers.at(0);
@@ -420,8 +436,8 @@ TEST(Wire, TheDecoderTranslatesTextsToValues) {
   EXPECT_EQ(decoded({.role = "leader"}).state, MemberRole::leader);
   EXPECT_EQ(decoded({.role = "founding"}).state, MemberRole::founding);
   EXPECT_EQ(decoded({.role = "of a later release"}).state, std::nullopt);
-  EXPECT_EQ(decoded({.problem = "the disk of its log is full"}).fault, MemberFault::log_is_full);
-  EXPECT_EQ(decoded({.problem = "it is slow"}).fault, MemberFault::other);
+  EXPECT_TRUE(decoded({.problem = "this member and its leader have different data"}).has_different_data);
+  EXPECT_FALSE(decoded({.problem = "it is slow"}).has_different_data);
   const auto was_continued = [](std::string_view why) {
     return decode_turned_away(encode(TurnedAway{.why = std::string(why)})).value().was_continued;
   };

@@ -59,6 +59,7 @@ TEST_F(SystemdTest, ReportsReadinessAndAHangingLoop) {
   const std::jthread watchdog = notify_systemd(**host, is_ready);
   EXPECT_EQ(next_within(std::chrono::seconds(10)), "READY=1");
   EXPECT_EQ(next_within(std::chrono::seconds(10)), "WATCHDOG=1");
+  EXPECT_TRUE(next_within(std::chrono::seconds(10)).starts_with("STATUS=not ready: this node has no member"));
 
   std::promise<void> hangs;
   std::promise<void> release;

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The dashboard in a real browser, for a real cluster: it shows the members and the leader, and can change them.
+import json
 import re
 import shutil
 import unittest
@@ -17,7 +18,7 @@ class Dashboard(AdminTest):
         page = Page(self.place / "browser", **look)
         self.addCleanup(page.close)
         page.open(f"http://127.0.0.1:{node.admin_port}")
-        wait.until("the page shows the cluster", lambda: "all members run" in self.text(page, "state"))
+        wait.until("the page shows the cluster", lambda: "Clients can read and write" in self.text(page, "state"))
         return page
 
     def text(self, page, name):
@@ -65,13 +66,32 @@ class Dashboard(AdminTest):
         wait.until("the groups have lost their leaders", lambda: page.evaluate(
             "document.querySelectorAll('#members .leader').length") == 0)
         self.assertEqual(rows(), {GROUP, "jobs"})
+        self.assertEqual(self.text(page, "state"), "Clients cannot read or write in 2 of 2 groups, such as jobs.")
+        self.assertIn("a majority of the voters must run", self.text(page, "why"))
+        self.assertIn(f"{nodes[1].peer} does not answer", self.text(page, "problems"))
+        wait.until("the lag has no value", lambda: page.evaluate(
+            "document.querySelector('#plots figure:last-child b').innerText") == "–")
+        nodes[0].kill()
+        wait.until("the page says that it is old", lambda: "does not answer" in self.text(page, "state"))
         self.assertEqual(page.errors, [])
 
-    def test_the_page_asks_for_the_members_without_waiting_for_the_log(self):
-        page = self.open(self.start_with_admin()[0])
-        first = ("performance.getEntriesByType('resource').find((one) => new URL(one.name).pathname === '{}').{}")
-        self.assertLessEqual(page.evaluate(first.format("/cluster", "startTime")),
-                             page.evaluate(first.format("/log", "responseEnd")))
+    def test_it_opens_with_the_past_and_says_what_has_run_out(self):
+        nodes = self.start_with_admin()
+        follower = next(node for node in nodes if node is not self.leader())
+
+        def has_counted_a_write():
+            self.ask(follower, "PUT", "/v1/kv/key", "value")
+            activity = json.loads(self.ask(follower, "GET", "/overview")[1])["activity"]
+            return any(one["requests_per_second"] for one in activity)
+        wait.until("a forwarded write is in the past", has_counted_a_write)
+        page = self.open(follower)
+        self.assertNotEqual(page.evaluate("document.querySelector('#plots small').innerText"), "max 0")
+        self.expect(None, 0, "store", "--quota", "1M")
+        self.assertEqual([self.ask(follower, "PUT", f"/v1/kv/{key}", "v" * 600_000)[0] for key in "ab"], [200, 507])
+        wait.until("the page says so", lambda: self.text(page, "state") == "Clients can read, but cannot write.")
+        self.assertIn("has reached its quota", self.text(page, "why"))
+        self.assertRegex(self.text(page, "resources"), r"Quota\s+57 %.*\s+.*it runs out first")
+        self.assertEqual(page.errors, [])
 
 
 if __name__ == "__main__":

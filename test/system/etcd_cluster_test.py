@@ -237,6 +237,7 @@ class EtcdClusterTest(SystemTest):
             systemd.settimeout(wait.PATIENCE)
             node.start()
             self.assertEqual(systemd.recv(100), b"READY=1")
+            wait.until("systemd is told", lambda: systemd.recv(1000) == b"STATUS=clients can read and write")
         wait.until("the store is full", lambda: "database space exceeded" in node.run("put", "a", "v" * 20000).stderr)
         self.assertEqual(node.ask("alarm", "list")["alarms"], [{"memberID": node.members()[0]["ID"], "alarm": 1}])
         node.run("compact", str(node.ask("del", "a")["header"]["revision"]))
@@ -245,6 +246,40 @@ class EtcdClusterTest(SystemTest):
         self.assertIn("database space exceeded", node.run("put", "b", "1").stderr)
         node.ask("alarm", "disarm")
         node.ask("put", "b", "1")
+
+    def test_the_client_port_has_a_dashboard_and_the_metrics_of_the_alerts(self):
+        (node,) = self.cluster(1)
+        self.start_all([node])
+        page = node.get(f"{node.url}/metrics")
+        deployed = "".join((GUIDE.parents[1] / "deploy" / name).read_text() for name in ("alerts.yml", "grafana.json"))
+        for name in set(re.findall(r"\bzraft_\w+", deployed)) - {"zraft_certificate_expiry_timestamp_seconds"}:
+            self.assertIn(f"# TYPE {name.removesuffix('_bucket')} ", page)
+        names = re.findall(r"(?m)^# TYPE (\w+)", page)
+        self.assertEqual(len(names), len(set(names)))
+        self.assertIn("<title>zraft</title>", node.get(f"{node.url}/dashboard"))
+        overview = json.loads(node.get(f"{node.url}/overview"))
+        self.assertTrue(overview["is_read_only"] and overview["state"]["can_write"], overview)
+        self.assertEqual(len(overview["members"]), 1)
+        for words in (["user", "add", "root:secret"], ["user", "grant-role", "root", "root"], ["auth", "enable"]):
+            self.assertEqual(node.run(*words).returncode, 0, words)
+        of_stranger = node.get(f"{node.url}/overview")
+        self.assertTrue(json.loads(of_stranger)["state"]["can_write"])
+        self.assertNotIn("127.0.0.1", of_stranger)
+
+    def test_health_and_upgrade_accept_the_certificates_that_the_members_accept(self):
+        usual = [f"--tls-{kind}={self.place / name}" for kind, name in
+                 (("cert", "peer.crt"), ("key", "peer.key"), ("ca", "ca.crt"))]
+        for flags, options in (([*self.flags_of_usual_certificate(), "--tls-max-version=TLS1.2"], usual),
+                               (["--peer-auto-tls"], ["--tls-identity=none"])):
+            self.nodes = []
+            members = self.cluster(2, *flags, scheme="https")
+            self.start_all(members)
+            wait.until("it is healthy", lambda options=options: self.zraft(*options, "health").returncode == 0)
+            self.expect(None, 0, *options, "upgrade", "kv")
+            self.assertNotEqual(self.zraft(*options, "put", "a", "1", timeout=1).returncode, 0)
+            for member in members:
+                member.kill()
+                shutil.rmtree(member.data)
 
     def test_a_flag_that_is_removed_takes_effect_and_only_the_request_limits_a_key(self):
         (node,) = self.cluster(1)
@@ -457,6 +492,13 @@ class EtcdClusterTest(SystemTest):
         rehearsed = first.rehearse()
         self.assertEqual(rehearsed.returncode, 1)
         self.assertRegex(rehearsed.stdout, f"PROBLEM +{members[2].peer_url} cannot be reached")
+
+        first.stop()
+        first.program = ZRAFT
+        first.start()
+        first.says("verdict: do not swap")
+        members[2].start()
+        first.says("verdict: this member will serve")
 
 
 if __name__ == "__main__":

@@ -123,6 +123,14 @@ class Etcdctl(Etcd):
         asked.start()
         wait.until("the dead member has its URL", lambda: url in self.run_etcdctl(asked, "member", "list").stdout)
 
+    def test_the_alarm_after_a_refused_write_can_be_disarmed(self):
+        node = self.nodes[0]
+        self.expect(None, 0, "store", "--quota", "1M")
+        self.assertIn("space exceeded", self.run_etcdctl(node, "put", "large", said="v" * 1_200_000).stderr)
+        wait.until("it is listed", lambda: "NOSPACE" in self.etcdctl(node, "alarm", "list"))
+        self.assertIn("NOSPACE", self.etcdctl(node, "alarm", "disarm"))
+        wait.until("it is gone", lambda: self.etcdctl(node, "alarm", "list") == "")
+
     def test_a_snapshot_is_a_file_of_etcd(self):
         for key in ("a", "b", "c"):
             self.etcdctl(self.nodes[0], "put", key, "x" * 10_000)

@@ -3,6 +3,7 @@
 # Nodes that change their address under load, one after the other. `zraft replace` puts the new address into the
 # membership. The nodes keep their data.
 import json
+import signal
 import unittest
 
 import wait
@@ -33,6 +34,25 @@ class Moved(WriterTest):
         self.stop_writers()
         wait.until("all members have applied the same", self.all_applied_the_same)
         self.check_writes()
+
+    def test_a_node_with_an_old_copy_can_be_added_after_all_nodes_have_moved(self):
+        first, second = nodes = self.start_group(2)
+        self.wait_for_leader()
+        wait.until("all members have applied the same", self.all_applied_the_same)
+        old = first.peer
+        for node in nodes:
+            node.signal(signal.SIGSTOP)
+        for node in nodes:
+            node.kill()
+            node.move(free_ports(1)[0])
+        self.expect(None, 0, "recover", GROUP, "--data", first.data, "--data", second.data, "--peer", old, "--apply")
+        for node in nodes:
+            node.start()
+        self.expect(None, 0, "--timeout", str(wait.PATIENCE), "replace", GROUP, old, first.peer)
+        self.expect(None, 2, "delete-copy", GROUP)
+        refused = self.expect(None, 5, "--hosts", second.address, "delete-copy", GROUP, second.peer)
+        self.assertIn("add one of its nodes to --hosts", refused.stderr, "the recovered copy may have been lost since")
+        self.expect(None, 0, "--timeout", str(wait.PATIENCE), "add", GROUP, second.peer)
 
 
 if __name__ == "__main__":

@@ -129,6 +129,29 @@ class Operator(SystemTest):
         self.expect(None, 5, *destroy)
         self.expect(None, 0, *destroy, "--force")
 
+    def test_health_and_recover_find_the_copy_at_a_spare_that_the_caller_does_not_name(self):
+        *voters, spare = nodes = self.add_nodes(4, "--spare_after=2s")
+        for node in nodes:
+            node.flags.append(f"--spares={spare.peer}")
+            node.start()
+        self.expect(None, 0, "create", GROUP, *(node.peer for node in voters))
+        self.assertIn("paused", self.expect(None, 0, "spares", "pause").stdout)
+        wait.until("it is healthy", lambda: self.zraft("health").stdout.startswith("healthy\nnote: the spare"))
+        self.assertIn("ready", self.expect(None, 0, "spares", "resume").stdout)
+        voters[2].kill()
+        wait.until("the spare votes", lambda: '"votes":1' in self.zraft("--output", "json", "spares").stdout)
+        self.expect(None, 0, "put", "later", "write")
+        for node in voters[:2]:
+            node.kill()
+            shutil.rmtree(node.data)
+            node.start()
+        hosts = [node.address for node in voters]
+        refused = self.zraft("recover", GROUP, "--data", voters[2].data, "--apply", hosts=hosts)
+        self.assertIn(f"{spare.peer} has a newer copy", refused.stderr)
+        voters[2].start()
+        wait.until("health chooses the spare",
+                   lambda: f"stop the node of {spare.peer}" in self.zraft("health", hosts=hosts).stdout)
+
     def test_a_group_with_host_names_can_be_destroyed_twice(self):
         nodes = self.add_nodes(2)
         for node in nodes:

@@ -91,11 +91,9 @@ class Recover(SystemTest):
         wait.until("it serves", lambda: self.zraft("get", "newest").stdout == "here\n")
         self.assertEqual({name: row["role"] for name, row in self.status().items()},
                          {node.name: "leader" if node is chosen else "removed" for node in nodes})
-        for node in nodes:
-            if node is chosen:
-                continue
-            self.assertIn("destroy", self.zraft("add", GROUP, node.peer).stderr)
-            self.assertEqual(self.zraft("destroy", GROUP, node.peer, hosts=[node.address]).returncode, 0)
+        others = [node for node in nodes if node is not chosen]
+        self.assertEqual(self.zraft("destroy", GROUP, others[0].peer, hosts=[others[0].address]).returncode, 0)
+        for node in others:
             added = self.zraft("add", GROUP, node.peer, timeout=20)
             self.assertEqual(added.returncode, 0, added.stderr)
         self.expect("6\n", 0, "count", "")

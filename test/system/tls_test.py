@@ -329,6 +329,24 @@ class Tls(SystemTest):
         for group in ("made", "restored"):
             self.assertIn("alice may not", self.expect_denied("--group", group, "get", "--stale", "key"))
 
+    def test_only_an_admin_pauses_an_idle_spare(self):
+        member, spare = nodes = self.add_nodes(2)
+        self.create_certs(member.name, spare.name)
+        self.create_certs("--client", "alice")
+        for node in nodes:
+            node.flags = [*self.flags(node.name), f"--spares={spare.peer}"]
+            node.start()
+        self.be("client")
+        patient = ("--hosts", member.address, "--timeout", str(wait.PATIENCE))
+        self.expect(None, 0, *patient, "create", GROUP, member.peer)
+        self.expect(None, 0, *patient, "role", "set", "client", "admin")
+        self.be("alice")
+        self.assertIn("alice may not", self.expect_denied("spares", "pause"))
+        self.assertIn("cannot know the roles", self.expect_denied("--hosts", spare.address, "spares", "pause"))
+        self.be("client")
+        self.assertIn("ready", self.expect(None, 0, "spares").stdout)
+        self.assertIn("paused", self.expect(None, 0, "spares", "pause").stdout)
+
     def test_the_first_role_gives_no_vote_to_a_node_that_has_none(self):
         nodes = self.start_cluster()
         patient = ("--timeout", str(wait.PATIENCE))

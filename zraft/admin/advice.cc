@@ -27,6 +27,11 @@ CommandWords renewal_of(const std::string& host, const std::string& group, const
   return command_of(host, "replace", {group, peer, peer}, {"--if-needed"});
 }
 
+CommandWords deletion_of(const std::string& host, const std::string& group, const std::string& peer,
+                         const CommandWords& options) {
+  return command_of(host, "delete-copy", {group, peer}, options);
+}
+
 std::string shell_line(const CommandWords& words) {
   const auto is_plain = [](char c) {
     return std::isalnum(c, std::locale::classic()) || std::string_view("@%+=:,./_-").contains(c);

@@ -21,6 +21,9 @@ using CommandWords = std::vector<std::string>;
                                       const CommandWords& options = {});
 // Gives the node of `peer` a working member again. It leaves a member alone that works.
 [[nodiscard]] CommandWords renewal_of(const std::string& host, const std::string& group, const std::string& peer);
+// Deletes the copy of one member, if the group does not need it.
+[[nodiscard]] CommandWords deletion_of(const std::string& host, const std::string& group, const std::string& peer,
+                                       const CommandWords& options = {});
 // Quotes the words for a shell where necessary.
 [[nodiscard]] std::string shell_line(const CommandWords& words);
 

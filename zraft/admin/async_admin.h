@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -24,6 +25,8 @@
 #include "zraft/client/members.h"
 
 namespace zraft::client {
+
+class Client;
 
 // --- create_group.cc, ensure_group.cc ---
 
@@ -72,30 +75,47 @@ using Scope = std::variant<AllGroups, std::string>;  // all groups, or those wit
 
 // Collects the status of all members, sorted by peer. Starts with `hosts`, and continues with the members that they
 // name. An empty name gives one row, with the error of check_group_name().
-void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::string> hosts, Scope group,
+void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::string> hosts, const Scope& group,
                    Instant deadline, MoveOnlyFunction<void(std::vector<MemberStatus>)> done,
                    Former former = Former::is_the_end);
+
+// A node that has answered.
+struct NodeReport {
+  std::string name = {};
+  net::NodeStatus status = {};
+  std::set<std::string> deleted = {};  // groups without a leader, of which an operator has deleted this node's member
+};
+struct ClusterStatus {
+  std::vector<MemberStatus> members = {};
+  std::map<std::string, NodeReport> nodes = {};  // by address; only with Reach::cluster
+  std::vector<std::string> hosts = {};           // the addresses that the caller has named
+};
+// With `cluster`, the spares in the settings of the nodes are asked too, because they may have the newest copy. A spare
+// that does not answer has a row like a member.
+enum class Reach : std::uint8_t { members, cluster };
 
 // Collects the status of a group, or of all, again and again. It remembers the hosts that have answered, in case that
 // those in the settings fail later.
 class StatusReader {
  public:
-  explicit StatusReader(std::vector<std::string> hosts = {}, Scope group = AllGroups{})
-      : given_(std::move(hosts)), group_(std::move(group)) {}
+  explicit StatusReader(std::vector<std::string> hosts = {}, Scope group = AllGroups{}, Reach reach = Reach::members)
+      : given_(std::move(hosts)), group_(std::move(group)), reach_(reach) {}
   // Requires: this object lives until `done` was called.
-  void gather(node::Loop& loop, AsyncClient& session, Instant deadline,
-              MoveOnlyFunction<void(std::vector<MemberStatus>)> done);
+  void gather(node::Loop& loop, AsyncClient& session, Instant deadline, MoveOnlyFunction<void(ClusterStatus)> done);
 
  private:
   std::vector<std::string> given_;
   Scope group_;
+  Reach reach_;
   std::set<std::string> met_;
 };
 
 // A gathering gives a silent node up after about a second. It may only be slow, so this one asks until the deadline.
-// `before`: the rows of the previous round. Requires: `reader` lives until `done` was called.
+// `before`: the result of the previous round. Requires: `reader` lives until `done` was called.
 void gather_patiently(node::Loop& loop, AsyncClient& session, StatusReader& reader, Instant deadline,
-                      MoveOnlyFunction<void(std::vector<MemberStatus>)> done, std::vector<MemberStatus> before = {});
+                      MoveOnlyFunction<void(ClusterStatus)> done, ClusterStatus before = {});
+// The same with Reach::cluster, for a thread. `settings`: those of the client. Requires: the thread may block.
+[[nodiscard]] ClusterStatus examine_cluster(Client& client, const Settings& settings, Duration timeout);
 // Of the members that have answered.
 [[nodiscard]] std::vector<net::PeerStatus> statuses_in(const std::vector<MemberStatus>& rows);
 // For the rows of one name. Errors: conflict (groups with different ids have leaders).

@@ -25,11 +25,19 @@ std::vector<MemberStatus> Client::patient_status(Duration timeout) { return gath
 
 std::vector<MemberStatus> Client::gather(Duration timeout, bool is_patient) {
   if (Result<> good = may_block(); !good) return {{.error = std::move(good.error())}};
-  return wait_for<std::vector<MemberStatus>>(*this, [&](AsyncClient& session, node::Loop& loop, auto give) {
+  const auto begin = [&](AsyncClient& session, node::Loop& loop, auto give) {
     std::shared_ptr<StatusReader>& reader = world_->members;
     if (reader == nullptr) reader = std::make_shared<StatusReader>(world_->settings.hosts, scope_of(world_->settings));
     is_patient ? gather_patiently(loop, session, *reader, deadline_of(loop, timeout), give)
                : reader->gather(loop, session, deadline_of(loop, timeout), give);
+  };
+  return wait_for<ClusterStatus>(*this, begin).members;
+}
+
+ClusterStatus examine_cluster(Client& client, const Settings& settings, Duration timeout) {
+  StatusReader reader(settings.hosts, scope_of(settings), Reach::cluster);
+  return wait_for<ClusterStatus>(client, [&](AsyncClient& session, node::Loop& loop, auto give) {
+    gather_patiently(loop, session, reader, deadline_of(loop, timeout), give);
   });
 }
 

@@ -106,10 +106,17 @@ bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row) {
 }
 
 bool is_left_over(const net::PeerStatus& copy, const Reports& rows) {
-  const auto has_left_out = [&copy](const net::PeerStatus& row) {
-    return was_left_out(copy, row) && (row.group_id == copy.group_id || copy.leader.empty());
+  // A recovery may lack writes of the copy. One that has a leader may get more, and one that does not run shows none.
+  const bool shows_all_writes = copy.leader.empty() && !copy.is(MemberRole::loading, MemberRole::damaged);
+  const auto has_left_out = [&](const net::PeerStatus& row) {
+    return was_left_out(copy, row) && (row.group_id == copy.group_id || shows_all_writes);
   };
   return std::ranges::any_of(rows, has_left_out) && !is_beyond_recovery(copy, rows);
+}
+
+bool is_within_recovery(const net::PeerStatus& copy, const net::PeerStatus& row) {
+  const auto point = node::recovery_point(row.membership, copy.group_id);
+  return point && copy.last <= point->index && is_left_over(copy, {row});
 }
 
 bool is_needless(const net::PeerStatus& copy, const Reports& rows, raft::Position first) {
@@ -144,9 +151,11 @@ Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows, raft::
   const std::string why = best == nullptr  ? "no other member of its group answers"
                           : absent.empty() ? "the group has too few other voters"
                                            : "these voters do not work: " + absent;
-  return fail(Code::conflict, "the group " + copy.group + " has no majority without " + copy.peer +
-                                  ", which may have the only copy of acknowledged writes: " + why +
-                                  ". See zraft health; only --force deletes it now");
+  return fail(Code::conflict,
+              "the group " + copy.group + " has no majority without " + copy.peer +
+                  ", which may have the only copy of acknowledged writes: " + why +
+                  (copy.is(MemberRole::removed) ? ". If the group has moved, add one of its nodes to --hosts" : "") +
+                  ". See zraft health; only --force deletes it now");
 }
 
 Result<> check_recovery(const net::PeerStatus& copy, const std::vector<raft::NodeId>& stopped, const Reports& rows) {

@@ -43,6 +43,9 @@ namespace zraft::client {
 [[nodiscard]] bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row);
 // True if another row shows that the group has gone on without this copy, and has all its writes.
 [[nodiscard]] bool is_left_over(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
+// True if `row` shows that the group was recovered from a log that is at least as new and as long as that of this copy.
+// A longer one of an earlier term may have acknowledged writes, if the others have returned from old images.
+[[nodiscard]] bool is_within_recovery(const net::PeerStatus& copy, const net::PeerStatus& row);
 // True if the copy has never taken a write, or is left over, or was removed. A removed copy that shows itself among the
 // members may have been stopped by a recovery, so that alone is no evidence. `first`: where the log of the group began,
 // if the caller knows it. Only an election raises its term.

@@ -31,7 +31,9 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
     for (const MemberStatus& row : rows_) {
       if (!is_meant(row)) continue;
       was_destroyed_ = was_destroyed_ || (wanted_.peer ? row.was_destroyed : row.is_group_gone);
-      if (row.error.code == Code::not_found || (row.error.code != Code::ok && does_answer(row.peer))) continue;
+      if (row.error.code == Code::not_found ||
+          (row.error.code != Code::ok && does_answer(wanted_.peer.value_or(row.peer))))
+        continue;
       if (row.error.code != Code::ok) {
         note(row, row.error);
       } else if ((!wanted_.id || *wanted_.id == row.status.group_id) && &row == &row_of(row.status)) {
@@ -91,17 +93,20 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
     const auto lists_it = std::ranges::find_if(rows_, [&row](const MemberStatus& one) {
       return std::ranges::count(one.status.membership.members, row.peer, &raft::Member::peer) != 0;
     });
-    CommandWords arguments{wanted_.group};
-    if (wanted_.peer) arguments.push_back(*wanted_.peer);
     CommandWords id;
     if (lists_it != rows_.end()) id = {"--id", std::to_string(lists_it->status.group_id.value)};
-    first_error_->text += "; destroy the group again when this node is back: " +
-                          shell_line(command_of(row.address, "destroy", arguments, id));
+    const CommandWords again = wanted_.peer ? deletion_of(row.address, wanted_.group, *wanted_.peer, id)
+                                            : command_of(row.address, "destroy", {wanted_.group}, id);
+    first_error_->text += "; when this node is back, delete its copy with: " + shell_line(again);
   }
 
   void finish() {
     Destroyed done = std::exchange(done_, nullptr);
-    if (first_error_ && !peers_.empty() && !wanted_.is_dry_run) first_error_->text += ". Other members were destroyed";
+    if (first_error_ && !peers_.empty() && !wanted_.is_dry_run) {
+      // These codes would tell the caller that nothing was changed.
+      if (first_error_->code == Code::timeout || first_error_->code == Code::all_failed) first_error_->code = Code::io;
+      first_error_->text += ". Other members were destroyed";
+    }
     if (first_error_) return done(std::unexpected(*first_error_));
     if (peers_.empty() && !was_destroyed_ && !wanted_.id && !wanted_.is_only_if_needed) {
       const std::string where = wanted_.peer ? *wanted_.peer + " has no" : "none of the nodes has a";

@@ -7,15 +7,23 @@
 
 #include "zraft/admin/advice.h"
 #include "zraft/admin/async_admin.h"
+#include "zraft/net/peer_name.h"
 
 namespace zraft::client {
 namespace {
 
+constexpr std::size_t deletions_asked_max = 1'000;
+
 class Gathering : public std::enable_shared_from_this<Gathering> {
  public:
-  Gathering(AsyncClient& session, std::string group, Instant deadline,
-            MoveOnlyFunction<void(std::vector<MemberStatus>)> done, Former former)
-      : session_(session), group_(std::move(group)), deadline_(deadline), done_(std::move(done)), former_(former) {}
+  Gathering(AsyncClient& session, std::string group, Instant deadline, MoveOnlyFunction<void(ClusterStatus)> done,
+            Former former, Reach reach)
+      : session_(session),
+        group_(std::move(group)),
+        deadline_(deadline),
+        done_(std::move(done)),
+        former_(former),
+        reach_(reach) {}
 
   void ask(const std::string& address) {
     if (!asked_.emplace(address, false).second) return;
@@ -31,6 +39,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
     const auto* status = std::get_if<net::Status>(&reply.body);
     if (reply.error.code == Code::ok && status != nullptr) {
       asked_[address] = true;
+      take_node(address, *status);
       for (const net::PeerStatus& peer : status->peers) {
         rows_.push_back(
             {.peer = peer.peer, .host = status->host, .version = status->version, .status = peer, .address = address});
@@ -42,9 +51,69 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
         }
       }
     } else {
+      const bool lacks_group = reply.error.code == Code::not_found;
+      if (lacks_group && reach_ == Reach::cluster) ask_node(address, net::destroyed_in(reply));
       failures_[address] = std::move(reply);
     }
-    if (--under_way_ == 0) finish();
+    end_one();
+  }
+
+  void end_one() {
+    if (--under_way_ > 0) return;
+    if (reach_ == Reach::cluster && group_.empty() && !std::exchange(has_asked_for_deletions_, true))
+      ask_for_deletions();
+    if (under_way_ == 0) finish();
+  }
+
+  void take_node(const std::string& address, const net::Status& status) {
+    if (reach_ != Reach::cluster) return;
+    nodes_[address].name = status.host;
+    nodes_[address].status = status.node;
+    if (!group_.empty()) nodes_[address].status.problem.clear();  // it may be about another group
+    for (const std::string& spare : status.node.spares) {
+      const auto parsed = net::parse_peer(spare);
+      if (!parsed) continue;
+      named_[parsed->address].push_back(spare);
+      ask(parsed->address);
+    }
+  }
+
+  void ask_node(const std::string& address, net::Destroyed destroyed) {
+    if (destroyed != net::Destroyed::nothing) nodes_[address].deleted.insert(group_);
+    ++under_way_;
+    session_.ask(address, net::GetNodeStatus{}, deadline_,
+                 [self = shared_from_this(), address](const net::Reply& reply) {
+                   if (const auto* status = std::get_if<net::Status>(&reply.body)) self->take_node(address, *status);
+                   self->end_one();
+                 });
+  }
+
+  // A node tells of a deletion only when it is asked for that group.
+  void ask_for_deletions() {
+    std::set<std::string> led;
+    std::set<std::pair<std::string, std::string>> present;  // groups and addresses, like the next one
+    std::set<std::pair<std::string, std::string>> absent;
+    for (const MemberStatus& row : rows_) {
+      if (!row.status.leader.empty()) led.insert(row.status.group);
+      present.emplace(row.status.group, row.address);
+    }
+    for (const MemberStatus& row : rows_) {
+      if (led.contains(row.status.group)) continue;
+      for (const raft::Member& member : row.status.membership.members) {
+        const std::pair place(row.status.group, net::address_in(member.peer));
+        if (nodes_.contains(place.second) && !present.contains(place) && absent.size() < deletions_asked_max)
+          absent.insert(place);
+      }
+    }
+    under_way_ += absent.size();
+    for (const auto& place : absent) {
+      session_.ask(place.second, net::GetStatus{place.first}, deadline_,
+                   [self = shared_from_this(), place](const net::Reply& reply) {
+                     if (net::destroyed_in(reply) != net::Destroyed::nothing)
+                       self->nodes_[place.second].deleted.insert(place.first);
+                     self->end_one();
+                   });
+    }
   }
 
   void finish() {
@@ -68,7 +137,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
     std::ranges::sort(rows_, {}, [](const MemberStatus& row) {
       return std::tuple(row.status.group, row.peer, row.host, row.error.text);
     });
-    std::exchange(done_, nullptr)(std::move(rows_));
+    std::exchange(done_, nullptr)({std::move(rows_), std::move(nodes_)});
   }
 
   // True if the membership of another member contains this peer.
@@ -82,14 +151,30 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
   AsyncClient& session_;
   const std::string group_;
   const Instant deadline_;
-  MoveOnlyFunction<void(std::vector<MemberStatus>)> done_;
+  MoveOnlyFunction<void(ClusterStatus)> done_;
   const Former former_;
+  const Reach reach_;
+  bool has_asked_for_deletions_ = false;
   std::size_t under_way_ = 0;
   std::map<std::string, bool> asked_;
   std::map<std::string, net::Reply> failures_;
-  std::map<std::string, std::vector<std::string>> named_;  // peers at each address, according to the memberships
+  std::map<std::string, std::vector<std::string>> named_;  // peers at each address: members and spares
   std::vector<MemberStatus> rows_;
+  std::map<std::string, NodeReport> nodes_;
 };
+
+void begin_gathering(node::Loop& loop, AsyncClient& session, std::vector<std::string> hosts, const Scope& group,
+                     Instant deadline, MoveOnlyFunction<void(ClusterStatus)> done, Former former, Reach reach) {
+  const auto* const name = std::get_if<std::string>(&group);
+  if (const Result<> good = name == nullptr ? Result<>() : check_group_name(*name); !good) {
+    return loop.post([good, done = std::move(done)]() mutable { done({.members = {{.error = good.error()}}}); });
+  }
+  auto gathering =
+      std::make_shared<Gathering>(session, name == nullptr ? "" : *name, deadline, std::move(done), former, reach);
+  loop.post([gathering, hosts = std::move(hosts)] {
+    for (const std::string& host : hosts) gathering->ask(host);
+  });
+}
 
 }  // namespace
 
@@ -98,47 +183,42 @@ Result<> check_group_name(const std::string& group) {
   return fail(Code::bad_request, "the name of the group is empty; nothing was changed");
 }
 
-void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::string> hosts, Scope group,
+void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::string> hosts, const Scope& group,
                    Instant deadline, MoveOnlyFunction<void(std::vector<MemberStatus>)> done, Former former) {
-  const auto* const name = std::get_if<std::string>(&group);
-  if (const Result<> good = name == nullptr ? Result<>() : check_group_name(*name); !good) {
-    return loop.post([good, done = std::move(done)]() mutable { done({{.error = good.error()}}); });
-  }
-  auto gathering =
-      std::make_shared<Gathering>(session, name == nullptr ? "" : *name, deadline, std::move(done), former);
-  loop.post([gathering, hosts = std::move(hosts)] {
-    for (const std::string& host : hosts) gathering->ask(host);
-  });
+  auto take = [done = std::move(done)](ClusterStatus found) mutable { done(std::move(found.members)); };
+  begin_gathering(loop, session, std::move(hosts), group, deadline, std::move(take), former, Reach::members);
 }
 
 void StatusReader::gather(node::Loop& loop, AsyncClient& session, Instant deadline,
-                          MoveOnlyFunction<void(std::vector<MemberStatus>)> done) {
+                          MoveOnlyFunction<void(ClusterStatus)> done) {
   std::vector<std::string> hosts = given_;
   hosts.insert(hosts.end(), met_.begin(), met_.end());
-  auto take = [this, done = std::move(done)](std::vector<MemberStatus> rows) mutable {
-    for (const MemberStatus& row : rows) {
+  auto take = [this, done = std::move(done)](ClusterStatus found) mutable {
+    for (const MemberStatus& row : found.members) {
       if (row.error.code == Code::ok) met_.insert(row.address);
     }
     // A host that fails, and that no member names any more, concerns nobody.
-    std::erase_if(rows, [this](const MemberStatus& row) {
+    std::erase_if(found.members, [this](const MemberStatus& row) {
       const bool is_unnamed = row.error.code != Code::ok && row.peer == row.address;
       return is_unnamed && std::ranges::find(given_, row.address) == given_.end();
     });
-    done(std::move(rows));
+    found.hosts = given_;
+    done(std::move(found));
   };
-  gather_status(loop, session, std::move(hosts), group_, deadline, std::move(take), Former::leads_on);
+  begin_gathering(loop, session, std::move(hosts), group_, deadline, std::move(take), Former::leads_on, reach_);
 }
 
 // NOLINTBEGIN(misc-no-recursion): through a callback
 void gather_patiently(node::Loop& loop, AsyncClient& session, StatusReader& reader, Instant deadline,
-                      MoveOnlyFunction<void(std::vector<MemberStatus>)> done, std::vector<MemberStatus> before) {
-  auto take = [&, deadline, before = std::move(before),
-               done = std::move(done)](std::vector<MemberStatus> rows) mutable {
-    const auto silent = std::ranges::count_if(rows, &MemberStatus::is_silent);
-    if (silent == 0) return done(std::move(rows));
-    if (loop.now() < deadline) return gather_patiently(loop, session, reader, deadline, std::move(done), rows);
+                      MoveOnlyFunction<void(ClusterStatus)> done, ClusterStatus before) {
+  auto take = [&, deadline, before = std::move(before), done = std::move(done)](ClusterStatus found) mutable {
+    const auto silent = std::ranges::count_if(found.members, &MemberStatus::is_silent);
+    if (silent == 0) return done(std::move(found));
+    if (loop.now() < deadline) return gather_patiently(loop, session, reader, deadline, std::move(done), found);
     // The deadline may have cut this round short.
-    done(!before.empty() && std::ranges::count_if(before, &MemberStatus::is_silent) <= silent ? before : rows);
+    const bool was_better =
+        !before.members.empty() && std::ranges::count_if(before.members, &MemberStatus::is_silent) <= silent;
+    done(was_better ? before : found);
   };
   reader.gather(loop, session, deadline, std::move(take));
 }

@@ -46,6 +46,19 @@ Json followers_json(const net::PeerStatus& leader) {
   return list;
 }
 
+Json condition_json(const node::Condition& condition) {
+  Json json{{"can_read", condition.can_read},
+            {"can_write", condition.can_write},
+            {"obstacle", name_of(condition.obstacle)},
+            {"why", condition.why},
+            {"runs_out_next", name_of(condition.next)}};
+  for (const node::Resource resource : node::resources) {
+    const node::Level level = condition.level_of(resource);
+    json[name_of(resource)] = level.limit == 0 ? Json() : Json{{"used", level.used}, {"limit", level.limit}};
+  }
+  return json;
+}
+
 }  // namespace
 
 std::string line_of(const Json& json) { return json.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n"; }
@@ -117,6 +130,7 @@ Json json_of(const MemberStatus& member) {
                {"fetching", progress_json(peer.fetching)},
                {"followers", followers_json(peer)}});
   if (peer.is(net::MemberRole::leader)) json.update(Json{{"sessions", peer.sessions}, {"watches", peer.watches}});
+  json["condition"] = condition_json(peer.condition);
   if (!peer.problem.empty()) json["problem"] = peer.problem;
   return json;
 }

@@ -8,11 +8,13 @@
 #include <optional>
 #include <utility>
 
+#include "zraft/admin/advice.h"
 #include "zraft/admin/async_admin.h"
 #include "zraft/admin/change_plan.h"
 #include "zraft/admin/copy_gate.h"
 #include "zraft/base/move_only_function.h"
 #include "zraft/net/peer_name.h"
+#include "zraft/raft/lineage.h"
 #include "zraft/raft/quorum.h"
 
 namespace zraft::client {
@@ -317,8 +319,24 @@ class Changing final : public Looking {
       const Result<> good = check_clusters(session_, {leader.address, address});
       if (!good) return end(good.error());
       const auto* status = std::get_if<net::Status>(&reply.body);
-      start_peer(leader, peer, id_for(status == nullptr ? net::Status() : *status, leader, peer));
+      const net::Status there = status == nullptr ? net::Status() : *status;
+      const auto old = std::ranges::find_if(there.peers, [&leader](const net::PeerStatus& copy) {
+        return raft::continues(leader.status.membership, copy.group_id);
+      });
+      if (old == there.peers.end() || there.host != net::name_in(peer))
+        return start_peer(leader, peer, id_for(there, leader, peer));
+      delete_former_copy(leader, {.peer = old->peer, .host = there.host, .status = *old, .address = address});
     });
+  }
+
+  // The copy is from before a recovery. If all nodes have moved, its own node cannot find the recovered group.
+  void delete_former_copy(const MemberStatus& leader, const MemberStatus& copy) {
+    if (copy.status.is(net::MemberRole::loading)) return wait(copy.peer + " is loading its data");
+    if (is_within_recovery(copy.status, leader.status)) return delete_copy({leader, copy}, leader, copy);
+    end({Code::already_present,
+         "node " + copy.host +
+             " has a copy from before the recovery, which may have writes that the group lacks. See: " +
+             shell_line(command_of(copy.address + "," + leader.address, "health", {}))});
   }
 
   // An interrupted change may have started this peer without adding it to the group. It keeps its id. Otherwise each

@@ -49,9 +49,9 @@ Result<> ask_before_recovery(const net::PeerStatus& copy, const std::vector<raft
     if (peer && member.id != copy.self) settings.hosts.push_back(peer->address);
   }
   if (settings.hosts.empty()) return {};
-  const auto client = Client::connect(std::move(settings));
+  const auto client = Client::connect(settings);
   if (!client) return fail(client);
-  const std::vector<MemberStatus> rows = (*client)->patient_status(timeout);
+  const std::vector<MemberStatus> rows = examine_cluster(**client, settings, timeout).members;
   if (Result<> may = check_recovery(copy, stopped, statuses_in(rows)); !may) return may;
   for (const MemberStatus& row : rows) {
     if (row.error.code == Code::ok || row.error.code == Code::not_found || !is_listening(row.address)) continue;

@@ -42,7 +42,7 @@ constexpr std::uint16_t v12 = 12;
 constexpr std::uint16_t v13 = 13;
 
 // A node with an empty directory gets a new member in the place of its lost one. The note of a member can keep the id
-// by which clients of etcd know it.
+// by which clients of etcd know it. The result of a write that the store refuses names the limit.
 constexpr std::uint16_t v14 = 14;
 
 constexpr std::uint16_t newest = v14;

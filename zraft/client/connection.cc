@@ -64,6 +64,7 @@ AsyncClient::Connection::Expects AsyncClient::Connection::expects_of(const Reque
   if (request.is_at_home) return Expects::nothing;
   if (!request.is_pinned) return request.is_local ? Expects::a_sign : Expects::service;
   const bool is_short = std::holds_alternative<net::GetStatus>(request.body) ||
+                        std::holds_alternative<net::GetNodeStatus>(request.body) ||
                         std::holds_alternative<net::CancelWatch>(request.body);
   return is_short ? Expects::a_sign : Expects::nothing;
 }
@@ -74,6 +75,8 @@ std::uint16_t AsyncClient::Connection::version_for(const net::RequestBody& body)
   if (start != nullptr) return start->version;
   const auto* change = std::get_if<net::ChangeMembers>(&body);
   if (change != nullptr && change->lost != raft::NodeId{}) return versions::v14;
+  if (std::holds_alternative<net::GetNodeStatus>(body) || std::holds_alternative<net::PauseSpare>(body))
+    return versions::v14;
   if (std::holds_alternative<net::QueryChanges>(body)) return versions::v5;
   if (std::holds_alternative<net::EnsureGroup>(body)) return versions::v13;
   if (std::holds_alternative<net::AwaitStatus>(body)) return versions::v11;

@@ -76,6 +76,8 @@ struct FrontEnd::World {
                                     Methods methods);
   [[nodiscard]] Result<> connect_group(const Options& options, host::EmbeddedHost& host);
   [[nodiscard]] Result<> start_hashers();
+  void add_monitor(http::NodeMonitor::Options wanted, const Options& options, host::EmbeddedHost& host,
+                   ServiceOptions& service);
   [[nodiscard]] Health health() const;
 
   std::unique_ptr<net::EventLoop> loop;
@@ -85,6 +87,8 @@ struct FrontEnd::World {
   std::unique_ptr<net::WorkerPool> hashers;
   std::unique_ptr<HashQueue> hashes;
   std::unique_ptr<NodeMetrics> metrics;
+  std::unique_ptr<client::AsyncClient> monitor_client;  // null without Options::monitor, like the next one
+  std::unique_ptr<http::NodeMonitor> monitor;
   std::unique_ptr<http::Port> port;
   Service* api = nullptr;                    // the service of `port`
   std::unique_ptr<http::Port> metrics_port;  // null: no separate metrics port
@@ -152,6 +156,40 @@ Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHo
     return status.has_member() && status.member().peer.ends_with("@" + address);
   });
   return {};
+}
+
+// The dashboard shows neither keys nor the log, and changes nothing. It names nodes only to a caller who may ask for
+// the status of a member.
+void FrontEnd::World::add_monitor(http::NodeMonitor::Options wanted, const Options& options, host::EmbeddedHost& host,
+                                  ServiceOptions& service) {
+  const client::Settings settings{
+      .hosts = {host.address()},
+      .group = "",
+      .attempt_timeout = client::patience_for(options.election_timeout),
+      .loaded_tls = host.tls(),
+      .origin = net::Origin::node,
+      .local_node = std::make_shared<host::LocalRoute>(host.port(), *loop, net::Origin::node)};
+  monitor_client = std::make_unique<client::AsyncClient>(*loop, *network, settings, Random(net::seed_of_the_system()),
+                                                         client::AsyncClient::Place::inside_first_host);
+  wanted.is_read_only = true;
+  monitor = std::make_unique<http::NodeMonitor>(*loop, *monitor_client, *access, std::move(wanted));
+  service.overview = [this, is_open = options.auth.has_open_status](const Answers& caller, std::string filter,
+                                                                    auto then) {
+    auto show = [this, filter = std::move(filter), then = std::move(then)](bool is_admitted) mutable {
+      monitor->overview({.filter = std::move(filter), .hides_nodes = !is_admitted},
+                        [then = std::move(then)](std::size_t /*members*/, auto make) mutable { then(make()); });
+    };
+    // Without a member, the node cannot know whether authentication is on.
+    if (is_open || !group->client.status().has_member()) return show(is_open);
+    group->client.callers().admit_to_status(
+        caller, [show = std::move(show)](const auto& admitted) mutable { show(admitted.has_value()); });
+  };
+  service.metrics = [this, of_etcd = std::move(service.metrics)](MoveOnlyFunction<void(std::string)> then) {
+    of_etcd([this, then = std::move(then)](std::string page) mutable {
+      monitor->metrics(
+          [page = std::move(page), then = std::move(then)](const std::string& more) mutable { then(page + more); });
+    });
+  };
 }
 
 // Logins get a quarter of the processors, from one to eight threads.
@@ -230,6 +268,7 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   service.limits.time_without_leader = group.client.options().patience() * 2;
   world->metrics = std::make_unique<NodeMetrics>(*world->access, group.client, group.health, methods);
   world->metrics->serve_in(service, host.tls(), options.tls);
+  if (options.monitor) world->add_monitor(*options.monitor, options, host, service);
   if (const Result<> open = world->open_ports(options, host, std::move(service), std::move(methods)); !open) {
     return fail(open);
   }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,7 @@
 #include "zraft/etcd/cluster_settings.h"
 #include "zraft/etcd/port_limits.h"
 #include "zraft/host/embed.h"
+#include "zraft/http/node_monitor.h"
 #include "zraft/net/url.h"
 #include "zraft/node/memory_account.h"
 
@@ -37,6 +39,8 @@ class FrontEnd {
     LogSink header_log = {};                           // gets each header field of HTTP/2; may be null
     std::shared_ptr<node::MemoryAccount> memory = {};  // of the node; null: it has plenty
     Duration election_timeout = Duration::seconds(1);  // of the node
+    // If set, the ports also serve the metrics of zraft and a dashboard, for a node that has no admin port.
+    std::optional<http::NodeMonitor::Options> monitor = {};
   };
 
   // Serves until the result is destroyed. Requires: the host outlives the result. Errors: bad_request, io (listening).

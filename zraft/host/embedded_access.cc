@@ -40,4 +40,13 @@ void EmbeddedAccess::read_load(std::string group, MoveOnlyFunction<void(std::opt
   });
 }
 
+void EmbeddedAccess::read_host_load(TakeLoad then) {
+  host_.post([&loop = loop_, is_in_use = is_in_use_, then = std::move(then)](Host& host) mutable {
+    host.read_lag([&host, &loop, is_in_use, then = std::move(then)](std::optional<std::uint64_t> lag) mutable {
+      if (!*is_in_use) return;
+      loop.post([load = host.load(), lag, then = std::move(then)]() mutable { then(std::move(load), lag); });
+    });
+  });
+}
+
 }  // namespace zraft::host

@@ -10,6 +10,7 @@
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/host/embed.h"
+#include "zraft/monitoring/measurements.h"
 #include "zraft/monitoring/member_load.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/roles/role_followers.h"
@@ -29,6 +30,10 @@ class EmbeddedAccess {
   void listen(std::function<void(const roles::HasLost&)> listener);
   // Reads the metrics of the group's member on this host. `then` gets nothing if no such member runs here.
   void read_load(std::string group, MoveOnlyFunction<void(std::optional<monitoring::MemberLoad>)> then);
+
+  // What the whole host has measured, and its lag (Host::read_lag()).
+  using TakeLoad = MoveOnlyFunction<void(monitoring::Load load, std::optional<std::uint64_t> lag)>;
+  void read_host_load(TakeLoad then);
 
  private:
   EmbeddedHost& host_;

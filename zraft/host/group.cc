@@ -22,8 +22,6 @@ namespace zraft::host {
 namespace {
 
 constexpr std::uint64_t recent_ms = 300'000;
-constexpr Duration stalled_after = Duration::seconds(30);
-constexpr Duration leader_stalled_after = Duration::seconds(3);  // the whole group waits for it
 
 LogLevel level_of(raft::Event::Kind kind) {
   using Kind = raft::Event::Kind;
@@ -168,6 +166,7 @@ bool Group::free_log(raft::Index index) {
 void Group::begin_leadership(raft::Term applied) {
   if (told_term_ || !node_.core().is_leader() || node_.core().term() != applied) return;
   told_term_ = applied;
+  condition_.on_leadership_applied();
   rules_->begin_leadership();
   callbacks_.view_may_differ();
   tell_program(shard_, {.what = MemberEvent::What::leadership_start, .group = entry_.group, .term = applied});
@@ -266,8 +265,10 @@ net::PeerStatus Group::status(Instant now) const {
                          .memory_needed = shard_.host.room == nullptr ? 0 : shard_.host.room->memory_needed(),
                          .has_had_leader = core.has_had_leader()};
   status.set_state(role_of(node_));
-  std::tie(status.problem, status.fault) = problem();
   rules_->add_to(status);
+  condition_.add_to(status);
+  if (status.problem.empty()) status.problem = problem_of_data();
+  status.has_different_data = comparison_.difference().has_value();
   return status;
 }
 
@@ -303,45 +304,15 @@ void Group::add_recent_changes(net::PeerStatus& status, Instant now) const {
   std::erase_if(status.leader_changes, [](const net::LeaderChange& change) { return change.ago_ms > recent_ms; });
 }
 
-std::pair<std::string, net::MemberFault> Group::problem() const {
-  using enum net::MemberFault;
-  if (node_.stopped()) return {node_.stopped()->text, other};
-  // Small writes may still fit.
-  const raft::Core& core = node_.core();
-  const std::size_t largest = core.config().command_bytes_max;
-  if (!parts_.log->has_room(largest)) {
-    return {"the disk of its log is full, so it refuses writes: free space there", log_is_full};
-  }
-  if (core.log().bytes() + largest > core.config().log_bytes_max) {
-    std::string why = "see its log output for the reason why no snapshot frees it";
-    if (core.log().bytes_after(core.applied()) > core.log().bytes() / 2 && core.applied() < core.commit()) {
-      why = stall(core.config().election_timeout);
-      if (why.empty()) why = "its state machine applies the commands too slowly";
-    }
-    return {"its log is full (log_bytes_max), so it refuses writes: " + why, log_is_full};
-  }
-  const std::string way_out = core.is_leader() ? "; to let another member lead: zraft transfer " + entry_.group : "";
-  const std::string stalled = stall(leads_ ? leader_stalled_after : stalled_after);
-  if (!stalled.empty()) return {stalled + way_out, other};
-  const bool replays = leads_ && !told_term_ && core.applied() < core.commit();
-  if (replays && loop_.now() - leads_since_ >= core.config().election_timeout) {
-    return {"it leads, but answers no write until its state machine has applied " +
-                std::to_string(core.commit() - core.applied()) + " earlier entries" + way_out,
-            other};
-  }
+// These problems do not keep the member from serving now.
+std::string Group::problem_of_data() const {
   if (const auto& why = node_.saver().unreplaced(); why && node_.saver().can_sync()) {
-    return {"it cannot write the snapshot that another member needs: " + why->text + way_out, other};
+    return "it cannot write the snapshot that another member needs: " + why->text +
+           (node_.core().is_leader() ? "; to let another member lead: zraft transfer " + entry_.group : "");
   }
-  if (comparison_.difference()) return {difference(), data_differs};
+  if (comparison_.difference()) return difference();
   if (snapshot_fault_.empty()) return {};
-  return {"its log grows, because its state machine writes no snapshot: " + snapshot_fault_, other};
-}
-
-std::string Group::stall(Duration at_least) const {
-  const auto& call = node_.runner().call();
-  if (!call || loop_.now() - call->since < at_least) return {};
-  return std::string(call->function) + " of its state machine has not returned for " +
-         std::to_string((loop_.now() - call->since).to_milliseconds()) + " ms";
+  return "its log grows, because its state machine writes no snapshot: " + snapshot_fault_;
 }
 
 std::string Group::difference() const {
@@ -363,7 +334,13 @@ void Group::on_members_may_differ() {
   on_leader_changed();
 }
 
+void Group::on_state_changed() {
+  rules_->on_state_changed();
+  condition_.on_store_changed();
+}
+
 void Group::on_leader_changed() {
+  condition_.on_leader_changed();
   status_changes_.on_changed();
   callbacks_.view_may_differ();
 }
@@ -431,9 +408,19 @@ monitoring::MemberLoad Group::load() const {
   return load;
 }
 
+std::optional<std::uint64_t> Group::lag() const {
+  const raft::Core& core = node_.core();
+  if (!core.leader() || node_.stopped()) return std::nullopt;
+  const raft::Index last = core.log().last().index;
+  raft::Index slowest = std::min(core.applied(), last);
+  if (const auto* leader = std::get_if<raft::Leader>(&core.role())) {
+    for (const raft::Progress& progress : leader->progresses) slowest = std::min(slowest, progress.match());
+  }
+  return last - slowest;
+}
+
 void Group::on_event(const raft::Event& event) {
   if (const bool leads = node_.core().is_leader(); leads != std::exchange(leads_, leads)) {
-    leads_since_ = loop_.now();
     lagging_.clear();
     keeper_.on_leadership(leads);
     if (!leads) watches_.end_all({Code::leader_changed, entry_.peer + " is no longer the leader"});
@@ -465,6 +452,7 @@ void Group::on_event(const raft::Event& event) {
 
 void Group::on_applied(const node::AppliedEntries& entries) {
   const raft::Record& record = entries.record;
+  shard_.measurements.applied.add(entries.results.size());
   if (watcher_ != nullptr) entries.show_each(std::bind_front(&Watcher::on_applied, watcher_, std::cref(entry_)));
   if (role_reader_ != nullptr) role_reader_->on_changed();
   end_watches_of_former_rights();

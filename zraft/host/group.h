@@ -14,6 +14,7 @@
 
 #include "zraft/host/host_memory.h"
 #include "zraft/host/machine_rules.h"
+#include "zraft/host/member_condition.h"
 #include "zraft/host/members/removal_probe.h"
 #include "zraft/host/shard_context.h"
 #include "zraft/host/status_changes.h"
@@ -112,8 +113,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   // See net::GetStatus::doomed.
   void note_deletion(raft::NodeId member);
   [[nodiscard]] bool counts_on_deleted(const raft::Membership& wanted) const;
-  // Why this member cannot do its part; empty: it can.
-  [[nodiscard]] std::pair<std::string, net::MemberFault> problem() const;
+  [[nodiscard]] MemberCondition& condition() { return condition_; }
   // How the data of this member and of the leader differ, and what to do. Empty: no difference is known.
   [[nodiscard]] std::string difference() const;
   // "name@host:port" of a member; empty if there is no such member.
@@ -127,13 +127,15 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void add_known_sender(Sender sender);
   void count_received(raft::NodeId from, std::size_t bytes);
   [[nodiscard]] monitoring::MemberLoad load() const;
+  [[nodiscard]] std::optional<std::uint64_t> lag() const;  // see Host::read_lag()
 
  private:
   void on_event(const raft::Event& event) override;
   void on_applied(const node::AppliedEntries& entries) override;
   void on_effects(node::Effects& effects);
   void on_batch_applied(Duration took) override;
-  void on_state_changed() override { rules_->on_state_changed(); }
+  void on_state_changed() override;
+  void on_disk_short() override { condition_.on_disk_short(); }
   void on_answering(raft::Index first) override { rules_->on_answering(first); }
   void on_log_resized() override;
   void on_tick() override;
@@ -156,7 +158,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void begin_leadership(raft::Term applied);
   void end_leadership();
   void tell_program_version();
-  [[nodiscard]] std::string stall(Duration at_least) const;
+  [[nodiscard]] std::string problem_of_data() const;
   void answer_waiting();
   void end_watches_of_former_rights();
   void on_members_may_differ();
@@ -185,6 +187,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   session::SessionKeeper keeper_;
   session::StateComparison comparison_;
   const std::unique_ptr<MachineRules> rules_;
+  MemberCondition condition_{{.shard = shard_, .entry = entry_, .node = node_, .rules = *rules_}};
   const std::unique_ptr<MemberMemory> memory_ =
       shard_.options.memory == nullptr ? nullptr
                                        : std::make_unique<MemberMemory>(shard_.options.memory, loop_, node_,
@@ -194,7 +197,6 @@ class Group final : private node::Observer, private session::Watches::Sink {
   raft::Index asked_to_free_;
   std::map<raft::NodeId, Instant> to_delete_;  // until then
   bool leads_ = false;
-  Instant leads_since_;
   std::optional<raft::Term> told_term_;  // the program knows that this member leads in it
   std::optional<std::uint32_t> told_program_version_;
   std::vector<raft::NodeId> lagging_;  // at the last tick of this leader

@@ -7,9 +7,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/admin/advice.h"
 #include "zraft/base/versions.h"
 #include "zraft/client/async_client.h"
 #include "zraft/host/forming/formations.h"
+#include "zraft/host/forming/missing_members.h"
+#include "zraft/host/forming/spare_pause.h"
 #include "zraft/host/forming/spares.h"
 #include "zraft/host/links/link_rules.h"
 #include "zraft/host/store/store_keeper.h"
@@ -89,6 +92,8 @@ Host::Host(std::vector<Seams> seams, Options options, Backends backends, LogSink
 Host::~Host() {
   port_->close();
   spares_.reset();
+  missing_.reset();
+  pause_.reset();
   checker_.reset();
   listener_.reset();
   bulk_listener_.reset();
@@ -131,7 +136,11 @@ Result<> Host::start() {
 Result<> Host::open_parts() {
   const ShardEvents events{
       .failed = [this](const Error& why) { on_failed(why); },
-      .turn_away = [this](std::uint64_t link, net::TurnedAway told) { links_->turn_away(link, std::move(told)); },
+      .turn_away =
+          [this](std::uint64_t link, net::TurnedAway told) {
+            if (missing_ != nullptr) missing_->on_turned_away(told.group);
+            links_->turn_away(link, std::move(told));
+          },
       .tell_watch = [this](std::size_t shard, const WatchTold& told) { links_->deliver(shard, told); },
       .roles_read = [this](roles::KnownRoles roles) { access_->keeper().on_report(std::move(roles)); },
       .roots_read = [this](raft::GroupId id, const std::vector<Bytes>& all) { access_->keeper().on_roots(id, all); }};
@@ -142,6 +151,9 @@ Result<> Host::open_parts() {
   for (const std::string& line : story) context_.say(LogLevel::warning, line);
   const Surroundings around{.host = context_, .shards = shards_, .services = *this};
   formations_ = std::make_unique<Formations>(around, std::move(*destroyed));
+  missing_ = std::make_unique<MissingMembers>(around, *formations_);
+  pause_ = std::make_unique<SparePause>(around);
+  if (Result<> opened = pause_->open(); !opened) return opened;
   access_ = std::make_unique<Access>(around, *formations_);
   links_ = std::make_unique<Links>(around, *access_);
   if (!options_.spares.empty()) spares_ = std::make_unique<Spares>(around);
@@ -239,6 +251,19 @@ void Host::read_load(const std::string& group, TakeLoad then) {
   shards_.ask(shards_.shard_of(group), read, std::move(then));
 }
 
+// NOLINTNEXTLINE(misc-no-recursion): once for each shard
+void Host::read_lag(TakeLag then, std::size_t first_shard, std::optional<std::uint64_t> so_far) {
+  if (first_shard == shards().size()) return then(so_far);
+  const auto read = [so_far](Shard& shard) {
+    std::optional<std::uint64_t> largest = so_far;
+    for (const auto& [key, member] : shard.peers()) largest = std::max(largest, member->lag());
+    return largest;
+  };
+  shards_.ask(first_shard, read, [this, then = std::move(then), first_shard](std::optional<std::uint64_t> lag) mutable {
+    read_lag(std::move(then), first_shard + 1, lag);
+  });
+}
+
 // --- requests ---
 
 // The shard decides the requests that concern keys, because it knows the state machine.
@@ -261,6 +286,12 @@ void Host::route(net::Request&& request, const roles::Caller& caller, Answer ans
       answer(std::move(reply));
     };
   }
+  if (std::holds_alternative<net::GetNodeStatus>(request.body)) {
+    return answer(
+        {.body = net::Status{.host = options_.name, .version = ZRAFT_VERSION, .peers = {}, .node = node_status()}});
+  }
+  if (const auto* body = std::get_if<net::PauseSpare>(&request.body))
+    return pause_->on(*body, caller, std::move(answer));
   const std::string group = roles::group_of(request.body);
   if (is_of_creation(request.body) && formations_->is_held(group)) {
     return formations_->after_release(group,
@@ -269,6 +300,7 @@ void Host::route(net::Request&& request, const roles::Caller& caller, Answer ans
                                       });
   }
   if (const Result<> may = access_->keeper().check_start(request.body); !may) return answer(reply_of(may));
+  if (const auto* body = std::get_if<net::StartPeer>(&request.body)) missing_->on_start(body->membership);
   if (const auto* body = std::get_if<net::EnsureGroup>(&request.body))
     return ensure_group(*body, caller, std::move(answer));
   if (formations_->announced().contains(group) && is_for_member(request.body) && !shards_.has(group)) {
@@ -341,20 +373,41 @@ std::string Host::etcd_address_of(const net::PeerStatus& member) const {
   return net::to_text(*address);
 }
 
+net::NodeStatus Host::node_status() const {
+  return {.spares = options_.spares,
+          .is_paused = pause_->is_paused(),
+          .problem = missing_->problem(),
+          .silent_peer = missing_->silent_peer()};
+}
+
 // Adds what the shards do not know.
 void Host::complete_status(const std::string& group, net::Reply& reply) const {
   formations_->add_status(group, reply);
   auto* status = std::get_if<net::Status>(&reply.body);
   if (status == nullptr) return;
   links_->add_transfers(*status);
-  for (net::PeerStatus& peer : status->peers) {
-    if (ports_) peer.etcd_address = etcd_address_of(peer);
-    peer.serves_only_peers = options_.serves_only_peers;
-    if (!peer.problem.empty() || peer.is(net::MemberRole::removed)) continue;
-    if (const auto known = problems_.find(peer.group); known != problems_.end()) peer.problem = known->second;
-    if (peer.problem.empty() && ports_) peer.problem = ports_->problem;
-    if (peer.problem.empty()) peer.problem = access_->keeper().problem(peer.group);
-  }
+  status->node = node_status();
+  for (net::PeerStatus& peer : status->peers) complete_member(peer);
+}
+
+void Host::complete_member(net::PeerStatus& peer) const {
+  using enum net::MemberRole;
+  const auto set_idle = [&peer](node::Obstacle obstacle, std::string why) {
+    peer.condition.can_read = peer.condition.can_write = false;
+    peer.condition.obstacle = obstacle;
+    peer.condition.why = std::move(why);
+  };
+  if (ports_) peer.etcd_address = etcd_address_of(peer);
+  peer.serves_only_peers = options_.serves_only_peers;
+  if (peer.is(removed)) return set_idle(node::Obstacle::not_running, "it was removed from its group");
+  if (peer.is(forming, founding, loading, damaged)) set_idle(node::Obstacle::not_running, client::problem_of(peer));
+  const std::string of_roles = access_->keeper().problem(peer.group);
+  if (peer.condition.can_read && access_->keeper().refuses_clients(peer.group))
+    set_idle(node::Obstacle::no_roles, of_roles);
+  if (!peer.problem.empty()) return;
+  if (const auto known = problems_.find(peer.group); known != problems_.end()) peer.problem = known->second;
+  if (peer.problem.empty() && ports_) peer.problem = ports_->problem;
+  if (peer.problem.empty()) peer.problem = of_roles;
 }
 
 }  // namespace zraft::host

@@ -17,6 +17,8 @@
 
 namespace zraft::host {
 
+class MissingMembers;
+class SparePause;
 class Spares;
 
 class Host final : public HostServices {
@@ -74,6 +76,11 @@ class Host final : public HostServices {
   using TakeLoad = MoveOnlyFunction<void(std::optional<monitoring::MemberLoad>)>;
   void read_load(const std::string& group, TakeLoad then);
 
+  // Calls `then` on the loop of the host with the largest lag that a member here knows, in entries: that of a follower
+  // for a leader, and what it has not applied for a follower. Nothing: no member knows a leader.
+  using TakeLag = MoveOnlyFunction<void(std::optional<std::uint64_t>)>;
+  void read_lag(TakeLag then, std::size_t first_shard = 0, std::optional<std::uint64_t> so_far = {});
+
   // Any thread may call it. Use the result only on the loop of this shard.
   [[nodiscard]] Shard& shard(std::size_t number) const { return *shards()[number]; }
 
@@ -91,6 +98,8 @@ class Host final : public HostServices {
   [[nodiscard]] Result<> listen(const std::string& address, std::unique_ptr<node::Listener>& listener);
   void on_loaded(const Result<>& loaded);
   void on_failed(const Error& why);
+  [[nodiscard]] net::NodeStatus node_status() const;
+  void complete_member(net::PeerStatus& peer) const;
   void complete_status(const std::string& group, net::Reply& reply) const;
   [[nodiscard]] std::string etcd_address_of(const net::PeerStatus& member) const;
   void route(net::Request&& request, const roles::Caller& caller, Answer answer);
@@ -111,6 +120,8 @@ class Host final : public HostServices {
   const std::shared_ptr<LocalPort> port_ = std::make_shared<LocalPort>();
   Shards shards_{context_, *port_};
   std::unique_ptr<Formations> formations_;
+  std::unique_ptr<MissingMembers> missing_;
+  std::unique_ptr<SparePause> pause_;
   std::unique_ptr<Access> access_;
   std::unique_ptr<Links> links_;
   std::unique_ptr<Spares> spares_;                // null: there are none

@@ -44,6 +44,8 @@ class MachineRules {
   virtual void on_applied() {}  // entries or a snapshot
   virtual void on_saved() {}    // a snapshot
   virtual void add_to(net::PeerStatus& /*status*/) const {}
+  // That of the store, or the one that the leader would set. 0: none.
+  [[nodiscard]] virtual std::uint64_t memory_limit() const { return 0; }
   [[nodiscard]] const kv::StoreUsage& usage() const { return usage_; }  // after the last batch of entries
 
   // --- rights. `outsider`: see roles::Caller::sender() ---

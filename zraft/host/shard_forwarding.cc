@@ -89,9 +89,16 @@ void Shard::forward(Group& group, Admitted&& call, const net::Requesters& client
     if (*answer == nullptr) return;
     reply.is_early() ? (*answer)(std::move(reply)) : std::exchange(*answer, nullptr)(std::move(reply));
   };
-  auto on_reply = [this, life = watch(), key, is_write, restricts, deadline, pass_on](net::Reply reply) {
+  auto on_reply = [this, life = watch(), key, is_write, restricts, deadline, pass_on,
+                   sent = loop_.now()](net::Reply reply) {
     if (life.is_over()) return;
+    if (!reply.is_early()) {
+      const net::Results* const results = reply.results();
+      context_.measurements.of(monitoring::Measurements::Span::forwarded)
+          .observe(loop_.now() - sent, results == nullptr ? 1 : results->each.size());
+    }
     Group* const member = members_.running(key);
+    if (member != nullptr && is_write) member->condition().on_forwarded(reply);
     // An idle group does not notice by itself that its leader is gone while the leader's host lives.
     if (translate_refusal(reply) && member != nullptr) member->node().wake();
     const raft::Index index = is_write ? last_written(reply) : raft::Index{};

@@ -19,6 +19,7 @@ constexpr Duration wake_pause = Duration::milliseconds(10);
 constexpr std::int64_t rest_after_late = 4;
 constexpr Duration turn_away_pause = Duration::seconds(1);
 constexpr std::size_t turned_away_max = 1'000;
+constexpr Duration disk_measurement_age = Duration::seconds(1);
 
 // True if the member `peer` runs on the sender's host. The name still matches if the host has moved, and the address if
 // the host was renamed. With TLS, only the name counts, because the certificate does not prove the address.
@@ -38,6 +39,7 @@ void Shard::beat() {
   for (const directories::PeerKey& key : context_.mesh->beat(room)) to_wake_.insert(key);
   if (!is_waking_) wake_some();
   relieve_memory();
+  context_.wal->measure_disk(disk_measurement_age);
   after(options_.election_timeout / beats_per_timeout, [this] { beat(); });
 }
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "zraft/base/check.h"
+#include "zraft/base/fields.h"
 #include "zraft/base/versions.h"
 #include "zraft/host/links/link_rules.h"
 #include "zraft/host/shard.h"
@@ -96,8 +97,8 @@ Error misrouted(const net::CancelWatch&) {
 Error misrouted(const net::RestorePeer&) {
   return {Code::bad_request, "RestorePeer must be sent over the connection that supplies the snapshot"};
 }
-Error misrouted(const net::EnsureGroup&) {
-  return {Code::bad_request, "EnsureGroup is served by the host, not by a shard"};
+Error misrouted(const Is<net::EnsureGroup, net::GetNodeStatus, net::PauseSpare> auto& /*body*/) {
+  return {Code::bad_request, "this request is served by the host, not by a shard"};
 }
 
 }  // namespace

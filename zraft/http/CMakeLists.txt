@@ -4,7 +4,7 @@
 zraft_find_library(z z zlib.h)
 zraft_find_library(brotli brotlidec brotli/decode.h)
 zraft_find_library(brotli_common brotlicommon brotli/decode.h)  # for a static brotli
-zraft_layer(http EXPORT none DEPENDS zraft_host zraft_client PRIVATE ${z} ${brotli} ${brotli_common})
+zraft_layer(http EXPORT none DEPENDS zraft_host zraft_client zraft_health PRIVATE ${z} ${brotli} ${brotli_common})
 file(READ dashboard.html ZRAFT_DASHBOARD)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS dashboard.html)
 configure_file(dashboard.cc.in dashboard.cc @ONLY)

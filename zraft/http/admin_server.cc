@@ -7,11 +7,8 @@
 
 #include <algorithm>
 #include <array>
-#include <chrono>
-#include <filesystem>
 #include <functional>
 #include <optional>
-#include <set>
 #include <utility>
 
 #include "zraft/admin/json.h"
@@ -26,6 +23,7 @@
 #include "zraft/http/key_value_api.h"
 #include "zraft/http/member_api.h"
 #include "zraft/http/metrics_text.h"
+#include "zraft/http/node_monitor.h"
 #include "zraft/http/pages.h"
 #include "zraft/http/same_site.h"
 #include "zraft/http/session_api.h"
@@ -39,21 +37,6 @@ namespace {
 constexpr Duration status_timeout = Duration::seconds(2);
 constexpr std::size_t member_bytes = 1'000;              // of the status of a member, roughly
 constexpr std::size_t much_work = std::size_t{1} << 30;  // for a thread of its own
-
-std::int64_t now_ms() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
-}
-
-std::vector<DiskSpace> space_of(const std::vector<std::string>& directories) {
-  std::vector<DiskSpace> found;
-  for (const std::string& directory : std::set(directories.begin(), directories.end())) {
-    std::error_code error;
-    const auto space = std::filesystem::space(directory, error);
-    if (!error) found.push_back({.directory = directory, .free = space.available, .total = space.capacity});
-  }
-  return found;
-}
 
 // Of clients that reach the node without a socket.
 client::Settings settings_of(host::EmbeddedHost& host, node::Loop& loop, Duration election_timeout) {
@@ -98,6 +81,7 @@ struct AdminServer::State {
   host::EmbeddedAccess access{host, loop};
   Random random{net::seed_of_the_system()};
   GroupRequests all{loop, network, settings, random.fork()};  // all groups
+  NodeMonitor monitor{loop, all.client(), access, {.notes = options.notes}};
   roles::Guard& guard = *host.port()->facts().guard;
   Groups groups{loop, network, settings, random.fork(), guard};
   SessionApi sessions{groups};
@@ -170,6 +154,14 @@ void AdminServer::State::add_pages() {
   });
   server->add({"GET", "/cluster", {any_parameter}, [this](const CallPtr& call) {
                  show_members(call, all, [](const auto& members) { return cluster_text(members, now_ms()); });
+               }});
+  server->add({"GET", "/overview", {"groups"}, [this](const CallPtr& call) {
+                 monitor.overview({.filter = call->request().get_param_value("groups")},
+                                  [call](std::size_t members, NodeMonitor::MakeOverview make) {
+                                    call->answer(members * member_bytes, [make = std::move(make)]() mutable {
+                                      return content_of(make(), "application/json");
+                                    });
+                                  });
                }});
   server->add({"GET", "/why", {"group"}, [this](const CallPtr& call) {
                  const std::string name = group_in(call->request());

@@ -8,7 +8,7 @@
 //   /readyz    200: it has groups, with leaders     /status    JSON
 //   /version                                        /cluster   members on this node and its peers, as JSON
 //   /log       newest log lines, as JSON            /v1/...    key_value_api.h, session_api.h, member_api.h
-//   /why       changes of the leader, as JSON       /          the dashboard
+//   /why       changes of the leader, as JSON       /          the dashboard, which reads /overview
 //
 // The certificates are those of the node. With TLS, clients need one too. Without it, listen on loopback, or on a
 // trusted network only.
@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "zraft/health/health.h"
 #include "zraft/host/embed.h"
 #include "zraft/http/admin_limits.h"
 #include "zraft/http/recent_log.h"
@@ -33,6 +34,7 @@ class AdminServer {
     AdminLimits limits = {};
     Duration election_timeout = {};  // of the host; a long one gives requests more time
     std::shared_ptr<net::TlsContext> etcd_tls = {};  // of the etcd port, for the metrics; null: it has none of its own
+    health::EtcdNotes notes = {};
   };
 
   // Serves until it is destroyed. Requires: `host` and `log` outlive it. Errors: bad_request (`listen` is not

@@ -99,7 +99,8 @@ void GroupRequests::repeat(const net::Requesters& requesters, net::RequestBody r
 }
 
 void GroupRequests::status(Duration timeout, Then<std::vector<client::MemberStatus>> then) {
-  members_.gather(loop_, client_, loop_.now() + timeout, std::move(then));
+  members_.gather(loop_, client_, loop_.now() + timeout,
+                  [then = std::move(then)](client::ClusterStatus found) mutable { then(std::move(found.members)); });
 }
 
 // --- all groups ---

@@ -39,21 +39,32 @@ std::string problems_of(const net::Status& status) {
     return "this node has no member of any group: if it had one, mount its disk and restart it, or see zraft health; "
            "if it is new, run zraft create or zraft add\n";
   }
-  std::string text;
+  std::string text = status.node.problem.empty() ? "" : status.node.problem + "\n";
   for (const net::PeerStatus& peer : status.peers) {
     if (peer.is(net::MemberRole::removed)) continue;
     std::string problem = client::problem_of(peer);
+    const node::Condition& condition = peer.condition;
+    if (problem.empty() && !condition.can_write && !node::is_of_store(condition.obstacle)) problem = condition.why;
     if (problem.empty() && is_catching_up(peer)) problem = "it is catching up with its leader: wait until it has";
     if (!problem.empty()) text += "group " + peer.group + ", " + peer.peer + ": " + problem + "\n";
   }
   return text;
 }
 
-std::string cluster_text(const std::vector<client::MemberStatus>& members, std::int64_t now_ms) {
-  client::Json list = client::Json::array();
+std::string summary_of(const net::Status& status) {
+  if (const std::string problems = problems_of(status); !problems.empty())
+    return "not ready: " + problems.substr(0, problems.find('\n'));
+  for (const net::PeerStatus& peer : status.peers) {
+    if (peer.condition.can_write || peer.is(net::MemberRole::removed)) continue;
+    return "clients cannot write to the group " + peer.group + ": " + peer.condition.why;
+  }
+  return "clients can read and write";
+}
+
+client::Json changes_json(const std::vector<client::MemberStatus>& members, std::int64_t now_ms,
+                          std::size_t count_max) {
   std::map<std::string, std::vector<client::MemberStatus>> by_group;  // only what leader_lines() reads
   for (const client::MemberStatus& member : members) {
-    list.push_back(client::json_of(member));
     const std::vector<net::LeaderChange>& recent = member.status.leader_changes;
     if (!recent.empty()) by_group[member.status.group].emplace_back().status.leader_changes = recent;
   }
@@ -63,25 +74,32 @@ std::string cluster_text(const std::vector<client::MemberStatus>& members, std::
   }
   std::ranges::sort(changes, std::greater(),
                     [](const auto& change) { return std::pair(change.second.time_ms, change.first); });
-  if (changes.size() > changes_max) changes.resize(changes_max);
+  if (changes.size() > count_max) changes.resize(count_max);
   client::Json told = client::Json::array();
   for (const auto& [group, line] : changes) {
     client::Json one = client::json_of(line);
     one["group"] = group;
     told.push_back(std::move(one));
   }
-  return client::line_of({{"members", std::move(list)}, {"changes", std::move(told)}});
+  return told;
 }
 
-std::string metrics_text(const net::Status& status, const monitoring::Load& load, const ProcessUsage& process,
-                         const std::vector<DiskSpace>& disks, const std::array<std::uint64_t, 4>& log_lines) {
-  Metrics metrics;
+std::string cluster_text(const std::vector<client::MemberStatus>& members, std::int64_t now_ms) {
+  client::Json list = client::Json::array();
+  for (const client::MemberStatus& member : members) list.push_back(client::json_of(member));
+  return client::line_of({{"members", std::move(list)}, {"changes", changes_json(members, now_ms, changes_max)}});
+}
+
+void add_node(Metrics& metrics, const net::Status& status, const monitoring::Load& load,
+              const std::vector<DiskSpace>& disks, const std::array<std::uint64_t, 4>& log_lines) {
   metrics.begin("zraft_build_info", "gauge", "Version of this node.");
   metrics.sample({{"node", status.host}, {"version", status.version}}, std::uint64_t{1});
-  metrics.begin("zraft_is_ready", "gauge", "1 if /readyz answers with status 200.");
+  metrics.begin("zraft_is_ready", "gauge", "1 if this node has all its members, and each serves.");
   metrics.sample({}, std::uint64_t{problems_of(status).empty()});
   metrics.begin("zraft_members", "gauge", "Members of groups on this node.");
   metrics.sample({}, count_members(status));
+  metrics.begin("zraft_spare_is_paused", "gauge", "1 if this node is paused as a spare.");
+  metrics.sample({}, std::uint64_t{status.node.is_paused});
   monitoring::add_members(metrics, status.peers);
   monitoring::add_load(metrics, load);
   metrics.begin("zraft_disk_free_bytes", "gauge", "Free space on the disk of a directory.");
@@ -92,6 +110,12 @@ std::string metrics_text(const net::Status& status, const monitoring::Load& load
   for (std::size_t level = 0; level < log_lines.size(); ++level) {
     metrics.sample({{"level", std::string(name_of(static_cast<LogLevel>(level)))}}, log_lines[level]);
   }
+}
+
+std::string metrics_text(const net::Status& status, const monitoring::Load& load, const ProcessUsage& process,
+                         const std::vector<DiskSpace>& disks, const std::array<std::uint64_t, 4>& log_lines) {
+  Metrics metrics;
+  add_node(metrics, status, load, disks, log_lines);
   add_process(metrics, process);
   return metrics.take();
 }

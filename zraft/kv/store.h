@@ -13,16 +13,32 @@
 
 namespace zraft::kv {
 
+// What makes a store refuse a write that adds data.
+enum class Limit : std::uint8_t {
+  none,
+  alarm,
+  quota,   // that an operator has chosen
+  memory,  // the default quota, which follows the memory of the nodes
+};
+
 // All zeros for other state machines.
 struct StoreUsage {
   std::uint64_t data_bytes = 0;
   std::uint64_t history_bytes = 0;
-  std::uint64_t memory_bytes = 0;              // the part of both that is always in memory
-  std::uint64_t held_bytes = 0;                // what that takes at this member, with what it has not freed yet
-  std::uint64_t deletion_bytes = 0;            // what a deletion of all keys would add to that
-  bool has_chosen_quota = false;               // its data may take twice the memory of the default quota
-  std::uint64_t counted_bytes = 0;             // the bytes that the quota limits
-  std::uint64_t quota_bytes = 0;               // 0: none
+  std::uint64_t memory_bytes = 0;    // the part of both that is always in memory
+  std::uint64_t held_bytes = 0;      // what that takes at this member, with what it has not freed yet
+  std::uint64_t deletion_bytes = 0;  // what a deletion of all keys would add to that
+  bool has_chosen_quota = false;     // its data may take twice the memory of the default quota
+  std::uint64_t counted_bytes = 0;   // the bytes that the quota limits
+  std::uint64_t quota_bytes = 0;     // 0: none
+  std::uint64_t chosen_quota = 0;    // the limit of `counted_bytes` for Limit::quota; 0: none
+  std::uint64_t counted_memory = 0;  // the bytes that count for Limit::memory
+  std::uint64_t memory_limit = 0;    // their limit; 0: none
+  Limit reached = Limit::none;       // by a small write
+  // Of the last write that was refused, unless data has been added since. Not part of the replicated state.
+  Limit reached_by_refused = Limit::none;  // if that write came again now
+  std::uint64_t refused_bytes = 0;
+  std::uint64_t refused_index = 0;             // of its log entry
   std::optional<std::uint64_t> default_quota;  // empty: the group has no settings yet
   std::optional<std::uint64_t> revision;       // set if the store counts revisions instead of using log indexes
   std::optional<ClusterTime> upkeep_at;        // from this time on, applying a command would free memory

@@ -24,6 +24,10 @@ constexpr MemberMetric member_metrics[] = {
      [](const net::PeerStatus& peer) -> std::uint64_t { return !peer.leader.empty(); }},
     {"zraft_is_running", "0 if this member cannot do its part, for example because it is damaged or its disk is full.",
      [](const net::PeerStatus& peer) -> std::uint64_t { return peer.problem.empty(); }},
+    {"zraft_can_read", "1 if this member can answer linearizable reads.",
+     [](const net::PeerStatus& peer) -> std::uint64_t { return peer.condition.can_read; }},
+    {"zraft_can_write", "1 if writes that add data are accepted, as far as this member knows.",
+     [](const net::PeerStatus& peer) -> std::uint64_t { return peer.condition.can_write; }},
     {"zraft_term", "Current Raft term.", [](const net::PeerStatus& peer) { return peer.term.value; }},
     {"zraft_last_index", "Index of the last log entry.", [](const net::PeerStatus& peer) { return peer.last.value; }},
     {"zraft_durable_index", "Index up to which the log is durable here.",
@@ -73,6 +77,23 @@ void add_leader_metrics(Metrics& metrics, const std::vector<net::PeerStatus>& pe
   each_follower([](const net::PeerStatus&, const net::FollowerStatus& follower) { return follower.heard_ms / 1000.0; });
 }
 
+void add_conditions(Metrics& metrics, const std::vector<net::PeerStatus>& peers) {
+  metrics.begin("zraft_obstacle", "gauge", "What keeps this member from serving, or would if it were the leader.");
+  for (const net::PeerStatus& peer : peers) {
+    if (peer.condition.obstacle == node::Obstacle::none || peer.is(net::MemberRole::removed)) continue;
+    metrics.sample({{"group", peer.group}, {"cause", name_of(peer.condition.obstacle)}}, std::uint64_t{1});
+  }
+  metrics.begin("zraft_used_ratio", "gauge", "Part of a resource that is in use. At 1, no more data is accepted.");
+  for (const net::PeerStatus& peer : peers) {
+    for (const node::Resource resource : node::resources) {
+      const node::Level level = peer.condition.level_of(resource);
+      if (level.limit == 0) continue;
+      metrics.sample({{"group", peer.group}, {"resource", name_of(resource)}},
+                     static_cast<double>(level.used) / static_cast<double>(level.limit));
+    }
+  }
+}
+
 using Span = Measurements::Span;
 
 struct DurationMetric {
@@ -107,6 +128,7 @@ void add_members(Metrics& metrics, const std::vector<net::PeerStatus>& members) 
     metrics.begin(metric.name, "gauge", metric.help);
     for (const net::PeerStatus& peer : peers) metrics.sample({{"group", peer.group}}, metric.value(peer));
   }
+  add_conditions(metrics, peers);
   add_leader_metrics(metrics, peers);
 }
 
@@ -118,6 +140,7 @@ void add_load(Metrics& metrics, const Load& load) {
   metrics.begin("zraft_request_seconds", "histogram", "Requests of clients, from their arrival to the answer.");
   metrics.sample({{"type", "write"}}, load.measured.of(Span::write));
   metrics.sample({{"type", "read"}}, load.measured.of(Span::read));
+  metrics.sample({{"type", "forwarded"}}, load.measured.of(Span::forwarded));
   metrics.begin("zraft_elections_total", "counter", "Elections that members on this node have started, by cause.");
   constexpr const char* causes[] = {"leader_silent", "no_leader", "handover"};
   static_assert(std::size(causes) == Measurements::causes);

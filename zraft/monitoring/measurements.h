@@ -22,8 +22,9 @@ struct Measurements {
     apply,       // the state machine applies a batch of entries
     write,       // a write of a client: from its arrival to the answer
     read,        // the same for a read
+    forwarded,   // a request that a member passes to its leader: until the answer is back
   };
-  static constexpr std::size_t spans = 6;
+  static constexpr std::size_t spans = 7;
 
   // Why a member has started an election.
   enum class Cause : std::uint8_t {
@@ -37,6 +38,7 @@ struct Measurements {
   struct Reading {
     std::array<node::Histogram::Reading, spans> durations;
     std::array<std::uint64_t, causes> elections{};
+    std::uint64_t applied = 0;
 
     [[nodiscard]] const node::Histogram::Reading& of(Span span) const {
       return durations[static_cast<std::size_t>(span)];
@@ -44,6 +46,7 @@ struct Measurements {
     Reading& operator+=(const Reading& other) {
       for (std::size_t at = 0; at < spans; ++at) durations[at] += other.durations[at];
       for (std::size_t at = 0; at < causes; ++at) elections[at] += other.elections[at];
+      applied += other.applied;
       return *this;
     }
   };
@@ -55,11 +58,13 @@ struct Measurements {
     Reading reading;
     for (std::size_t at = 0; at < spans; ++at) reading.durations[at] = durations[at].read();
     for (std::size_t at = 0; at < causes; ++at) reading.elections[at] = elections[at].read();
+    reading.applied = applied.read();
     return reading;
   }
 
   std::array<node::Histogram, spans> durations;
   std::array<node::Counter, causes> elections;
+  node::Counter applied;  // entries, of all members
 };
 
 // The measurements of all shards of a host, and its present connections from clients and other hosts.

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "zraft/node/condition.h"
 #include "zraft/raft/membership.h"
 #include "zraft/raft/numbers.h"
 
@@ -77,13 +78,6 @@ enum class MemberRole : std::uint8_t {
   return names[static_cast<std::size_t>(role)];
 }
 
-// The kinds of PeerStatus::problem that a program may have to tell apart.
-enum class MemberFault : std::uint8_t {
-  other,         // or none
-  log_is_full,   // in memory or on its disk, so the member refuses writes
-  data_differs,  // from that of its leader
-};
-
 // The status of a member, as it reports it itself.
 struct PeerStatus {
   std::string group;       // name of its group
@@ -141,7 +135,9 @@ struct PeerStatus {
   std::vector<std::string> addition = {};
   // Empty: a later release has sent a role that this one does not know, or a program has set only `role`.
   std::optional<MemberRole> state = {};
-  MemberFault fault = MemberFault::other;  // of `problem`
+  bool has_different_data = false;  // than its leader; `problem` says more
+  // Before version 14, it is inferred from the other fields, and lacks the levels of disk and memory.
+  node::Condition condition = {};
 
   // Sets `state` and `role`.
   void set_state(MemberRole value) {

@@ -295,10 +295,19 @@ struct CancelWatch {
   std::uint64_t watch = 0;
 };
 
-using AnyRequest =
-    std::variant<Propose, Query, GetStatus, CheckPeer, StartPeer, UndoPeer, ChangeMembers, TransferLeadership,
-                 DestroyPeer, SaveSnapshot, OpenSession, SessionWrite, KeepAlive, CloseSession, Watch, CancelWatch,
-                 RestorePeer, UpgradeGroup, QueryChanges, AwaitStatus, SessionWrites, EnsureGroup>;
+// Since version 14. Answered by a Status without members.
+struct GetNodeStatus {};
+// Since version 14. Sets NodeStatus::is_paused, which is durable when the answer arrives. An idle spare knows no roles,
+// so a client asks the node of a member, which passes the request on.
+struct PauseSpare {
+  bool is_paused = true;
+  std::string spare = {};  // as the settings of the asked node name it; empty: the asked node itself
+};
+
+using AnyRequest = std::variant<Propose, Query, GetStatus, CheckPeer, StartPeer, UndoPeer, ChangeMembers,
+                                TransferLeadership, DestroyPeer, SaveSnapshot, OpenSession, SessionWrite, KeepAlive,
+                                CloseSession, Watch, CancelWatch, RestorePeer, UpgradeGroup, QueryChanges, AwaitStatus,
+                                SessionWrites, EnsureGroup, GetNodeStatus, PauseSpare>;
 // A type of its own, so that public headers can name it without this one.
 struct RequestBody : AnyRequest {
   using AnyRequest::AnyRequest;
@@ -314,10 +323,18 @@ struct Request {
   bool is_of_outsider = false;
 };
 
+// What a node tells of itself, since version 14.
+struct NodeStatus {
+  std::vector<std::string> spares = {};  // of its settings, "name@host:port"
+  bool is_paused = false;                // as a spare: it takes no voter's place
+  std::string problem = {};              // why it is not ready, whatever its members report; empty: no reason
+  std::string silent_peer = {};          // the problem rests on the last answer of this peer, which no longer answers
+};
 struct Status {
   std::string host;     // name of the host
   std::string version;  // of the zraft build
   std::vector<PeerStatus> peers;
+  NodeStatus node = {};
 };
 struct Data {
   Bytes data;

@@ -26,7 +26,8 @@ static_assert(is_alternative<1, AnyRequest, Propose> && is_alternative<2, AnyReq
               is_alternative<17, AnyRequest, RestorePeer> && is_alternative<18, AnyRequest, UpgradeGroup> &&
               is_alternative<19, AnyRequest, QueryChanges> && is_alternative<20, AnyRequest, AwaitStatus> &&
               is_alternative<21, AnyRequest, SessionWrites> && is_alternative<22, AnyRequest, EnsureGroup> &&
-              std::variant_size_v<AnyRequest> == 22);
+              is_alternative<23, AnyRequest, GetNodeStatus> && is_alternative<24, AnyRequest, PauseSpare> &&
+              std::variant_size_v<AnyRequest> == 24);
 static_assert(is_alternative<1, ReplyBody, Nothing> && is_alternative<2, ReplyBody, Data> &&
               is_alternative<3, ReplyBody, Status> && is_alternative<4, ReplyBody, SessionOpened> &&
               is_alternative<5, ReplyBody, Watching> && is_alternative<6, ReplyBody, Results> &&
@@ -43,13 +44,33 @@ bool is_known(Consistency consistency) {
   return Consistency::linearizable <= consistency && consistency <= Consistency::after;
 }
 
-// The wire has the state and the fault of a member only as texts. No other code reads those.
+// The wire has the state of a member, and a difference of its data, only as texts. No other code reads those.
 void translate_texts(PeerStatus& status) {
   for (std::uint8_t number = 0; number <= static_cast<std::uint8_t>(MemberRole::founding); ++number) {
     if (status.role == name_of(MemberRole{number})) status.state = MemberRole{number};
   }
-  if (status.problem.contains(" log is full")) status.fault = MemberFault::log_is_full;
-  if (status.problem.contains(" have different data")) status.fault = MemberFault::data_differs;
+  status.has_different_data = status.problem.contains(" have different data");
+}
+
+// For a status before version 14.
+node::Condition infer_condition(const PeerStatus& status) {
+  using node::Obstacle;
+  constexpr std::uint64_t small_write_bytes = 256;
+  const auto refusing = [](Obstacle obstacle, std::string why, bool can_read = true) {
+    return node::Condition{.can_read = can_read, .can_write = false, .obstacle = obstacle, .why = std::move(why)};
+  };
+  using enum MemberRole;
+  if (!status.is(leader, follower, candidate, learner, incomplete))
+    return refusing(Obstacle::not_running, status.problem, false);
+  if (status.leader.empty()) return refusing(Obstacle::electing, "it knows no leader", false);
+  if (status.problem.contains(" log is full")) return refusing(Obstacle::log_full, status.problem);
+  if (status.has_alarm) {
+    return refusing(Obstacle::alarm, "the alarm NOSPACE is raised: make room, and run etcdctl alarm disarm");
+  }
+  if (status.quota_bytes == 0 || status.data_bytes + small_write_bytes <= status.quota_bytes) return {};
+  return refusing(Obstacle::quota,
+                  "the store is full, and refuses writes that add data: delete keys and compact, or raise its quota, "
+                  "as far as the memory of the nodes allows");
 }
 
 // For a status before version 14.
@@ -59,6 +80,12 @@ void translate_addition(PeerStatus& status) {
     std::istringstream words(status.problem.substr(at, status.problem.find(", ", at) - at));
     for (std::string word; words >> word;) status.addition.push_back(word);
   }
+}
+
+void translate_older(PeerStatus& status, std::uint16_t version) {
+  if (version >= versions::v14) return;
+  translate_addition(status);
+  status.condition = infer_condition(status);
 }
 
 struct ServiceFields {
@@ -136,6 +163,8 @@ struct ServiceFields {
   static void list(Is<QueryChanges> auto& self, auto& fields) { fields(self.group, self.after, self.data); }
   static void list(Is<AwaitStatus> auto& self, auto& fields) { fields(self.group, self.seen); }
   static void list(Is<CancelWatch> auto& self, auto& fields) { fields(self.watch); }
+  static void list(Is<GetNodeStatus> auto&, auto&) {}
+  static void list(Is<PauseSpare> auto& self, auto& fields) { fields(self.is_paused, self.spare); }
 
   // --- requests that belong to a client ---
 
@@ -215,6 +244,13 @@ struct ServiceFields {
   static void list(Is<LeaderChange> auto& self, auto& fields) { fields(self.term, self.leader, self.ago_ms, self.why); }
   static void list(Is<SessionStatus> auto& self, auto& fields) { fields(self.id, self.timeout_ms); }
   static void list(Is<Contact> auto& self, auto& fields) { fields(self.id, self.since_ms); }
+  static void list(Is<node::Level> auto& self, auto& fields) { fields(self.used, self.limit); }
+  static void list(Is<node::Condition> auto& self, auto& fields) {
+    fields(self.can_read, self.can_write, self.obstacle, self.why, self.quota, self.disk, self.memory, self.next);
+  }
+  static void list(Is<NodeStatus> auto& self, auto& fields) {
+    fields(self.spares, self.is_paused, self.problem, self.silent_peer);
+  }
   static void list(Is<PeerStatus> auto& self, auto& fields) {
     fields(self.group, self.group_id, self.backend, self.peer, self.self, self.role, self.leader);
     fields(self.term, self.first, self.last, self.durable, self.commit, self.applied, self.log_bytes);
@@ -237,15 +273,14 @@ struct ServiceFields {
       if (version >= versions::v5) fields(peer.etcd_address);
       if (version >= versions::v10) fields(peer.data_bytes, peer.history_bytes, peer.quota_bytes, peer.contacts);
       if (version >= versions::v11) fields(peer.program_version, peer.program_version_newest, peer.has_revisions);
-      if constexpr (requires { peer.state.reset(); }) {
-        if (version < versions::v14) translate_addition(peer);
+      if (version >= versions::v13) {
+        fields(peer.last_term, peer.serves_only_peers, peer.is_being_destroyed, peer.has_alarm);
+        fields(peer.memory_needed, peer.too_small);
       }
-      if (version < versions::v13) continue;
-      fields(peer.last_term, peer.serves_only_peers, peer.is_being_destroyed, peer.has_alarm);
-      fields(peer.memory_needed, peer.too_small);
-      if (version < versions::v14) continue;
-      fields(peer.has_had_leader, peer.addition);
+      if (version >= versions::v14) fields(peer.has_had_leader, peer.addition, peer.condition);
+      if constexpr (requires { peer.state.reset(); }) translate_older(peer, version);
     }
+    if (version >= versions::v14) fields(status.node);
   }
 };
 

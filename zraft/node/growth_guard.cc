@@ -17,9 +17,7 @@ constexpr std::size_t small_entry = 256;                 // as those that keep s
 }  // namespace
 
 bool GrowthGuard::has_room_for(std::size_t bytes) const {
-  const bool is_short =
-      member_.core.is_leader() && (member_.runner.saver().is_outrun() || member_.is_short_of_memory());
-  return !is_short && may_grow(bytes);
+  return !member_.core.is_leader() || (!refused_ && obstacle_to_growth(bytes) == Obstacle::none);
 }
 
 Result<> GrowthGuard::check(raft::EntryType type, BytesView data, BytesView command, std::size_t bytes) {
@@ -28,17 +26,71 @@ Result<> GrowthGuard::check(raft::EntryType type, BytesView data, BytesView comm
   if (member_.runner.has_large_state() ? !member_.runner.machine().adds_data(type, data, command)
                                        : bytes <= small_entry)
     return {};
-  if (!may_grow(bytes)) return refuse();
+  const Obstacle obstacle = obstacle_to_growth(bytes);
+  if (obstacle == Obstacle::none) {
+    refused_.reset();
+    return {};
+  }
+  note_refusal(bytes);
+  if (obstacle == Obstacle::disk_nearly_full) return refuse();
   // Otherwise the log would fill the memory, and the next start would have to apply all of it.
   return fail(Code::busy, "writes arrive faster than the disk takes them, and nothing was written: try again");
 }
 
+bool GrowthGuard::admit_to_log(std::size_t bytes) {
+  if (member_.log.has_room(bytes)) {
+    if (!member_.core.is_leader() && bytes > small_entry) refused_.reset();
+    return true;
+  }
+  note_refusal(bytes);
+  member_.on_refused();
+  return false;
+}
+
+GrowthGuard::Shortage GrowthGuard::shortage() const {
+  const Instant now = member_.loop.now();
+  const bool is_recent = refused_ && now - refused_->last < refusal_memory;
+  const auto obstacle_for = [&](std::size_t bytes) {
+    if (!member_.log.has_room(bytes)) return Obstacle::disk_full;
+    const Obstacle obstacle = obstacle_to_growth(bytes);
+    // Under load, snapshots hold writes up again and again for a moment.
+    const bool is_brief = obstacle == Obstacle::backlog && (!is_recent || refused_->last - refused_->since < long_wait);
+    return is_brief ? Obstacle::none : obstacle;
+  };
+  const std::size_t unsaved = member_.runner.has_large_state() ? unsaved_bytes() : 0;
+  Shortage found{.obstacle = obstacle_for(small_entry),
+                 .disk = std::ranges::min({member_.log.disk(), member_.snapshots.disk(unsaved)}, {}, &Level::left)};
+  found.disk.used = std::min(found.disk.used + unsaved, found.disk.limit);
+  const Obstacle of_refused = is_recent ? obstacle_for(refused_->bytes) : Obstacle::none;
+  // A log that refuses entries is worse than a disk that is nearly full.
+  if (of_refused != found.obstacle && (found.obstacle == Obstacle::none || of_refused == Obstacle::disk_full)) {
+    found.obstacle = of_refused;
+    found.bytes = refused_->bytes;
+  }
+  found.may_hand_over = !refused_ && may_hand_over();
+  return found;
+}
+
 // The next snapshot of a store writes the values of the log once more, so they need room twice, maybe on two disks.
-bool GrowthGuard::may_grow(std::size_t bytes) const {
-  if (member_.runner.has_stopped() || !member_.core.is_leader() || !member_.runner.has_large_state()) return true;
-  const std::size_t unsaved = bytes + member_.core.log().bytes_after(member_.core.snapshot().last.index) +
-                              member_.runner.saver().needs().unlogged_bytes;
-  return member_.log.has_room_to_grow(bytes + unsaved) && member_.snapshots.has_room(unsaved);
+Obstacle GrowthGuard::obstacle_to_growth(std::size_t bytes) const {
+  if (!member_.runner.has_stopped() && member_.runner.has_large_state()) {
+    const std::size_t unsaved = bytes + unsaved_bytes();
+    const bool fits =
+        member_.log.has_room_to_grow(bytes + unsaved) && unsaved <= member_.snapshots.disk(unsaved).left();
+    if (!fits) return Obstacle::disk_nearly_full;
+  }
+  return member_.runner.saver().is_outrun() || member_.is_short_of_memory() ? Obstacle::backlog : Obstacle::none;
+}
+
+std::size_t GrowthGuard::unsaved_bytes() const {
+  return member_.core.log().bytes_after(member_.core.snapshot().last.index) +
+         member_.runner.saver().needs().unlogged_bytes;
+}
+
+void GrowthGuard::note_refusal(std::size_t bytes) {
+  const Instant now = member_.loop.now();
+  const bool goes_on = refused_ && now - refused_->last < refusal_memory;
+  refused_ = {.bytes = bytes, .since = goes_on ? refused_->since : now, .last = now};
 }
 
 // The client tries again as long as something may help: first a new measurement and a snapshot, then another leader.
@@ -58,17 +110,21 @@ std::unexpected<Error> GrowthGuard::refuse() {
   refusals_.last = now;
   if (now - refusals_.since >= timeout) let_another_lead();
   const bool may_pass = member_.runner.saver().is_saving() || now - refusals_.since < timeout * 2;
+  if (!may_pass) member_.on_refused();
   return fail(may_pass ? Code::busy : Code::no_space,
               "the disk of the leader is nearly full, and nothing was written: delete keys and compact the history, "
               "or free space there");
 }
 
+bool GrowthGuard::may_hand_over() const {
+  return next_handover_ <= member_.loop.now() && member_.core.membership().voters.size() > 1;
+}
+
 void GrowthGuard::let_another_lead() {
-  const Instant now = member_.loop.now();
-  if (now < next_handover_ || member_.core.membership().voters.size() < 2) return;
+  if (!may_hand_over()) return;
   const Duration timeout = member_.core.config().election_timeout;
   pause_ = std::clamp(pause_ * 2, timeout * yield_pause_min, timeout * yield_pause_max);
-  next_handover_ = now + pause_;
+  next_handover_ = member_.loop.now() + pause_;
   member_.hand_over();
 }
 

@@ -60,7 +60,8 @@ Node::Node(Seams seams, Options options, raft::Recovered recovered)
                    [this] {
                      inputs_.emplace_back(raft::Transfer{next_id(), std::nullopt});
                      want_turn();
-                   }}),
+                   },
+               .on_refused = [this] { seams_.observer.on_disk_short(); }}),
       offered_(options.half_fetched) {
   weigh_old_log();
   want_turn();
@@ -279,7 +280,7 @@ bool Node::drops_entries(raft::Term term, raft::Append& append, std::size_t& tak
   std::size_t size = 0;
   for (const raft::Record& record : append.entries) size += record.size();
   const bool has_memory = core_.is_leader() || !seams_.observer.is_short_of_memory();
-  if (has_memory && seams_.log.has_room(taken + size)) {
+  if (has_memory && growth_.admit_to_log(taken + size)) {
     taken += size;
     return false;
   }
@@ -294,7 +295,7 @@ bool Node::drops_entries(raft::Term term, raft::Append& append, std::size_t& tak
 
 bool Node::refuses_proposal(const raft::Propose& propose, std::size_t& taken) {
   const std::size_t size = propose.size() + propose.count() * raft::record_header_size;
-  if (seams_.log.has_room(taken + size)) {
+  if (growth_.admit_to_log(taken + size)) {
     taken += size;
     return false;
   }
@@ -350,12 +351,23 @@ void Node::turn() {
   if (ticks && core_.is_leader()) seams_.observer.on_tick();
   answer_reads();
   watch_leadership();
+  watch_commits();
   if (early_due_ <= now) tell_early();
   if (next_look_at_call() <= now) look_at_call();
   if (sweep_due_ <= now) sweep();
   if (awaits_commit()) ask_for_commit();
   if (core_.has_more()) want_turn();
   arm_timer();
+}
+
+void Node::watch_commits() {
+  const bool waits = core_.is_leader() && core_.commit() < core_.log().last().index;
+  const raft::Index awaited = waits ? next(core_.commit()) : raft::Index{};
+  if (std::exchange(awaited_commit_, awaited) != awaited) commit_awaited_since_ = turn_began_;
+}
+
+Duration Node::commit_wait() const {
+  return awaited_commit_ == raft::Index{} ? Duration{} : seams_.loop.now() - commit_awaited_since_;
 }
 
 void Node::perform(raft::Output output) {

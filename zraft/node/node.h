@@ -81,6 +81,8 @@ class Observer {
   virtual void on_old_log(raft::NodeId member, const Error& why) { (void)member, (void)why; }
   // True if the log must take no new commands now, because the host needs the memory.
   [[nodiscard]] virtual bool is_short_of_memory() const { return false; }
+  // Entries were refused or dropped for lack of disk space. Node::shortage() says more.
+  virtual void on_disk_short() {}
   // A proposal or a query has ended. Refused ones are not reported.
   virtual void on_ended(const RequestTimes& times) { (void)times; }
   // The state machine was restored from this snapshot of another member.
@@ -203,6 +205,9 @@ class Node final : private MachineRunner::Owner {
   // Passes the last changes of the log on to the disk, which then has what core().log() has. Requires: the node has
   // stopped, or is about to be destroyed.
   void write_rest();
+  [[nodiscard]] GrowthGuard::Shortage shortage() const { return growth_.shortage(); }
+  // For how long this leader has had entries without committing any.
+  [[nodiscard]] Duration commit_wait() const;
   // The entries that are proposed or in the log, and not applied yet.
   [[nodiscard]] std::size_t unapplied() const;
   [[nodiscard]] std::size_t requests_max() const { return requests_max_; }
@@ -297,6 +302,7 @@ class Node final : private MachineRunner::Owner {
   [[nodiscard]] Instant next_due() const;
   void arm_timer();
   void watch_leadership();
+  void watch_commits();
   void announce_commit(bool has_proposals);
   [[nodiscard]] bool awaits_commit() const;
   void ask_for_commit();
@@ -329,6 +335,8 @@ class Node final : private MachineRunner::Owner {
   Instant sweep_due_ = Instant::never();  // no request passes its deadline before
   Instant early_due_ = Instant::never();  // of tell_early()
   CommitTimes commits_;
+  raft::Index awaited_commit_;  // the first entry that this leader has not committed; 0: there is none
+  Instant commit_awaited_since_;
   std::optional<Seen> seen_;          // of the newest confirmed read
   std::optional<Seen> seen_applied_;  // of an earlier one, whose index is applied
   struct {

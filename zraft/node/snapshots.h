@@ -9,6 +9,7 @@
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
+#include "zraft/node/condition.h"
 #include "zraft/node/state_machine.h"
 #include "zraft/raft/output.h"
 
@@ -42,8 +43,9 @@ class Snapshots {
   // The state machine has corrected data of this part. If the newest snapshot has the damage, another one replaces it.
   virtual void doubt_part(const std::string& /*name*/) {}
 
-  // False if their disk is not that of the log, and a snapshot with so many new bytes would leave too little of it.
-  [[nodiscard]] virtual bool has_room(std::uint64_t /*bytes*/) { return true; }
+  // Their disk at its last measurement, if it may be another than that of the log. Begins a new measurement when that
+  // one is old, and sooner if a snapshot with so many new bytes would take most of what is left.
+  [[nodiscard]] virtual Level disk(std::uint64_t /*new_bytes*/) { return {}; }
 
   // The size of the newest complete snapshot; 0: there is none.
   [[nodiscard]] virtual std::uint64_t newest_bytes() const = 0;

@@ -10,6 +10,7 @@
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
+#include "zraft/node/condition.h"
 #include "zraft/raft/output.h"
 
 namespace zraft::node {
@@ -54,6 +55,8 @@ class GroupLog {
   [[nodiscard]] virtual bool has_room_in_reserve(std::size_t bytes) const { return has_room(bytes); }
   // True if after so many bytes, there is still room for the commands that free the disk.
   [[nodiscard]] virtual bool has_room_to_grow(std::size_t bytes) const { return has_room(bytes); }
+  // The disk at its last measurement. has_room_to_grow() is false for more bytes than are left.
+  [[nodiscard]] virtual Level disk() const { return {}; }
 
   // True if old entries are worth keeping and reading, rather than sending a state of this size.
   [[nodiscard]] virtual bool is_cheaper_than(std::uint64_t /*state_bytes*/) const { return false; }

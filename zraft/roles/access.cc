@@ -25,12 +25,11 @@ using Parts = std::vector<KeyAccess>;
 
 // In the order of their numbers on the wire, which never change.
 constexpr auto rights_of_messages = [] {
-  constexpr std::array names{"Propose",       "Query",        "GetStatus",     "CheckPeer",
-                             "StartPeer",     "UndoPeer",     "ChangeMembers", "TransferLeadership",
-                             "DestroyPeer",   "SaveSnapshot", "OpenSession",   "SessionWrite",
-                             "KeepAlive",     "CloseSession", "Watch",         "CancelWatch",
-                             "RestorePeer",   "UpgradeGroup", "QueryChanges",  "AwaitStatus",
-                             "SessionWrites", "EnsureGroup"};
+  constexpr std::array names{"Propose",       "Query",         "GetStatus",          "CheckPeer",    "StartPeer",
+                             "UndoPeer",      "ChangeMembers", "TransferLeadership", "DestroyPeer",  "SaveSnapshot",
+                             "OpenSession",   "SessionWrite",  "KeepAlive",          "CloseSession", "Watch",
+                             "CancelWatch",   "RestorePeer",   "UpgradeGroup",       "QueryChanges", "AwaitStatus",
+                             "SessionWrites", "EnsureGroup",   "GetNodeStatus",      "PauseSpare"};
   static_assert(names.size() == std::variant_size_v<net::AnyRequest>, "add the message here and to rights_table.h");
   std::array<Right, names.size()> rows{};
   std::ranges::transform(names, rows.begin(), [](const char* name) { return right_of(Port::listen, name); });
@@ -195,6 +194,7 @@ std::string verb_of(const net::RequestBody& request) {
         if constexpr (std::is_same_v<Body, net::StartPeer>) return "start the member " + body.peer;
         if constexpr (std::is_same_v<Body, net::RestorePeer>) return "restore the member " + body.peer;
         if constexpr (std::is_same_v<Body, net::EnsureGroup>) return "form or join";
+        if constexpr (std::is_same_v<Body, net::PauseSpare>) return "pause or resume the spare";
         if constexpr (std::is_same_v<Body, net::UndoPeer>) return "undo the creation of a member";
         if constexpr (std::is_same_v<Body, net::DestroyPeer>) return "destroy a member";
         if constexpr (std::is_same_v<Body, net::OpenSession> || std::is_same_v<Body, net::KeepAlive> ||
@@ -209,6 +209,7 @@ std::string verb_of(const net::RequestBody& request) {
 std::string describe_parts(const net::RequestBody& request, const Parts& parts) {
   std::string text = verb_of(request);
   if (!parts.empty() && !parts.back().start.empty()) text += " " + shown(parts.back().start);
+  if (std::holds_alternative<net::PauseSpare>(request)) return text;
   return text + " in the group " + group_of(request).substr(0, key_bytes_shown);
 }
 

@@ -50,6 +50,7 @@ struct Right {  // NOLINT(clang-analyzer-optin.performance.Padding): in the orde
 
 inline constexpr Right rights_table[] = {
     {Port::listen, "GetStatus", Need::nothing, User::nobody},
+    {Port::listen, "GetNodeStatus", Need::nothing, User::nobody},
     {Port::listen, "AwaitStatus", Need::nothing, User::nobody},
     {Port::listen, "CancelWatch", Need::nothing, User::nobody},
     {Port::listen, "Query", Need::read_keys, User::permitted},
@@ -71,6 +72,7 @@ inline constexpr Right rights_table[] = {
     {Port::listen, "EnsureGroup", Need::repair, User::root},
     {Port::listen, "ChangeMembers", Need::admin, User::root},
     {Port::listen, "TransferLeadership", Need::admin, User::root},
+    {Port::listen, "PauseSpare", Need::admin, User::nobody},    // concerns no store, and so none of its users
     {Port::listen, "UpgradeGroup", Need::admin, User::nobody},  // etcd upgrades by itself when all members are new
 
     {Port::admin, "GET /", Need::nothing, User::nobody},
@@ -79,6 +81,7 @@ inline constexpr Right rights_table[] = {
     {Port::admin, "GET /version", Need::nothing, User::nobody},
     {Port::admin, "GET /status", Need::nothing, User::nobody},
     {Port::admin, "GET /cluster", Need::nothing, User::nobody},
+    {Port::admin, "GET /overview", Need::nothing, User::nobody},
     {Port::admin, "GET /why", Need::nothing, User::nobody},
     {Port::admin, "GET /metrics", Need::nothing, User::nobody},
     {Port::admin, "GET /v1/sessions", Need::nothing, User::nobody},

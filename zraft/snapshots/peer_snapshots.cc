@@ -17,13 +17,8 @@ constexpr std::uint64_t reserved_bytes_max = std::uint64_t{96} << 20;
 constexpr std::uint64_t reserved_share = 6;  // of a small disk
 constexpr Duration measuring_pause = Duration::seconds(10);
 constexpr Duration measuring_pause_near_the_end = Duration::milliseconds(100);
+constexpr Duration measuring_pause_while_full = Duration::seconds(1);
 constexpr Duration pause_after_failed_removal = Duration::seconds(30);
-
-std::uint64_t room_in(storage::Files& files) {
-  const auto space = files.space();
-  if (!space) return UINT64_MAX;
-  return space->free - std::min({space->free, space->total / reserved_share, reserved_bytes_max});
-}
 
 Result<std::shared_ptr<SharedSnapshot>> open_to_send(storage::Files& files, const std::string& directory,
                                                      const storage::SnapshotManifest& manifest,
@@ -119,11 +114,11 @@ void PeerSnapshots::save(const raft::SnapshotMeta& meta, node::SnapshotTask task
   on_disk<Written>(
       [&files = seams_.files, peer = peer_, meta, task = std::move(task), is_over = is_over_,
        earlier = std::move(earlier), checks = std::move(checks),
-       room = settings_.may_have_own_disk ? room_ : nullptr]() mutable {
+       level = settings_.may_have_own_disk ? disk_ : nullptr]() mutable {
         Written written = storage::write_snapshot(files, peer.directory, peer.group, peer.backend, meta,
                                                   std::move(task), [&is_over] { return is_over->load(); }, earlier,
                                                   checks);
-        if (room != nullptr) *room = room_in(files);  // before its values stop counting as part of the log
+        if (level != nullptr) level->measure(files);  // before its values stop counting as part of the log
         return written;
       },
       [this, done = std::move(done), may_share, damage, damages = damages_](Written written) mutable {
@@ -146,15 +141,32 @@ void PeerSnapshots::save(const raft::SnapshotMeta& meta, node::SnapshotTask task
       });
 }
 
-bool PeerSnapshots::has_room(std::uint64_t bytes) {
-  if (!settings_.may_have_own_disk) return true;
-  const std::uint64_t room = *room_;
-  const Duration pause = room / 4 < bytes + reserved_bytes_max ? measuring_pause_near_the_end : measuring_pause;
+void PeerSnapshots::DiskLevel::measure(storage::Files& files) {
+  const storage::Space space = files.space().value_or(storage::Space{});
+  const std::uint64_t reserved = std::min({space.free, space.total / reserved_share, reserved_bytes_max});
+  used = space.total - std::min(space.total, space.free - reserved);
+  size = space.total;
+}
+
+// NOLINTNEXTLINE(misc-no-recursion): through a timer
+node::Level PeerSnapshots::disk(std::uint64_t new_bytes) {
+  if (!settings_.may_have_own_disk) return {};
+  const node::Level level{.used = disk_->used, .limit = disk_->size};
+  const bool is_near_the_end = level.left() / 4 < new_bytes + reserved_bytes_max;
+  const Duration pause = is_near_the_end ? measuring_pause_near_the_end : measuring_pause;
   if (const Instant now = seams_.loop.now(); !measured_ || *measured_ + pause <= now) {
     measured_ = now;
-    seams_.worker.run([&files = seams_.files, to = room_] { *to = room_in(files); }, [] {});
+    seams_.worker.run([&files = seams_.files, to = disk_] { to->measure(files); }, [] {});
   }
-  return bytes <= room;
+  // Otherwise the first write or report after a quiet time would still find the disk full.
+  if (level.left() <= new_bytes && !std::exchange(is_awaiting_room_, true)) {
+    seams_.loop.wake_at(seams_.loop.now() + measuring_pause_while_full, [this, new_bytes, life = lifetime_.watch()] {
+      if (life.is_over()) return;
+      is_awaiting_room_ = false;
+      static_cast<void>(disk(new_bytes));
+    });
+  }
+  return level;
 }
 
 void PeerSnapshots::doubt_part(const std::string& name) {

@@ -91,7 +91,7 @@ class PeerSnapshots final : public node::Snapshots {
   // Finishes the removals that have failed. It runs by itself some time after each failure.
   void remove_leftovers();
   [[nodiscard]] std::uint64_t newest_bytes() const override { return complete_.empty() ? 0 : complete_.back().bytes(); }
-  [[nodiscard]] bool has_room(std::uint64_t bytes) override;
+  [[nodiscard]] node::Level disk(std::uint64_t new_bytes) override;
   void read(raft::Position position, Use use, Done done) override;
   void supersede(raft::Index index) override;
 
@@ -168,9 +168,15 @@ class PeerSnapshots final : public node::Snapshots {
   // A store with large values may save several snapshots a second, and would then read more than it writes.
   static constexpr Duration check_interval = Duration::seconds(10);
   Instant next_check_;  // of some shared parts
-  // What snapshots may take of the disk, as last measured on a worker.
-  const std::shared_ptr<std::atomic<std::uint64_t>> room_ = std::make_shared<std::atomic<std::uint64_t>>(UINT64_MAX);
+  // The last measurement of the disk, which a worker makes.
+  struct DiskLevel {
+    std::atomic<std::uint64_t> used = 0;
+    std::atomic<std::uint64_t> size = 0;
+    void measure(storage::Files& files);
+  };
+  const std::shared_ptr<DiskLevel> disk_ = std::make_shared<DiskLevel>();
   std::optional<Instant> measured_;  // when the last measurement began
+  bool is_awaiting_room_ = false;    // a timer will measure again
   std::function<void()> lost_;
   bool is_wanted_ = false;                      // lost_ was called, and there is no new snapshot yet
   std::unique_ptr<SnapshotScrubber> scrubber_;  // null: no scrubbing, see Seams

@@ -77,6 +77,8 @@ class LogWriter {
   [[nodiscard]] bool has_room(std::size_t bytes) const;
   [[nodiscard]] bool has_room_in_reserve(std::size_t bytes) const;
   [[nodiscard]] bool has_room_to_grow(std::size_t bytes) const;
+  [[nodiscard]] node::Level disk() const { return pool_->disk(); }
+  void measure_disk(Duration age) { pool_->measure(age); }
   [[nodiscard]] bool is_worth_rewriting(raft::GroupId group, std::size_t bytes) const;  // see Wal
 
   [[nodiscard]] bool is_deleted() const { return had_name_ && !current_.file->has_name(); }  // see Wal

@@ -36,8 +36,7 @@ Result<> retire(Files& files, const std::string& directory, std::uint64_t number
 }
 
 // Returns the disk space that segments may use. `kept`: the space reserved for snapshots.
-std::uint64_t left_for_segments(Files& files, std::uint64_t kept) {
-  const auto space = files.space();
+std::uint64_t left_for_segments(const Result<Space>& space, std::uint64_t kept) {
   if (!space) return SegmentPool::unlimited;
   return space->free - std::min(space->free, kept);
 }
@@ -96,18 +95,24 @@ std::uint64_t SegmentPool::room() const {
   return (ready_ ? ready_->size : 0) + segments * options_.segment_size;
 }
 
-void SegmentPool::measure() {
-  if (is_measuring_ || is_short_ || loop_.now() < measured_ + options_.retry_min) return;
+node::Level SegmentPool::disk() const {
+  if (free_ == unlimited) return {};
+  return {.used = disk_size_ - std::min(disk_size_, free_), .limit = disk_size_};
+}
+
+void SegmentPool::measure(Duration age) {
+  if (is_measuring_ || (is_short_ && disk_size_ != 0) || loop_.now() < measured_ + std::max(age, options_.retry_min))
+    return;
   is_measuring_ = true;
-  auto left = std::make_shared<std::uint64_t>(0);
-  worker_.run(
-      [&files = files_, kept = low_segments * options_.segment_size, left] { *left = left_for_segments(files, kept); },
-      [this, watch = lifetime_.watch(), left] {
-        if (watch.is_over()) return;
-        is_measuring_ = false;
-        measured_ = loop_.now();
-        if (!is_short_) left_ = free_ = *left;
-      });
+  auto space = std::make_shared<Result<Space>>();
+  worker_.run([&files = files_, space] { *space = files.space(); },
+              [this, watch = lifetime_.watch(), space] {
+                if (watch.is_over()) return;
+                is_measuring_ = false;
+                measured_ = loop_.now();
+                disk_size_ = *space ? (*space)->total : 0;
+                if (!is_short_) left_ = free_ = left_for_segments(*space, low_segments * options_.segment_size);
+              });
 }
 
 void SegmentPool::work() {
@@ -138,13 +143,13 @@ void SegmentPool::make_next(std::uint64_t size) {
   worker_.run(
       [&files = files_, directory = options_.directory, id = options_.directory_id, number = numbers_.next, size,
        kept = low_segments * options_.segment_size, spare = std::move(spare), is_urgent, made] {
-        if (!spare && !is_urgent && left_for_segments(files, kept) < size) {
+        if (!spare && !is_urgent && left_for_segments(files.space(), kept) < size) {
           made->segment =
               fail(Code::no_space, directory + ": the remaining disk space is reserved for snapshots; free some space");
           return;
         }
         made->segment = make_segment(files, directory, id, number, size, spare);
-        made->left = left_for_segments(files, kept);
+        made->left = left_for_segments(files.space(), kept);
       },
       [this, watch = lifetime_.watch(), made] {
         if (watch.is_over()) return;

@@ -20,6 +20,7 @@
 #include <string>
 #include <vector>
 
+#include "zraft/node/condition.h"
 #include "zraft/node/loop.h"
 #include "zraft/node/worker.h"
 #include "zraft/storage/segment.h"
@@ -61,10 +62,12 @@ class SegmentPool {
   // Returns the number of bytes in segments after the current one that exist or can be created. `unlimited`: unknown.
   [[nodiscard]] std::uint64_t room() const;
   [[nodiscard]] std::uint64_t segment_size() const { return options_.segment_size; }
-  // Updates room() soon. Otherwise free space is checked only when a segment is created.
-  void measure();
+  // Updates room() soon, unless the last measurement is younger than `age`. Creating a segment measures too.
+  void measure(Duration age = {});
   // The free disk space beyond the reserve for snapshots, at the last check.
   [[nodiscard]] std::uint64_t left() const { return left_; }
+  // The same as a level. Without a limit until measure() has told the size of the disk.
+  [[nodiscard]] node::Level disk() const;
   // True if room() is small because no file descriptor is free.
   [[nodiscard]] bool lacks_descriptors() const { return is_short_ && lacks_descriptors_; }
   // True if old segments should be freed early.
@@ -129,6 +132,7 @@ class SegmentPool {
   bool is_short_ = false;           // the last attempt to create a segment failed
   std::uint64_t left_ = unlimited;  // disk space for segments at the last check
   std::uint64_t free_ = unlimited;  // the same, but not 0 while only file descriptors are lacking
+  std::uint64_t disk_size_ = 0;
   bool is_measuring_ = false;
   bool lacks_descriptors_ = false;
   Instant measured_;

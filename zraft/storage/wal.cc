@@ -32,6 +32,7 @@ class LogOfGroup final : public node::GroupLog {
     return writer_.has_room_in_reserve(bytes);
   }
   [[nodiscard]] bool has_room_to_grow(std::size_t bytes) const override { return writer_.has_room_to_grow(bytes); }
+  [[nodiscard]] node::Level disk() const override { return writer_.disk(); }
   // A reader passes whole segments.
   [[nodiscard]] bool is_cheaper_than(std::uint64_t state_bytes) const override {
     return source_.segment_size <= state_bytes;
@@ -243,6 +244,8 @@ void Wal::end_group(raft::GroupId group, Done done) {
 }
 
 const std::optional<Error>& Wal::damage() const { return scrubber_->damage(); }
+
+void Wal::measure_disk(Duration age) { writer_->measure_disk(age); }
 
 bool Wal::is_deleted() const { return writer_->is_deleted(); }
 

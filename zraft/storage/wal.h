@@ -140,6 +140,9 @@ class Wal {
   [[nodiscard]] const std::optional<Error>& damage() const;
   // True if somebody has deleted the segment that is being written. Writes succeed, but the next start finds none.
   [[nodiscard]] bool is_deleted() const;
+  // Measures the free space on a worker, unless the last measurement is younger than `age`. Other programs can fill
+  // the disk, or free it, while the log writes nothing.
+  void measure_disk(Duration age);
 
   [[nodiscard]] bool has(raft::GroupId group) const;
   // Requires: has(group); the Wal outlives the returned object.

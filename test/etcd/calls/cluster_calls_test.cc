@@ -119,6 +119,7 @@ TEST_F(TwoMembersTest, OnlyTheMemberItselfTakesItsUrlBack) {
 TEST_F(TwoMembersTest, AFullDiskIsAnAlarmUntilThereIsRoom) {
   NodeHealth& health = group_->health;
   here_.problem = "the disk of its log is full";
+  here_.condition.obstacle = node::Obstacle::disk_full;
   const auto listed = call("Maintenance/Alarm")->last<pb::AlarmResponse>();
   ASSERT_EQ(listed.alarms_size(), 1);
   EXPECT_EQ(listed.alarms(0).alarm(), pb::NOSPACE);
@@ -126,6 +127,7 @@ TEST_F(TwoMembersTest, AFullDiskIsAnAlarmUntilThereIsRoom) {
   EXPECT_EQ(health.now().problem(), here_.problem);
   EXPECT_EQ(call("Maintenance/Status")->last<pb::StatusResponse>().errors(0), "memberID:1 alarm:NOSPACE");
   here_.problem = "";
+  here_.condition = {};
   EXPECT_EQ(call("Maintenance/Alarm")->last<pb::AlarmResponse>().alarms_size(), 0);
   EXPECT_EQ(health.now().problem(), "");
 }

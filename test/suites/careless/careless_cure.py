@@ -82,10 +82,12 @@ def follow(site: Site, ledger: Ledger, problem: Json) -> bool:
     if action == "decide" and node is not None and "has a newer copy than" in problem["text"]:
         # The ledger has excused that recovery, or finds the loss.
         site.counted.append("given_up")
-        site.rejoin(node) if site.way == "etcd" else site.run("destroy", problem["group"], node.peer, "--force")
+        site.rejoin(node) if site.way == "etcd" else site.run("delete-copy", problem["group"], node.peer, "--force")
         return True
     if action == "decide" and node is not None and "finds no copy of the group _roles" in problem["text"]:
         return make_roles_anew(site, node.name)
+    if action == "decide" and "an operator has deleted its copies" in problem["text"]:
+        action = "run_stopped" if command[0] == "zraft" else "restart_with"  # the operator wants the group back
     if action == "decide":
         return choose_group(site, ledger, problem)
     if action == "wait":

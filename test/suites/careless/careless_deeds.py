@@ -23,12 +23,14 @@ Words = list[str]
 OF_CLIENTS = {"put", "get", "del", "cas", "txn", "scan", "count", "bench", "watch", "session", "lock", "elect"}
 # The number is the weight. Operator has a method for each.
 ADMINISTRATIVE = {
-    "add": 5, "backup": 7, "certs": 1, "create": 3, "demote": 2, "destroy": 10, "groups": 1, "health": 1, "log": 1,
-    "members": 1, "prioritize": 2, "promote": 2, "recover": 6, "remove": 5, "replace": 10, "restore": 3, "role": 1,
-    "set-members": 4, "snapshot": 2, "status": 1, "store": 1, "top": 1, "transfer": 2, "upgrade": 1, "why": 1,
+    "add": 5, "backup": 7, "certs": 1, "create": 3, "delete-copy": 6, "demote": 2, "destroy": 4, "groups": 1,
+    "health": 1, "log": 1, "members": 1, "prioritize": 2, "promote": 2, "recover": 6, "remove": 5, "replace": 10,
+    "restore": 3, "role": 1, "set-members": 4, "snapshot": 2, "spares": 1, "status": 1, "store": 1, "top": 1,
+    "transfer": 2, "upgrade": 1, "why": 1,
 }  # fmt: skip
 SLIPS = {"none": 4, "empty": 2, "swapped": 1, "repeated": 3, "interrupted": 2, "beside": 3}
-REPEATABLE = {"add", "demote", "destroy", "prioritize", "promote", "remove", "replace", "set-members", "upgrade"}
+REPEATABLE = {"add", "delete-copy", "demote", "destroy", "prioritize", "promote", "remove", "replace", "set-members",
+              "upgrade"}
 
 
 def check_help() -> None:
@@ -60,7 +62,7 @@ class Operator:
             self.mishaps.strike()
             # The reflexes of a tired operator, and the backup service.
             if self.dice.random() < 0.6:
-                self.deed(self.dice.choice(["backup", "backup", "destroy", "recover", "replace"]))
+                self.deed(self.dice.choice(["backup", "backup", "delete-copy", "recover", "replace"]))
         else:
             self.deed()
         if self.dice.random() < 0.3 and self.site.look("health").get("healthy"):
@@ -83,7 +85,8 @@ class Operator:
             "backup": lambda: self.backup(group),
             "certs": lambda: ["create", "certs", peer],
             "create": lambda: [group, *some, *self.maybe("--if-needed")],
-            "destroy": lambda: [group, *self.maybe(peer, chance=0.85), *self.maybe("--force", chance=0.05)],
+            "delete-copy": lambda: [group, peer, *self.maybe("--force", chance=0.05)],
+            "destroy": lambda: [group, *self.maybe(peer, chance=0.6), *self.maybe("--force", chance=0.05)],
             "groups": list,
             "log": lambda: ["verify", self.site.directory_of(self.node())],
             "prioritize": lambda: [group, peer, str(self.dice.randint(0, 2))],
@@ -94,12 +97,13 @@ class Operator:
             "role": lambda: ["remove", "client"],
             "set-members": lambda: [group, "--old", ",".join(self.site.first_peers()), "--new", ",".join(some)],
             "snapshot": lambda: ["take", group, *self.maybe(peer)],
+            "spares": lambda: self.maybe(self.dice.choice(["pause", "resume"])),
             "store": lambda: [group, "--quota", "1G"],
             "top": lambda: [group, "--once"],
         }
         takes_peer = name in ("demote", "promote", "remove", "transfer")
         words = forms[name]() if name in forms else [group, peer] if takes_peer else [group]
-        if name in ("destroy", "remove", "replace", "set-members"):
+        if name in ("delete-copy", "destroy", "remove", "replace", "set-members"):
             words += self.maybe("--dry-run", chance=0.1)
         return name, words
 

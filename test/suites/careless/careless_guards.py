@@ -80,7 +80,8 @@ def messages() -> dict[str, bytes]:
     names = {int(number): name for number, name in re.findall(r"(?m)^### (\d+) (\w+)", requests)}
     samples = [file.read_bytes() for file in sorted((ROOT / "fuzz/corpus/request").iterdir())]
     samples += [struct.pack("<QIB", 1, 0, number) + text("kv") + bytes(size) for number, size in ((7, 12), (8, 8))]
-    return {names[one[12]]: one for one in samples if one[12] in names and one[13:].startswith(text("kv"))}
+    found = {names[one[12]]: one for one in samples if one[12] in names and one[13:].startswith(text("kv"))}
+    return found | {"PauseSpare": struct.pack("<QIB?", 1, 0, 24, False)}
 
 
 def rows() -> list[tuple[str, str, str, str]]:

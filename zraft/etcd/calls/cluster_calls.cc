@@ -114,7 +114,11 @@ void set_alarm(GroupClient& group, const kv::SetAlarm& wanted, const Reply<pb::A
     pb::AlarmResponse answer;
     answer.mutable_header()->set_revision(std::visit([](const auto& any) { return any.revision.value; }, *read));
     group.complete(*answer.mutable_header());
-    if (!wanted.is_raised && !std::ranges::binary_search(group.reads().alarms(), wanted.member)) return reply(answer);
+    // A member also shows the alarm after the store has refused a write, until the store forgets that write.
+    const bool is_shown =
+        std::ranges::binary_search(group.reads().alarms(), wanted.member) ||
+        (group.reads().alarms().empty() && node::is_of_store(group.status().member().condition.obstacle));
+    if (!wanted.is_raised && !is_shown) return reply(answer);
     answer.add_alarms()->set_memberid(wanted.member);
     answer.mutable_alarms(0)->set_alarm(pb::NOSPACE);
     group.write(reply.caller(), wanted, [&group, answer, reply](auto&& written) mutable {

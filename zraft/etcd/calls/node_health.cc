@@ -28,10 +28,14 @@ std::string unsuitability_of(const net::PeerStatus& member) {
 // A damaged log raises no alarm: a liveness probe would stop the node, which could not start again.
 Health::Alarm alarm_of(const GroupClient& group) {
   if (!group.status().has_member()) return Health::Alarm::none;
-  const net::MemberFault fault = group.status().member().fault;
-  if (fault == net::MemberFault::data_differs) return Health::Alarm::corrupt;
-  return fault == net::MemberFault::log_is_full || !group.reads().alarms().empty() ? Health::Alarm::no_space
-                                                                                   : Health::Alarm::none;
+  const net::PeerStatus& member = group.status().member();
+  if (member.has_different_data) return Health::Alarm::corrupt;
+  const node::Obstacle obstacle = member.condition.obstacle;
+  if (node::is_of_full_log(obstacle)) return Health::Alarm::no_space;
+  // The port hears of the store's alarms from its own writes, before the status has them.
+  const bool lacks_space =
+      !member.condition.can_write && node::is_lack_of_space(obstacle) && obstacle != node::Obstacle::alarm;
+  return lacks_space || !group.reads().alarms().empty() ? Health::Alarm::no_space : Health::Alarm::none;
 }
 
 // Listens to notice when the member has caught up, because the first probe may come only after the leader is lost.
@@ -63,6 +67,10 @@ Health NodeHealth::now() {
   if (!why.empty()) health.member = health.local_reads = why;
   if (!member.problem.empty() || member.is(net::MemberRole::incomplete) || member.is_joining())
     health.member = client::problem_of(member);
+  const node::Condition& condition = member.condition;
+  if (health.alarm == Health::Alarm::no_space && !condition.can_write && condition.obstacle != node::Obstacle::alarm)
+    health.alarm_reason = condition.why;
+  if (health.member.empty()) health.member = group_.status().node_problem();
   health.is_learner = !member.membership.is_voter(member.self);
   return health;
 }

@@ -63,6 +63,7 @@ void MemberStatus::learn(MoveOnlyFunction<void()> then) {
               [this, asked, then = std::move(then)](const net::Reply& reply) mutable {
                 const auto* own = std::get_if<net::Status>(&reply.body);
                 absence_ = own == nullptr || own->peers.empty() ? "" : own->peers.front().problem;
+                node_problem_ = own == nullptr ? "" : own->node.problem;
                 if (take(reply)) absence_.reset();
                 const std::string node = has_member() ? std::string() : another_node();
                 if (node.empty()) {

@@ -42,6 +42,7 @@ class MemberStatus {
   [[nodiscard]] bool has_member() const { return !absence_; }  // this node runs a member
   // Why no member runs here, if that is known.
   [[nodiscard]] std::string absence() const { return absence_.value_or(""); }
+  [[nodiscard]] const std::string& node_problem() const { return node_problem_; }  // see net::NodeStatus
   [[nodiscard]] bool leads() const { return has_member() && member_.is(net::MemberRole::leader); }
   // The member answers in time, and has every revision that clients have seen.
   [[nodiscard]] bool is_current() const { return is_current_; }
@@ -90,6 +91,7 @@ class MemberStatus {
 
   net::PeerStatus member_;
   std::optional<std::string> absence_ = "";  // empty: this node runs a member
+  std::string node_problem_;
   std::uint64_t cluster_id_ = 0;
   std::uint64_t member_id_ = 0;
   std::uint64_t generation_ = 0;

@@ -45,6 +45,9 @@ struct MemberNote {
 [[nodiscard]] Bytes encode(const MemberNote& note);
 // Returns the cluster's note. Without a note, the cluster id is the group's id.
 [[nodiscard]] ClusterNote cluster_note_of(const net::PeerStatus& member);
+[[nodiscard]] inline raft::Term first_term_of(const net::PeerStatus& member) {
+  return cluster_note_of(member).first_term;
+}
 // Returns the member's note. Without a note, the name is the node's name, and there are no URLs.
 [[nodiscard]] MemberNote member_note_of(const raft::Membership& membership, const raft::Member& member);
 // The id by which clients know this member, and the member that they know by this id. Null: there is none.

@@ -12,6 +12,7 @@
 #include "zraft/etcd/transport/gateway_routes.h"
 #include "zraft/etcd/transport/grpc_format.h"
 #include "zraft/http/metrics_text.h"
+#include "zraft/http/pages.h"
 #include "zraft/http/process_usage.h"
 #include "zraft/http/same_site.h"
 
@@ -111,7 +112,10 @@ void GatewayCall::show_page(const http::Request& request) {
   const ServiceOptions& options = service_.options();
   const bool is_metrics = request.path == "/metrics" && options.metrics;
   std::optional<http::Response> page = fixed_page(request.path, options.version);
-  if (!page && !is_metrics && !answer_probe(request, {})) {
+  const bool is_overview = request.path == "/overview" && options.overview;
+  if (request.path == "/dashboard" && options.overview)
+    page = http::content_of(Bytes(http::dashboard), "text/html; charset=utf-8");
+  if (!page && !is_metrics && !is_overview && !answer_probe(request, {})) {
     return finish({.code = Status::Code::not_found, .text = "Not Found"});
   }
   if (request.method != "GET" && request.method != "HEAD") {
@@ -119,11 +123,16 @@ void GatewayCall::show_page(const http::Request& request) {
                     .content = {.body = "Method Not Allowed\n", .type = "text/plain", .fields = {{"Allow", "GET"}}}});
   }
   if (page) return respond(std::move(*page));
-  if (is_metrics) {
-    return options.metrics([weak = weak_from_this()](std::string text) {
+  const auto respond_as = [weak = weak_from_this()](const char* type) {
+    return [weak, type](std::string text) {
       const auto self = weak.lock();
-      if (self != nullptr && !self->is_finished()) self->respond(http::content_of(std::move(text), http::metrics_type));
-    });
+      if (self != nullptr && !self->is_finished()) self->respond(http::content_of(std::move(text), type));
+    };
+  };
+  if (is_metrics) return options.metrics(respond_as(http::metrics_type));
+  if (is_overview) {
+    set_token(request.token);
+    return options.overview(*this, request.get_param_value("groups"), respond_as("application/json"));
   }
   // A process that answers is alive, so that probe does not wait for the member.
   if (!options.refresh_health || request.path.starts_with("/livez")) return show_health(request);

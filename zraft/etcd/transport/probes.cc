@@ -29,8 +29,8 @@ http::Response text_page(int status, std::string text) {
 std::string reason_for_health(const http::Request& request, const Health& health) {
   const bool has_alarm = health.alarm != Health::Alarm::none;
   const std::string alarm = health.alarm == Health::Alarm::no_space ? "NOSPACE" : "CORRUPT";
-  if (has_alarm && !is_excluded(request, alarm))
-    return "ALARM " + alarm + (health.member.empty() ? "" : ": " + health.member);
+  const std::string& why = health.alarm_reason.empty() ? health.member : health.alarm_reason;
+  if (has_alarm && !is_excluded(request, alarm)) return "ALARM " + alarm + (why.empty() ? "" : ": " + why);
   if (request.get_param_value("serializable") == "true") return {};
   return has_alarm ? health.leader : health.problem();
 }

@@ -16,10 +16,11 @@ namespace zraft::etcd {
 struct Health {
   enum class Alarm { none, no_space, corrupt };
   std::string member = {};       // a problem of this node or its member
-  Alarm alarm = Alarm::none;     // etcd's alarm for that problem
+  Alarm alarm = Alarm::none;     // writes are refused for lack of space, or the data differs
   std::string local_reads = {};  // why serializable reads cannot be answered here
   std::string leader = {};       // why requests that need a leader cannot be answered
   bool is_learner = false;
+  std::string alarm_reason = {};  // empty: an operator knows it, because the alarm is one of the store
 
   // Returns why clients should use another node, or an empty string if this node is healthy.
   [[nodiscard]] const std::string& problem() const { return member.empty() ? leader : member; }

@@ -57,6 +57,8 @@ struct ServiceOptions {
   // Reports the health after a read that needs the leader. Null: `health` is trusted.
   std::function<void(MoveOnlyFunction<void(const Health&)>)> confirm_health = {};
   std::function<void(MoveOnlyFunction<void(std::string)>)> metrics = {};  // null: the port has no /metrics
+  // Gives the data of the dashboard for a filter of groups. Null: the port has no dashboard.
+  std::function<void(const Answers&, std::string, MoveOnlyFunction<void(std::string)>)> overview = {};
   std::shared_ptr<HealthCounts> health_counts = std::make_shared<HealthCounts>();
   bool has_json = true;     // false: the port serves gRPC and the pages, but no JSON API
   LogSink header_log = {};  // gets each header field of HTTP/2; may be null

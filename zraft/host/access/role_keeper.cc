@@ -439,11 +439,14 @@ Result<> RoleKeeper::check_start(const net::RequestBody& request) const {
                               ", so they may have other roles; see zraft health");
 }
 
+bool RoleKeeper::refuses_clients(const std::string& group) const {
+  const bool refuses = group != roles::roles_group && (roles_.state == State::unknown || roles_.has_left);
+  return refuses && !is_starting_ && awaited_.empty() && own_.hosts.empty();
+}
+
 std::string RoleKeeper::problem(const std::string& group) const {
   if (rival_) return std::string("its node ") + has_rival;
-  if (group == roles::roles_group) return {};
-  const bool refuses = roles_.state == State::unknown || roles_.has_left;
-  if (!refuses || is_starting_ || !awaited_.empty() || !own_.hosts.empty()) return {};
+  if (!refuses_clients(group)) return {};
   if (told_.has_no_leader && told_.hosts.empty()) {
     return "its node finds no copy of the group _roles, and refuses clients. Start the nodes that have one. If all are "
            "lost, restore it or run zraft role set, with the certificate of a node";

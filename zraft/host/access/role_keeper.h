@@ -63,6 +63,8 @@ class RoleKeeper {
   [[nodiscard]] Result<> check_start(const net::RequestBody& request) const;
   // For the status of this node's members. Empty: it knows the roles, or its member of `_roles` tells why not.
   [[nodiscard]] std::string problem(const std::string& group) const;
+  // True if this node refuses the clients of the group until an operator acts.
+  [[nodiscard]] bool refuses_clients(const std::string& group) const;
 
  private:
   using Rows = std::vector<client::MemberStatus>;

@@ -137,9 +137,27 @@ void Spares::replace(const net::PeerStatus& leader, raft::NodeId dead) {
   const std::size_t steps = next.to_add.size() + next.wanted.size();
   if (steps == 0) return tell(leader, peer + " is silent, and no spare can replace it now");
   const std::size_t step = led.attempts++ % steps;
-  if (step < next.to_add.size()) return add(leader, next.to_add[step]);
-  change(leader, {leader.group, leader.membership_index, next.wanted[step - next.to_add.size()]},
-         "a spare has replaced " + peer + ", which was silent for too long");
+  if (step < next.to_add.size()) {
+    const std::string& spare = next.to_add[step];
+    return unless_paused(leader, spare, [this, leader, spare] { add(leader, spare); });
+  }
+  const raft::Membership& wanted = next.wanted[step - next.to_add.size()];
+  const auto is_new = [&leader](raft::NodeId id) { return !leader.membership.is_voter(id); };
+  unless_paused(leader, wanted.find(*std::ranges::find_if(wanted.voters, is_new))->peer, [this, leader, wanted, peer] {
+    change(leader, {leader.group, leader.membership_index, wanted},
+           "a spare has replaced " + peer + ", which was silent for too long");
+  });
+}
+
+// A spare of a release before 0.7.0 cannot be paused.
+void Spares::unless_paused(const net::PeerStatus& leader, const std::string& spare, const std::function<void()>& step) {
+  changing_.insert(leader.group_id);
+  ask(spare, net::GetNodeStatus{}, [this, leader, spare, step](const net::Reply& reply) {
+    const auto* const status = std::get_if<net::Status>(&reply.body);
+    if (status == nullptr && reply.error.code != Code::unsupported) return give_up(leader, spare, reply.error.text);
+    if (status != nullptr && status->node.is_paused) return give_up(leader, spare, "it is paused; see zraft spares");
+    step();
+  });
 }
 
 // The member of the spare starts before the group lists it, always with a new id. A leader that takes over finds that
@@ -167,7 +185,6 @@ void Spares::add(const net::PeerStatus& leader, const std::string& spare) {
       started.error.code == Code::ok ? enlist(leader, {id, spare}) : give_up(leader, spare, started.error.text);
     });
   };
-  changing_.insert(leader.group_id);
   ask(spare, net::GetStatus{leader.group}, then);
 }
 

@@ -9,6 +9,7 @@
 // may have lost its disk, so it gets a new member.
 // An operator may be replacing the same voter. So no spare acts while a learner is about to become a voter. If that
 // learner is silent for spare_after too, the spare wins, and the learner stays a learner.
+// Before each step, the leader asks the spare whether it is paused (spare_pause.h).
 // Each leader measures the silence by itself. All methods run on the loop of the host.
 #pragma once
 
@@ -57,6 +58,7 @@ class Spares {
   void serve_queue();
   void replace(const net::PeerStatus& leader, raft::NodeId dead);
   void end_change(raft::GroupId group);
+  void unless_paused(const net::PeerStatus& leader, const std::string& spare, const std::function<void()>& step);
   void add(const net::PeerStatus& leader, const std::string& spare);
   void ask(const std::string& spare, net::RequestBody request, std::function<void(const net::Reply&)> then);
   void give_up(const net::PeerStatus& leader, const std::string& spare, const std::string& why);

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/admin/advice.h"
 #include "zraft/admin/copy_gate.h"
 #include "zraft/base/codec.h"
 #include "zraft/directories/member_files.h"
@@ -118,10 +119,11 @@ Result<> Creations::check_new(const directories::CatalogueEntry& entry) {
   if (obstacle != nullptr) {
     const directories::CatalogueEntry* const other = &obstacle->entry;
     const bool is_same_group = other->group_id == entry.group_id && other->peer != entry.peer;
-    const std::string advice = obstacle->is<members::Removed>() ? ", which was removed from it; destroy it first"
+    const std::string deletion = client::shell_line(client::deletion_of({}, other->group, entry.peer));
+    const std::string removed = other->group_id == entry.group_id ? "first run: " + deletion : "see zraft health";
+    const std::string advice = obstacle->is<members::Removed>() ? ", which was removed from it; " + removed
                                : is_same_group                  ? "; each member needs a node of its own"
-                                               : "; choose another group name or other nodes, or destroy this member "
-                                                 "if its group was given up";
+                                               : "; choose another group name or other nodes, or see zraft health";
     return fail(Code::already_present, "node " + shard_.options.name + " already has " + other->peer +
                                            ", a member of a group " + entry.group + advice);
   }

@@ -52,7 +52,7 @@ bool LogReclaimer::should_rewrite(MemberRow& member, std::size_t bytes) {
   if (std::exchange(member.is_too_long, true)) return false;
   shard_.say(LogLevel::warning, member.current_entry(),
              " keeps old files of the log, and its " + std::to_string(bytes >> 20) + " MiB of entries are too many " +
-                 "to rewrite. The log grows until this member writes a snapshot or is destroyed");
+                 "to rewrite. The log grows until this member writes a snapshot, or its copy is deleted");
   return false;
 }
 

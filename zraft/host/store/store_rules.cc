@@ -60,6 +60,10 @@ class StoreRules final : public MachineRules {
     if (member_.node.core().is_leader()) status.too_small = keeper_.too_small();
   }
 
+  [[nodiscard]] std::uint64_t memory_limit() const override {
+    return usage_.quota_bytes != 0 ? usage_.memory_limit : keeper_.quota();
+  }
+
   Result<Check> limit_leases(const std::vector<kv::KeyPrefix>& prefixes, raft::Version version,
                              net::RequestBody& request) override {
     if (!usage_.has_revisions) return MachineRules::limit_leases(prefixes, version, request);

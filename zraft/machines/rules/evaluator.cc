@@ -199,14 +199,21 @@ void Evaluator::add_size(const kv::RangeOperation& range) {
 
 // Subtracts the replaced and deleted items only if the store is nearly full, because finding them takes time.
 bool Evaluator::has_room(std::span<const KvItem> puts) {
-  Growth growth;
-  std::uint64_t records = 0;
+  Demand demand;
   for (const KvItem& item : puts) {
-    growth += quota_bytes_of(item);
-    records += database_bytes(item.key.size(), item.value_size());
+    demand.growth += quota_bytes_of(item);
+    demand.database += database_bytes(item.key.size(), item.value_size());
   }
-  if (!store_.has_room_in_database(records)) return false;
-  if (store_.has_room(growth)) return true;
+  limit_ = store_.limit_for(demand);
+  if (limit_ != kv::Limit::none) {
+    subtract_freed(puts, demand.growth);
+    limit_ = store_.limit_for(demand);
+  }
+  writable_->note_demand(demand, limit_);
+  return limit_ == kv::Limit::none;
+}
+
+void Evaluator::subtract_freed(std::span<const KvItem> puts, Growth& growth) {
   for (const KvItem& item : puts) {
     if (const std::optional<KvItem> before = find(item.key)) growth -= quota_bytes_of(*before);
   }
@@ -217,7 +224,6 @@ bool Evaluator::has_room(std::span<const KvItem> puts) {
       return growth.bytes > 0 || growth.memory > 0;
     });
   }
-  return store_.has_room(growth);
 }
 
 // --- 3. the operations run, and can no longer be refused ---

@@ -53,6 +53,8 @@ class Evaluator {
 
   // The number of the last comparison that did not hold.
   [[nodiscard]] std::size_t failed_comparison() const { return failed_comparison_; }
+  // The limit at which the last puts were refused.
+  [[nodiscard]] kv::Limit limit() const { return limit_; }
   // Whether a key that was put or deleted existed before.
   [[nodiscard]] bool has_replaced() const { return has_replaced_; }
   // Returns the result with a kv::Event for each change. Errors: the first one of the store or of a value.
@@ -83,6 +85,7 @@ class Evaluator {
   std::optional<Why> check(const kv::DeleteOperation& erase);
   void add_size(const kv::RangeOperation& range);
   bool has_room(std::span<const KvItem> puts);
+  void subtract_freed(std::span<const KvItem> puts, Growth& growth);
 
   kv::TxnResult carry_out(const kv::Txn& operations);
   kv::RangeResult carry_out(const kv::RangeOperation& range);
@@ -118,6 +121,7 @@ class Evaluator {
   bool have_expired_ = false;  // the deletions are those of an owner that has ended
   std::size_t failed_comparison_ = 0;
   bool has_replaced_ = false;
+  kv::Limit limit_ = kv::Limit::none;
   Result<> state_;
 };
 

@@ -49,14 +49,26 @@ Comparison comparison_of(Condition&& condition) {
   return comparison;
 }
 
-// The quota is the only reason to refuse these operations.
+// The texts are results of entries, so they change only with the version of a group.
+Refused refusal_at(kv::Limit limit) {
+  if (limit == kv::Limit::alarm) {
+    return {{Code::no_space,
+             "the alarm NOSPACE is raised, and nothing was written: make room, and run etcdctl alarm disarm"}};
+  }
+  if (limit == kv::Limit::memory) {
+    return {{Code::no_space,
+             "the memory of a node is full, and nothing was written: delete keys in this or another group, or give "
+             "the nodes more memory"}};
+  }
+  return {{Code::no_space,
+           "the store has reached its quota, and nothing was written: delete keys, or see `zraft store` to raise the "
+           "quota or shorten the history"}};
+}
+
+// A limit is the only reason to refuse these operations.
 Result<Outcome> outcome_of(Evaluator& evaluator, const KvStore& store, const node::Command& command) {
   const auto done = [&] { return Done{store.revision_after(command.index), evaluator.has_replaced()}; };
-  const auto refused = [] {
-    return Refused{{Code::no_space,
-                    "the store has reached its quota, and nothing was written: delete keys, or see `zraft store` to "
-                    "raise the quota or shorten the history"}};
-  };
+  const auto refused = [&] { return refusal_at(store.names_limits() ? evaluator.limit() : kv::Limit::quota); };
   if (const auto put = view_put(command.data)) return evaluator.put(*put, command.buffer) ? Outcome(done()) : refused();
   const Result<Txn> operations = operations_of(command.data);
   if (!operations) return Refused{operations.error()};

@@ -68,7 +68,7 @@ RevisionOutcome carry_out(Entry& entry, const GrantLease& grant) {
     while (lease == 0 || leases.find(lease)) lease = (lease + 1) & INT64_MAX;
   }
   if (leases.find(lease)) return refusal_of(Refusal::Why::lease_exists, values);
-  if (!entry.store.has_room({lease_bytes, lease_bytes}) || !entry.store.has_room_in_database(lease_database_bytes)) {
+  if (entry.store.limit_for({{lease_bytes, lease_bytes}, lease_database_bytes}) != kv::Limit::none) {
     return refusal_of(Refusal::Why::no_space, values);
   }
   const std::int64_t seconds = std::max(grant.seconds, lease_seconds_min);
@@ -139,6 +139,7 @@ RevisionOutcome carry_out(Entry& entry, const SetAlarm& wanted) {
   if (entry.store.entry().version < versions::v10) {
     return refusal_of(Refusal::Why::no_revisions, entry.store.values());
   }
+  if (!wanted.is_raised) entry.store.forget_refusal();
   if (!entry.store.quota().set_alarm(wanted)) return refusal_of(Refusal::Why::no_space, entry.store.values());
   return kv::Applied{entry.store.revision()};
 }

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "zraft/kv/revisions.h"
+#include "zraft/kv/store.h"
 #include "zraft/machines/store/large_value.h"
 #include "zraft/raft/numbers.h"
 
@@ -75,6 +76,12 @@ struct Growth {
 // (16), the revision as its key (17), and the fields of the record.
 [[nodiscard]] constexpr std::uint64_t database_bytes(std::size_t key, std::size_t value) { return 36 + key + value; }
 
+// What a write needs.
+struct Demand {
+  Growth growth = {};          // may be negative
+  std::uint64_t database = 0;  // the database_bytes() of its items, for a quota of etcd
+};
+
 class KvStore {
  public:
   using Visit = std::function<bool(const KvItem&)>;
@@ -109,12 +116,14 @@ class KvStore {
 
   // Returns the owner number of the lease, or nothing if the lease does not exist.
   [[nodiscard]] virtual std::optional<std::uint64_t> owner_of(std::int64_t /*lease*/) const { return std::nullopt; }
-  // True if the quota allows the data to grow so much. `growth` may be negative.
-  [[nodiscard]] virtual bool has_room(Growth /*growth*/) const { return true; }
+  // The limit that the write would exceed.
+  [[nodiscard]] virtual kv::Limit limit_for(const Demand& /*demand*/) const { return kv::Limit::none; }
+  // Tells the store that a write is refused at this limit, or accepted. Only its reports depend on that.
+  virtual void note_demand(const Demand& /*demand*/, kv::Limit /*limit*/) {}
+  // True if the result of a refused write names the limit. Members before version 14 give one text for all.
+  [[nodiscard]] virtual bool names_limits() const { return false; }
   // The size limit of a result, if the store has one of its own. It is part of the replicated state.
   [[nodiscard]] virtual std::optional<std::size_t> result_room() const { return std::nullopt; }
-  // True if a quota of etcd allows this many further database_bytes().
-  [[nodiscard]] virtual bool has_room_in_database(std::uint64_t /*bytes*/) const { return true; }
 };
 
 }  // namespace zraft::machines

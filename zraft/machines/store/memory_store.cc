@@ -192,7 +192,19 @@ std::vector<Bytes> MemoryStore::root_users() const {
   return names;
 }
 
+void MemoryStore::note_demand(const Demand& demand, kv::Limit limit) {
+  if (limit != kv::Limit::none) {
+    refused_ = demand;
+    refused_index_ = entry_.index;
+  } else if (demand.growth.bytes > 0) {
+    refused_.reset();
+  }
+}
+
+bool MemoryStore::names_limits() const { return entry_.version >= versions::v14; }
+
 kv::StoreUsage MemoryStore::usage() const {
+  constexpr std::int64_t small_write_bytes = 256;
   const Quota::Level level = quota_.level(contents_);
   kv::StoreUsage usage{.data_bytes = contents_.data_bytes(),
                        .history_bytes = quota_.history_bytes(values()),
@@ -201,6 +213,16 @@ kv::StoreUsage MemoryStore::usage() const {
   usage.puts = puts_;
   usage.deletions = deletions_;
   usage.counted_bytes = level.used;
+  usage.chosen_quota = quota_.chosen_limit();
+  const Quota::Level memory = quota_.memory_level(contents_);
+  usage.counted_memory = memory.used;
+  usage.memory_limit = memory.limit;
+  usage.reached = limit_for({.growth = {small_write_bytes, small_write_bytes}, .database = small_write_bytes});
+  if (refused_) {
+    usage.reached_by_refused = limit_for(*refused_);
+    usage.refused_bytes = refused_->database;
+  }
+  usage.refused_index = refused_index_.value;
   if (quota_.has_begun()) usage.default_quota = quota_.settings().default_quota;
   usage.memory_bytes = usage.data_bytes + usage.history_bytes;
   usage.held_bytes = usage.data_bytes + std::max(usage.history_bytes, values().held_memory());

@@ -47,11 +47,11 @@ class MemoryStore final : public KvStore {
   [[nodiscard]] kv::Revision revision() const override { return values().revision(); }
   [[nodiscard]] kv::Revision compacted() const override { return values().compacted(); }
   [[nodiscard]] std::optional<std::uint64_t> owner_of(std::int64_t lease) const override;
-  [[nodiscard]] bool has_room(Growth growth) const override { return quota_.has_room(contents_, growth); }
+  [[nodiscard]] kv::Limit limit_for(const Demand& demand) const override { return quota_.limit_for(contents_, demand); }
+  void note_demand(const Demand& demand, kv::Limit limit) override;
+  [[nodiscard]] bool names_limits() const override;
+  void forget_refusal() { refused_.reset(); }
   [[nodiscard]] std::optional<std::size_t> result_room() const override;
-  [[nodiscard]] bool has_room_in_database(std::uint64_t bytes) const override {
-    return quota_.has_room_in_database(contents_, bytes);
-  }
 
   // See node::StateMachine::begin_entry().
   void begin_entry(const node::LogEntry& entry);
@@ -145,6 +145,8 @@ class MemoryStore final : public KvStore {
   node::LongChanges long_changes_;
   std::uint64_t puts_ = 0;  // for metrics; not part of the state
   std::uint64_t deletions_ = 0;
+  std::optional<Demand> refused_;  // see kv::StoreUsage, like the next one
+  raft::Index refused_index_;
   // Law: a key is here under its owner, if it has one, and nowhere else; no set is empty.
   std::map<std::uint64_t, std::set<Bytes, std::less<>>> owned_;
   mutable LastDecoded<kv::RevisionCommand, kv::decode_revision_command> command_;

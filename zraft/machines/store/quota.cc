@@ -94,14 +94,25 @@ std::uint64_t Quota::memory_limit() const {
   return settings_.default_quota * (size_limit() == 0 ? 1 : chosen_memory_factor);
 }
 
-bool Quota::has_room(const Contents& contents, Growth growth) const {
-  return alarms_.empty() && is_within(size_limit(), counted_bytes(contents), contents.data_bytes(), growth.bytes) &&
-         is_within(memory_limit(), counted_memory(contents), contents.data_memory(), growth.memory);
+kv::Limit Quota::limit_for(const Contents& contents, const Demand& demand) const {
+  if (!alarms_.empty()) return kv::Limit::alarm;
+  const bool has_quota_of_etcd = etcd_rules_.quota && settings_.chosen_quota != 0;
+  if (has_quota_of_etcd && contents.database_bytes() + demand.database > settings_.chosen_quota)
+    return kv::Limit::quota;
+  if (!is_within(size_limit(), counted_bytes(contents), contents.data_bytes(), demand.growth.bytes))
+    return chosen_limit() != 0 ? kv::Limit::quota : kv::Limit::memory;
+  const bool fits = is_within(memory_limit(), counted_memory(contents), contents.data_memory(), demand.growth.memory);
+  return fits ? kv::Limit::none : kv::Limit::memory;
 }
 
-bool Quota::has_room_in_database(const Contents& contents, std::uint64_t bytes) const {
-  return !etcd_rules_.quota || settings_.chosen_quota == 0 ||
-         contents.database_bytes() + bytes <= settings_.chosen_quota;
+// Before version 11, the store has one limit, which is either the chosen or the default quota.
+std::uint64_t Quota::chosen_limit() const {
+  return !has_values_on_disk_ && etcd_rules_.quota ? 0 : settings_.chosen_quota;
+}
+
+Quota::Level Quota::memory_level(const Contents& contents) const {
+  if (has_values_on_disk_) return {.used = counted_memory(contents), .limit = memory_limit()};
+  return {.used = counted_bytes(contents), .limit = chosen_limit() == 0 ? memory_quota() : 0};
 }
 
 // The free memory counts for as much data as it would hold with values like the present ones.

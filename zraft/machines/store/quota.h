@@ -22,6 +22,7 @@
 
 #include "zraft/kv/store_settings.h"
 #include "zraft/machines/store/contents.h"
+#include "zraft/machines/store/kv_store.h"
 
 namespace zraft::machines {
 
@@ -50,14 +51,17 @@ class Quota {
   [[nodiscard]] bool set_alarm(const kv::SetAlarm& wanted);
   [[nodiscard]] const std::vector<std::uint64_t>& alarms() const { return alarms_; }
 
-  [[nodiscard]] bool has_room(const Contents& contents, Growth growth) const;
-  [[nodiscard]] bool has_room_in_database(const Contents& contents, std::uint64_t bytes) const;
+  // The limit that the write would exceed. Writes are refused, and reported as refused, by this function alone.
+  [[nodiscard]] kv::Limit limit_for(const Contents& contents, const Demand& demand) const;
   // What operators see. The store refuses writes when `used` reaches `limit`, whichever limit is the nearer one.
   struct Level {
     std::uint64_t used = 0;
     std::uint64_t limit = 0;  // 0: none
   };
   [[nodiscard]] Level level(const Contents& contents) const;
+  // The two limits apart: that of level().used which an operator has chosen, and that of the memory. 0: none.
+  [[nodiscard]] std::uint64_t chosen_limit() const;
+  [[nodiscard]] Level memory_level(const Contents& contents) const;
   // Returns the size of the history. It overestimates by at most the changes between two moments.
   [[nodiscard]] std::uint64_t history_bytes(const VersionedMap& values) const;
   // Returns `spared_bytes_max`, or less if the settings allow only a smaller history.

@@ -1,47 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See health.h.
-#include "cli/health.h"
+// See group_health.h.
+#include "zraft/health/group_health.h"
 
 #include <algorithm>
-#include <array>
-#include <map>
 #include <set>
+#include <sstream>
 #include <tuple>
 #include <utility>
 
 #include "zraft/admin/advice.h"
 #include "zraft/admin/change_plan.h"
 #include "zraft/admin/copy_gate.h"
-#include "zraft/admin/json.h"
-#include "zraft/base/printable.h"
-#include "zraft/etcd/group/notes.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/lineage.h"
 #include "zraft/raft/quorum.h"
-#include "zraft/roles/roles.h"
 
-namespace zraft::cli {
+namespace zraft::health {
 namespace {
 
 using client::MemberStatus;
 using net::MemberRole;
 using Remedy = Advice::Action;
 using Line = client::CommandWords;
+using node::Obstacle;
 
-constexpr std::uint64_t small_write_bytes = 256;
 constexpr std::uint64_t notable_memory_bytes = std::uint64_t{64} << 20;
-constexpr const char* rejoining_of_etcd =
-    "stop the node, move its data directory away, and start it with --initial-cluster-state existing";
 
-bool is_present(const MemberStatus& row) { return row.error.code == Code::ok && !row.status.is(MemberRole::removed); }
+std::string with_commas(const std::set<std::string>& words) {
+  std::string text;
+  for (const std::string& word : words) text += (text.empty() ? "" : ", ") + word;
+  return text;
+}
 
-// All that the nodes report under one name.
 class GroupHealth {
  public:
-  GroupHealth(std::string name, const std::vector<const MemberStatus*>& present,
-              const std::map<std::string, const MemberStatus*>& failed, std::vector<HealthProblem>& problems)
-      : name_(std::move(name)), failed_(failed), problems_(problems) {
+  GroupHealth(std::string name, const std::vector<const MemberStatus*>& present, const Evidence& evidence,
+              std::vector<Problem>& problems)
+      : name_(std::move(name)), evidence_(evidence), problems_(problems) {
     for (const MemberStatus* row : present) {
       (client::is_candidate(row->status) ? forming_ : members_).push_back(row);
       if (!client::is_candidate(row->status)) reports_.push_back(row->status);
@@ -59,23 +55,27 @@ class GroupHealth {
     }
   }
 
-  [[nodiscard]] const raft::Membership& membership() const { return membership_; }
-  [[nodiscard]] const MemberStatus* led() const { return led_; }
-
-  void check() {
+  CheckedGroup check() {
     const bool has_rival = check_other_groups();
     if (led_ == nullptr && !members_.empty() && !has_rival) check_majority();
+    const std::size_t told_without_leader = problems_.size();
     for (const MemberStatus* row : members_) {
       if (row->status.group_id == id_) check_member(*row);
     }
     if (const net::PeerStatus* best = client::best_informed(reports_, id_)) {
       check_memory(*best);
-      check_quota(*best);
     }
+    if (led_ != nullptr) check_conditions();
     for (const MemberStatus* row : forming_) check_forming(*row);
     for (const raft::Member& member : membership_.members) {
       if (find(member.id) == nullptr) check_absent(member);
     }
+    if (led_ == nullptr && problems_.size() > first_) {
+      Problem& main = problems_.at(std::max(told_without_leader, first_ + 1) - 1);
+      main.stops = Stops::everything;
+      main.cause = Obstacle::no_leader;
+    }
+    return {membership_, led_};
   }
 
  private:
@@ -95,10 +95,10 @@ class GroupHealth {
     return std::ranges::any_of(reports_, shows_it);
   }
   // The group of the highest member is the one that the name stands for.
-  [[nodiscard]] std::tuple<bool, bool, bool, raft::Index, raft::GroupId> rank(const net::PeerStatus& row) const {
+  [[nodiscard]] std::tuple<bool, bool, bool, bool, raft::Index, raft::GroupId> rank(const net::PeerStatus& row) const {
     const bool is_needed = !row.leader.empty() || !client::is_needless(row, reports_);
     const bool works = !row.leader.empty() || client::has_majority(reports_, row.group_id, row.membership);
-    return {!is_continued(row.group_id), is_needed && !is_unused(row.group_id), works, row.last, row.group_id};
+    return {!is_continued(row.group_id), is_needed, works, !is_unused(row.group_id), row.last, row.group_id};
   }
   [[nodiscard]] const MemberStatus* find(raft::NodeId self) const {
     const auto found = std::ranges::find_if(
@@ -121,11 +121,11 @@ class GroupHealth {
       if (client::is_beyond_recovery(other, reports_)) continue;  // see add_copies_beyond_recovery()
       if (other.leader.empty() && client::is_needless(other, reports_)) {
         tell_left_over(*row);
-      } else if (is_continued(other.group_id)) {
-        tell(row->peer + ": its group was rebuilt without it, and it stops when it hears of that", {Remedy::wait});
       } else if (other.is(MemberRole::loading)) {
-        told.insert(other.group_id);
+        if (!is_continued(other.group_id)) told.insert(other.group_id);
         tell(row->peer + ": " + client::problem_of(other), {Remedy::wait});
+      } else if (is_continued(other.group_id)) {
+        tell_former(*row);
       } else if (told.insert(other.group_id).second) {
         tell_rival(*row);
       }
@@ -133,32 +133,66 @@ class GroupHealth {
     return !told.empty();
   }
 
+  // The gate for deleting needs the report of the group that has gone on.
+  [[nodiscard]] std::string hosts_for(const MemberStatus& copy) const {
+    return led_ == nullptr || led_->address == copy.address ? copy.address : copy.address + "," + led_->address;
+  }
+
   void tell_left_over(const MemberStatus& row) {
     const std::string text = row.peer + ": the group continues without it, and does not need its data: ";
     if (row.status.serves_only_peers) return tell(text + rejoining_of_etcd);
-    const Line line = client::command_of(row.address, "destroy", {name_, row.peer});
+    const Line line = client::deletion_of(hosts_for(row), name_, row.peer);
     tell(text + "run: " + client::shell_line(line), {Remedy::run, row.peer, line});
+  }
+
+  // The copy is from before a recovery, and may have writes that the recovered group lacks.
+  void tell_former(const MemberStatus& row) {
+    const std::string text = row.peer + ": its group was rebuilt without it, and ";
+    if (!row.status.is(MemberRole::damaged)) return tell(text + "it stops when it hears of that", {Remedy::wait});
+    const Line line = client::deletion_of(row.address, name_, row.peer, {"--force"});
+    tell(text + "it is damaged, so it may have writes that the group lacks: " + row.status.problem +
+             ". Restore its files, and restart it. To give it up: " +
+             (has_etcd_flags_ ? rejoining_of_etcd : client::shell_line(line)),
+         {Remedy::decide, row.peer});
   }
 
   [[nodiscard]] Line destruction_of(const MemberStatus& at) const {
     return client::command_of(at.address, "destroy", {name_}, {"--id", std::to_string(at.status.group_id.value)});
   }
 
+  // What a person needs to know of a group to choose.
+  [[nodiscard]] std::string description_of(raft::GroupId id) const {
+    std::set<std::string> peers;
+    const net::PeerStatus* newest = nullptr;
+    bool is_led = false;
+    for (const net::PeerStatus& row : reports_) {
+      if (row.group_id != id) continue;
+      peers.insert(row.peer);
+      is_led = is_led || !row.leader.empty();
+      if (newest == nullptr || client::has_newer_log(row, *newest)) newest = &row;
+    }
+    const std::string data =
+        is_unused(id)
+            ? "has never had a key"
+            : "has " + std::to_string(newest->last.value) + " log entries" +
+                  (newest->data_bytes == 0 ? "" : " and " + std::to_string(newest->data_bytes) + " bytes of data");
+    return "is at " + with_commas(peers) + ", " + (is_led ? "takes writes" : "has no leader") + ", and " + data;
+  }
+
+  // Even a group without a key is not for a script to delete: it may get one before the command runs.
   void tell_rival(const MemberStatus& row) {
     const MemberStatus& own = **std::ranges::find(members_, id_, [](const auto* one) { return one->status.group_id; });
-    const std::string text = "two different groups have this name, one at " + own.peer + " and one at " + row.peer +
-                             (led_ != nullptr && !row.status.leader.empty() ? ", and both take writes. " : ". ");
+    const bool do_both_lead = led_ != nullptr && !row.status.leader.empty();
+    const std::string text = std::string("two different groups have this name") +
+                             (do_both_lead ? ", and both take writes" : "") + ". The first " + description_of(id_) +
+                             ". The second " + description_of(row.status.group_id) + ". ";
     if (has_etcd_flags_) {
       return tell(text +
                   "Save both with etcdctl snapshot save, and choose. At each node of the one that you give up, " +
                   rejoining_of_etcd);
     }
-    if (is_unused(row.status.group_id)) {
-      return tell(text + "The second has never had a key. Delete it: " + client::shell_line(destruction_of(row)),
-                  {Remedy::run, row.peer, destruction_of(row)});
-    }
-    tell(text + "Each may have writes that the other lacks. Save both with zraft backup, and choose. To give up the " +
-         "first: " + client::shell_line(destruction_of(own)) +
+    tell(text + "Save what you need with zraft backup, and choose. To give up the first: " +
+         client::shell_line(destruction_of(own)) +
          ". To give up the second: " + client::shell_line(destruction_of(row)));
   }
 
@@ -174,9 +208,7 @@ class GroupHealth {
     }
     // After a start or a failure, an election takes a moment. Nobody should think of zraft recover then.
     if (std::ranges::any_of(members_, is_loading) || (!membership_.voters.empty() && can_elect(will_vote))) {
-      return tell(text + "the members elect one. If this lasts, their nodes cannot reach each other, or have a " +
-                      "problem below",
-                  {Remedy::wait});
+      return tell_election(text);
     }
     const MemberStatus* newest = nullptr;
     for (const MemberStatus* row : members_) {
@@ -215,12 +247,54 @@ class GroupHealth {
                   {is_any_silent ? Remedy::wait : Remedy::decide});
     }
     if (is_any_silent) return tell(text + start + ". If a majority is lost for good, " + how, {Remedy::wait});
+    if (const std::string deleted = deleted_at(); !deleted.empty()) {
+      return tell(text + "an operator has deleted its copies at " + deleted + ". If the group was to be destroyed, " +
+                      "run: " + client::shell_line(destruction_of(*newest)) + ". To bring it back from the copy that " +
+                      "is left, " + how,
+                  {Remedy::decide, rebuild.node, rebuild.command});
+    }
     const std::string finish = has_etcd_flags_ ? ""
                                                : ". If you have destroyed the group on purpose: " +
                                                      client::shell_line(destruction_of(*newest));
     tell(text + "too few voters have their data. If their disks are only not mounted, mount them. Otherwise " + how +
              finish,
          rebuild);
+  }
+
+  // A majority of the voters runs. Waiting helps only if they reach each other.
+  void tell_election(const std::string& text) {
+    std::set<std::string> moved;
+    bool has_stayed = false;
+    bool is_hopeless = true;
+    for (const MemberStatus* row : members_) {
+      const raft::Member* const listed = membership_.find(row->status.self);
+      if (row->status.group_id != id_) continue;
+      is_hopeless = is_hopeless && row->status.condition.obstacle == Obstacle::no_leader;
+      if (listed == nullptr || !membership_.is_voter(listed->id)) continue;
+      has_stayed = has_stayed || row->address == net::address_in(listed->peer);
+      moved.insert(listed->peer + " answers at " + row->address);
+    }
+    // The others call a member that has stayed, which then knows their addresses.
+    if (!has_stayed && moved.size() > 1) {
+      return tell(text + "its nodes have other addresses than the group lists: " + with_commas(moved) +
+                  ". Give them the listed addresses again, or follow \"If all addresses have changed\" in the manual");
+    }
+    if (is_hopeless) {
+      return tell(text + "its members run, but have long failed to elect one. Mend the network or the certificates " +
+                  "between their nodes, or a problem below; their logs name the cause");
+    }
+    tell(text + "the members elect one. If this lasts, their nodes cannot reach each other, or have a problem below",
+         {Remedy::wait});
+  }
+
+  // The voters whose nodes remember that an operator has deleted their copies.
+  [[nodiscard]] std::string deleted_at() const {
+    std::set<std::string> peers;
+    for (const raft::Member& member : membership_.members) {
+      const auto node = evidence_.cluster.nodes.find(net::address_in(member.peer));
+      if (node != evidence_.cluster.nodes.end() && node->second.deleted.contains(name_)) peers.insert(member.peer);
+    }
+    return with_commas(peers);
   }
 
   // The member for which a node without data would get a successor. Null: there is none.
@@ -237,7 +311,8 @@ class GroupHealth {
     const raft::Member* const lost = member_for(forming);
     if (lost == nullptr) return false;
     const auto is_new = [this](const net::PeerStatus& row) {
-      return row.group_id != id_ || client::is_needless(row, {}) || etcd::cluster_note_of(row).first_term == row.term;
+      return row.group_id != id_ || client::is_needless(row, {}) ||
+             (evidence_.notes.first_term != nullptr && evidence_.notes.first_term(row) == row.term);
     };
     const auto is_survivor = [lost](const net::PeerStatus& row) { return client::can_go_on_alone(row, lost->id); };
     return forming.status.version_newest < versions::v14 || std::ranges::all_of(reports_, is_new) ||
@@ -269,6 +344,11 @@ class GroupHealth {
     if (member.is(MemberRole::damaged) && led_ != nullptr && client::check_deletion(member, reports_)) {
       return tell_damaged(row);
     }
+    if (member.problem.empty() && member.condition.obstacle == Obstacle::no_leader && !member.is_joining()) {
+      return tell(row.peer + ": it has long heard nothing of the leader " + led_->status.leader +
+                      ": mend the network or the certificates between their nodes",
+                  {Remedy::decide, row.peer});
+    }
     tell(row.peer + ": " + problem, {member.problem.empty() ? Remedy::wait : Remedy::decide, row.peer});
   }
 
@@ -286,14 +366,40 @@ class GroupHealth {
     return ", with at least " + std::to_string(best->memory_needed >> 20) + " MiB of memory";
   }
 
-  // The status does not say whether a chosen quota or the memory is the limit.
-  void check_quota(const net::PeerStatus& store) {
-    const bool is_full = store.quota_bytes != 0 && store.quota_bytes < store.data_bytes + small_write_bytes;
-    if (!is_full && !store.has_alarm) return;
-    const std::string quota = has_etcd_flags_ ? "--quota-backend-bytes" : "the quota with zraft store";
-    tell("its store is full or has an alarm, and refuses writes that add data: delete keys and compact, or raise " +
-         quota + ", as far as the memory of the nodes allows" +
-         (store.has_alarm ? ". Then run: etcdctl alarm disarm" : ""));
+  // The leader's condition is that of the group. If the leader does not answer, a follower knows that of the store.
+  void check_conditions() {
+    const MemberStatus* decisive = led_;
+    for (const MemberStatus* row : members_) {
+      const bool leads = row->status.group_id == id_ && row->status.is(MemberRole::leader);
+      if (leads && decisive->status.term <= row->status.term) decisive = row;
+    }
+    if (const node::Condition& condition = decisive->status.condition; !condition.can_write) {
+      const bool may_pass = condition.obstacle == Obstacle::no_commit || condition.obstacle == Obstacle::backlog;
+      Problem& told = tell_condition(*decisive, may_pass ? Remedy::wait : Remedy::decide);
+      told.stops = condition.can_read ? Stops::writes : Stops::everything;
+    }
+    // A leader that is short of space counts on another one, but does not know the disks of the others.
+    const bool has_any_room = std::ranges::any_of(membership_.voters, [this](raft::NodeId id) {
+      return find(id) == nullptr || !node::is_of_disk(find(id)->status.condition.obstacle);
+    });
+    for (const MemberStatus* row : members_) {
+      const node::Condition& own = row->status.condition;
+      if (row->status.group_id != id_ || !own.can_write || own.obstacle == Obstacle::none) continue;
+      Problem& told = tell_condition(*row, Remedy::decide);
+      if (row == decisive && !has_any_room) told.stops = Stops::writes;
+    }
+  }
+
+  // check_member() has told the obstacle already if it is the member's problem.
+  Problem& tell_condition(const MemberStatus& row, Remedy remedy) {
+    const node::Condition& condition = row.status.condition;
+    const bool is_shared = node::is_of_store(condition.obstacle);
+    const std::string text = is_shared ? condition.why : row.peer + ": " + condition.why;
+    auto told = std::ranges::find(problems_.begin() + static_cast<std::ptrdiff_t>(first_), problems_.end(), text,
+                                  &Problem::text);
+    if (told == problems_.end()) told = problems_.insert(told, {name_, text, {remedy, is_shared ? "" : row.peer}});
+    told->cause = condition.obstacle;
+    return *told;
   }
 
   // A new member would fail too if the cause is the disk or the program, so a person must read the cause.
@@ -336,7 +442,7 @@ class GroupHealth {
       if (!is_to_vote && led_ != nullptr) return;
       if (silence->error.code == Code::loading) return tell(member.peer + ": " + silence->error.text, {Remedy::wait});
       return tell(member.peer + " does not answer (" + silence->error.text + "): start this node" + with_memory() +
-                      if_lost(member),
+                      if_lost(member) + if_paused(),
                   {Remedy::start, member.peer});
     }
     if (!is_to_vote || std::ranges::any_of(forming_, [&](auto* row) { return member_for(*row) == &member; })) return;
@@ -352,6 +458,12 @@ class GroupHealth {
          can_replace ? Advice{Remedy::run, member.peer, line} : Advice{Remedy::wait});
   }
 
+  [[nodiscard]] std::string if_paused() const {
+    const auto is_paused = [](const Spare& spare) { return spare.state == Spare::State::paused; };
+    const bool waits = led_ != nullptr && !evidence_.spares.empty() && std::ranges::all_of(evidence_.spares, is_paused);
+    return waits ? ". No spare replaces it until you run: zraft spares resume" : "";
+  }
+
   // Members can be changed only with a leader.
   [[nodiscard]] std::string if_lost(const raft::Member& member) const {
     if (led_ == nullptr) return {};
@@ -360,14 +472,17 @@ class GroupHealth {
              client::shell_line(client::command_of({}, "replace", {name_, member.peer, "NEW"}));
     }
     std::ostringstream id;
-    id << std::hex << etcd::public_id_of(membership_, member.id);
+    id << std::hex
+       << (evidence_.notes.public_id == nullptr ? member.id.value : evidence_.notes.public_id(membership_, member.id));
     return ". If it is lost for good: etcdctl member remove " + id.str() + ", and then add another node";
   }
 
   const std::string name_;
-  const std::map<std::string, const MemberStatus*>& failed_;  // by peer
-  std::vector<HealthProblem>& problems_;
-  std::vector<const MemberStatus*> members_;  // of any group with the name
+  const Evidence& evidence_;
+  const std::map<std::string, const MemberStatus*>& failed_ = evidence_.failed;
+  std::vector<Problem>& problems_;
+  const std::size_t first_ = problems_.size();  // of this group
+  std::vector<const MemberStatus*> members_;    // of any group with the name
   std::vector<const MemberStatus*> forming_;
   std::vector<net::PeerStatus> reports_;  // of members_
   raft::GroupId id_;
@@ -376,191 +491,11 @@ class GroupHealth {
   bool has_etcd_flags_ = false;
 };
 
-// A node without a member of the group `_roles` refuses its clients.
-void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const GroupHealth& of_roles,
-                             std::vector<HealthProblem>& to) {
-  std::set<std::string> told;
-  for (const HealthProblem& problem : to) {
-    if (problem.group == roles::roles_group) told.insert(net::name_in(problem.advice.node));
-  }
-  for (const raft::Member& member : of_roles.membership().members) told.insert(net::name_in(member.peer));
-  for (const MemberStatus& row : rows) {
-    if (!is_present(row) || !told.insert(net::name_in(row.peer)).second) continue;
-    const Line arguments{roles::roles_group, row.peer};
-    const MemberStatus* const led = of_roles.led();
-    to.push_back({roles::roles_group,
-                  row.peer + ": its node does not know what clients may do; run: " +
-                      client::shell_line(client::command_of({}, "add", arguments)),
-                  led == nullptr ? Advice{Remedy::wait}
-                                 : Advice{Remedy::run, row.peer,
-                                          client::command_of(led->address + "," + row.address, "add", arguments)}});
-  }
-}
-
-// Nodes that restart while `_roles` has no majority refuse all clients, even if their own groups work.
-void add_weak_roles(const std::vector<MemberStatus>& rows, const GroupHealth& of_roles,
-                    std::vector<HealthProblem>& to) {
-  const raft::Membership& own = of_roles.membership();
-  const auto failures_of = [](const raft::Membership& group) { return (std::ssize(group.voters) - 1) / 2; };
-  for (const MemberStatus& row : rows) {
-    const raft::Membership& other = row.status.membership;
-    if (!is_present(row) || !other.is_voter(row.status.self) || failures_of(other) <= failures_of(own)) continue;
-    const auto learner = std::ranges::find_if(own.members, [&](const raft::Member& member) {
-      return !own.is_voter(member.id) && net::name_in(member.peer) == net::name_in(row.peer);
-    });
-    if (learner == own.members.end()) continue;
-    const Line arguments{roles::roles_group, learner->peer};
-    return to.push_back({roles::roles_group,
-                         "it survives fewer failures than " + row.status.group + ", whose clients need it; run: " +
-                             client::shell_line(client::command_of({}, "add", arguments)),
-                         {Remedy::run, learner->peer, client::command_of(of_roles.led()->address, "add", arguments)}});
-  }
-}
-
-// An operator expects that a node without a vote in another group can be switched off.
-void add_roles_on_former_nodes(const std::vector<MemberStatus>& rows, const GroupHealth& of_roles,
-                               std::vector<HealthProblem>& to) {
-  std::set<std::string> in_use;
-  for (const MemberStatus& row : rows) {
-    const raft::Membership& other = row.status.membership;
-    if (row.status.group == roles::roles_group || !is_present(row)) continue;
-    for (const raft::Member& member : other.members) {
-      if (other.will_vote(member.id)) in_use.insert(net::name_in(member.peer));
-    }
-  }
-  const raft::Membership& own = of_roles.membership();
-  std::vector<std::string> former;
-  std::string learner;
-  for (const raft::Member& member : own.members) {
-    const std::string node = net::name_in(member.peer);
-    if (own.is_voter(member.id) && !in_use.empty() && !in_use.contains(node)) former.push_back(member.peer);
-    if (!own.is_voter(member.id) && in_use.contains(node)) learner = member.peer;
-  }
-  if (2 * former.size() < own.voters.size() || (own.voters.size() < 2 && learner.empty())) return;
-  const std::string verb = learner.empty() ? "demote" : "promote";
-  const Line arguments{roles::roles_group, learner.empty() ? former.front() : learner};
-  to.push_back({roles::roles_group,
-                "it has no majority without nodes that vote in no other group; run: " +
-                    client::shell_line(client::command_of({}, verb, arguments)),
-                {Remedy::run, arguments.back(), client::command_of(of_roles.led()->address, verb, arguments)}});
-}
-
-// Such a member stops as soon as it hears of the recovery, and then counts as removed.
-void add_copies_beyond_recovery(const std::vector<MemberStatus>& rows, std::vector<HealthProblem>& to) {
-  std::map<std::string, std::vector<net::PeerStatus>> by_name;
-  for (const MemberStatus& row : rows) {
-    if (is_present(row) && !row.status.membership.removed.empty()) by_name[row.status.group].push_back(row.status);
-  }
-  for (const MemberStatus& row : rows) {
-    const std::string& group = row.status.group;
-    if (!by_name.contains(group) || !client::is_beyond_recovery(row.status, by_name.at(group))) continue;
-    const Line save = client::command_of({}, "backup", {group, "FILE"}, {"--data", "DIR"});
-    // A node must not be without the roles.
-    const Line drop = group == roles::roles_group
-                          ? client::command_of({}, "replace", {group, row.peer, row.peer}, {"--force"})
-                          : client::command_of(row.address, "destroy", {group, row.peer}, {"--force"});
-    to.push_back(
-        {group,
-         row.peer + " has a newer copy than the one from which the group was recovered. To save it, stop its " +
-             "node, and run there: " + client::shell_line(save) +
-             ". To give it up: " + (row.status.serves_only_peers ? rejoining_of_etcd : client::shell_line(drop)),
-         {Remedy::decide, row.peer}});
-  }
-}
-
-// `zraft recover` is refused while any node that it asks hangs, also one of another group.
-void start_nodes_before_recovery(const std::map<std::string, const MemberStatus*>& failed,
-                                 std::vector<HealthProblem>& problems) {
-  const auto action_of = [](const HealthProblem& problem) { return problem.advice.action; };
-  if (std::ranges::count(problems, Remedy::run_stopped, action_of) == 0) return;
-  for (const auto& [peer, row] : failed) {
-    const auto is_told = [&node = peer](const HealthProblem& problem) { return problem.advice.node == node; };
-    const bool answers = row->error.code == Code::not_found || row->error.code == Code::loading;
-    if (answers || std::ranges::any_of(problems, is_told)) continue;
-    problems.push_back({"", peer + ": " + row->error.text + "; start this node", {Remedy::start, peer}});
-  }
-  auto recovery = std::ranges::find(problems, Remedy::run_stopped, action_of);
-  for (auto later = recovery; later != problems.end(); ++later) {
-    if (action_of(*later) == Remedy::start) std::rotate(recovery++, later, later + 1);
-  }
-}
-
 }  // namespace
 
-std::vector<HealthProblem> health_problems(const std::vector<MemberStatus>& rows) {
-  std::map<std::string, std::vector<const MemberStatus*>> groups;
-  std::map<std::string, const MemberStatus*> failed;
-  for (const MemberStatus& row : rows) {
-    if (is_present(row)) groups[row.status.group].push_back(&row);
-    if (row.error.code != Code::ok) failed.emplace(row.peer, &row);
-  }
-  std::vector<HealthProblem> problems;
-  add_copies_beyond_recovery(rows, problems);
-  std::set<std::string> members_of_all;  // answering or not
-  for (const auto& [name, present] : groups) {
-    const std::ptrdiff_t before = std::ssize(problems);
-    GroupHealth group(name, present, failed, problems);
-    group.check();
-    for (const raft::Member& member : group.membership().members) members_of_all.insert(member.peer);
-    if (name != roles::roles_group) continue;
-    add_nodes_without_roles(rows, group, problems);
-    for (const auto add : {add_weak_roles, add_roles_on_former_nodes}) {
-      const bool has_problem = std::ranges::count(problems, name, &HealthProblem::group) != 0;
-      if (group.led() != nullptr && !has_problem) add(rows, group, problems);  // one change at a time
-    }
-    std::ranges::rotate(problems, problems.begin() + before);  // other advice works only if the roles are known
-  }
-  for (const auto& [peer, row] : failed) {
-    const bool answers = row->error.code == Code::not_found;
-    // A node without the requested group is not a problem.
-    if (members_of_all.contains(peer) || (answers && !groups.empty())) continue;
-    problems.push_back(
-        {"",
-         peer + ": " + row->error.text + (answers ? "; " : "; start this node, or ") + "check --hosts and --group",
-         {answers ? Remedy::decide : Remedy::start, peer}});
-  }
-  start_nodes_before_recovery(failed, problems);
-  for (const MemberStatus& row : groups.empty() ? rows : std::vector<MemberStatus>()) {
-    if (!row.status.is(MemberRole::removed)) continue;
-    const Line line = client::command_of({}, "recover", {row.status.group}, {"--data", "DIR", "--peer", row.peer});
-    problems.push_back({row.status.group,
-                        "only the copy of the removed " + row.peer + " was found. Name a member in --hosts. If all " +
-                            "are lost, stop that node, and look at the copy: " + client::shell_line(line),
-                        {Remedy::decide, row.peer, line}});
-  }
-  // A node without groups has no row.
-  if (groups.empty() && problems.empty()) {
-    problems.push_back({"",
-                        "the nodes have no groups: if they had some, mount their disks and restart them, or run "
-                        "zraft restore; if they are new, run zraft create"});
-  }
-  return problems;
+CheckedGroup check_group(const std::string& name, const std::vector<const MemberStatus*>& present,
+                         const Evidence& evidence, std::vector<Problem>& problems) {
+  return GroupHealth(name, present, evidence, problems).check();
 }
 
-std::string health_text(const std::vector<HealthProblem>& problems) {
-  if (problems.empty()) return "healthy\n";
-  std::string text;
-  for (const HealthProblem& problem : problems) {
-    text += (problem.group.empty() ? "" : "group " + problem.group + ": ") + printable(problem.text, "\n") + "\n";
-  }
-  return text;
-}
-
-std::string health_json(const std::vector<HealthProblem>& problems, const std::vector<std::string>& options) {
-  constexpr std::array actions{"decide", "wait", "start", "run", "run_stopped", "restart_with"};
-  client::Json list = client::Json::array();
-  for (const HealthProblem& problem : problems) {
-    Advice advice = problem.advice;
-    if (!advice.command.empty() && advice.command.front() == "zraft") {
-      advice.command.insert(advice.command.begin() + 1, options.begin(), options.end());
-    }
-    list.push_back({{"group", problem.group},
-                    {"text", problem.text},
-                    {"action", actions.at(static_cast<std::size_t>(advice.action))},
-                    {"node", advice.node},
-                    {"command", advice.command}});
-  }
-  return client::line_of({{"healthy", problems.empty()}, {"problems", std::move(list)}});
-}
-
-}  // namespace zraft::cli
+}  // namespace zraft::health

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Checks all that the nodes report under the name of one group, and the group `_roles` in particular.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "zraft/health/health.h"
+
+namespace zraft::health {
+
+constexpr const char* rejoining_of_etcd =
+    "stop the node, move its data directory away, and start it with --initial-cluster-state existing";
+
+[[nodiscard]] inline bool is_present(const client::MemberStatus& row) {
+  return row.error.code == Code::ok && !row.status.is(net::MemberRole::removed);
+}
+
+// What the checks of all groups share.
+struct Evidence {
+  const client::ClusterStatus& cluster;
+  std::map<std::string, const client::MemberStatus*> failed;  // the rows with an error, by peer
+  std::vector<Spare> spares;
+  EtcdNotes notes;
+};
+
+// The group that a name stands for.
+struct CheckedGroup {
+  raft::Membership membership;
+  const client::MemberStatus* led = nullptr;  // a member that knows a leader; null: none does
+};
+
+// Appends to `problems`. `present`: the rows with this name for which is_present() holds.
+CheckedGroup check_group(const std::string& name, const std::vector<const client::MemberStatus*>& present,
+                         const Evidence& evidence, std::vector<Problem>& problems);
+// Appends what is wrong with `_roles` in relation to the other groups (roles_health.cc). Call check_group() first.
+void check_roles(const std::vector<client::MemberStatus>& rows, const CheckedGroup& of_roles,
+                 std::vector<Problem>& problems);
+
+}  // namespace zraft::health

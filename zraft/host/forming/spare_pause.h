@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Whether an operator has paused this node as a spare. The spare itself keeps that fact, and each leader asks it before
+// it acts (spares.h). So a pause outlasts the restarts of all other nodes, for which it is meant. It outlasts those of
+// the spare too, as the empty file `zraft.paused` in the data directory. All methods run on the loop of the host.
+#pragma once
+
+#include <memory>
+
+#include "zraft/client/async_client.h"
+#include "zraft/host/shards.h"
+#include "zraft/snapshots/task_queue.h"
+
+namespace zraft::host {
+
+class SparePause {
+ public:
+  explicit SparePause(const Surroundings& around) : around_(around), saves_(host_.seams.front().worker) {}
+
+  // Reads the state from the disk. Blocks. Errors: io.
+  [[nodiscard]] Result<> open();
+  [[nodiscard]] bool is_paused() const { return is_paused_; }
+  // Requires: the roles that this node knows allow the request.
+  void on(const net::PauseSpare& body, const roles::Caller& caller, Answer answer);
+
+ private:
+  void save(bool is_paused, Answer answer);
+  void pass_on(const net::PauseSpare& body, Answer answer);
+
+  const Surroundings around_;
+  const HostContext& host_ = around_.host;
+  snapshots::TaskQueue saves_;
+  std::size_t under_way_ = 0;
+  bool is_paused_ = false;
+  std::unique_ptr<client::AsyncClient> client_;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::host

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Says for one running member whether it can read and write, why not, and what runs out next (node/condition.h). It has
+// no limits of its own. It asks those who refuse writes: the node for disk and log, and the store for its quota.
+//
+// Runs on the loop of the member.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "zraft/host/machine_rules.h"
+#include "zraft/net/wire.h"
+#include "zraft/node/condition.h"
+#include "zraft/node/node.h"
+
+namespace zraft::host {
+
+class MemberCondition {
+ public:
+  // The referenced objects outlive this one.
+  struct Member {
+    const ShardContext& shard;
+    const directories::CatalogueEntry& entry;
+    const node::Node& node;
+    const MachineRules& rules;
+  };
+  explicit MemberCondition(const Member& member) : member_(member) {}
+
+  // Sets the condition of the status, and its problem if that is the condition's obstacle. Lowers its quota to what
+  // the disk can hold. Requires: the other fields are set.
+  void add_to(net::PeerStatus& status) const;
+
+  void on_leader_changed();
+  void on_leadership_applied() { leads_unapplied_since_.reset(); }  // the first entry of its own term
+  void on_store_changed();
+  void on_disk_short();
+  // The leader has answered a write that this member has forwarded.
+  void on_forwarded(const net::Reply& reply);
+
+ private:
+  struct Finding {
+    node::Obstacle obstacle = node::Obstacle::none;
+    std::string why = {};
+    bool stops_writes = false;  // of this member's clients
+    bool stops_reads = false;
+    bool is_problem = false;  // the member cannot do its part in the group
+  };
+  // The last write that this member has forwarded was refused for lack of space.
+  struct LeadersRefusal {
+    Instant at;
+    std::uint64_t puts = 0;  // of the store at that time
+  };
+
+  [[nodiscard]] Finding of_leadership() const;
+  [[nodiscard]] Finding of_disk(const node::GrowthGuard::Shortage& shortage) const;
+  [[nodiscard]] Finding of_log() const;
+  [[nodiscard]] Finding of_machine() const;
+  [[nodiscard]] Finding of_commits() const;
+  [[nodiscard]] Finding of_store() const;
+  [[nodiscard]] Finding of_leaders_disk() const;
+  [[nodiscard]] std::string stall(Duration at_least) const;
+  [[nodiscard]] Instant now() const { return member_.shard.loop.now(); }
+  [[nodiscard]] const raft::Core& core() const { return member_.node.core(); }
+
+  const Member member_;
+  std::optional<Instant> leaderless_since_ = now();
+  std::optional<Instant> leads_unapplied_since_;
+  std::optional<raft::Term> led_;
+  // The last entry that the store has refused. The entries in the log at a start are old, and do not count.
+  raft::Index store_refused_index_ = core().log().last().index;
+  std::optional<Instant> store_refused_at_;
+  std::optional<LeadersRefusal> leaders_refusal_;
+  Instant quiet_until_;  // of the warning about the disk
+};
+
+}  // namespace zraft::host

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The activity of a node in the last minutes, for the plots of the dashboard. The node keeps it, so that a page that
+// is opened after an incident shows that incident.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+
+#include "zraft/admin/json.h"
+#include "zraft/monitoring/measurements.h"
+
+namespace zraft::http {
+
+class Activity {
+ public:
+  static constexpr Duration interval = Duration::seconds(2);
+  static constexpr std::size_t samples_max = 150;
+
+  // Call once in each interval. `time_ms`: since 1970. `lag`: see host::Host::read_lag().
+  void add(Instant now, std::int64_t time_ms, const monitoring::Measurements::Reading& measured,
+           std::optional<std::uint64_t> lag);
+  // Oldest first. A value that does not exist is null, such as the duration of requests while there are none.
+  [[nodiscard]] client::Json json() const;
+
+ private:
+  struct Sample {
+    std::int64_t time_ms = 0;
+    double applied_per_second = 0;
+    double requests_per_second = 0;    // also those that the node has forwarded
+    std::optional<double> request_ms;  // the 99th percentile, like the next one
+    std::optional<double> sync_ms;
+    std::optional<std::uint64_t> lag;
+  };
+
+  std::deque<Sample> samples_;
+  std::optional<Instant> read_at_;
+  monitoring::Measurements::Reading read_;
+};
+
+}  // namespace zraft::http

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Collects what a port shows of its node: the data of the dashboard, and the metrics of zraft. The admin port has one,
+// and so has the etcd port of a node without an admin port. All methods run on the loop of that port.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "zraft/health/health.h"
+#include "zraft/host/embedded_access.h"
+#include "zraft/http/activity.h"
+#include "zraft/http/overview.h"
+#include "zraft/http/pages.h"
+
+namespace zraft::http {
+
+// Blocks for a moment. Directories that cannot be read are left out.
+[[nodiscard]] std::vector<DiskSpace> space_of(const std::vector<std::string>& directories);
+[[nodiscard]] std::int64_t now_ms();  // since 1970
+
+class NodeMonitor {
+ public:
+  struct Options {
+    std::vector<std::string> directories = {};  // the metrics show their free space
+    const RecentLog* log = nullptr;             // for the number of its lines; may be null
+    health::EtcdNotes notes = {};
+    bool is_read_only = false;  // the port has no routes for keys, for the log and for changes of members
+  };
+
+  // `client`: reaches this node at its first host, and the others over the network. Requires: the references outlive
+  // this object, and the loop does not run while it is destroyed.
+  NodeMonitor(node::Loop& loop, client::AsyncClient& client, host::EmbeddedAccess& access, Options options);
+
+  // Returns JSON (overview.h). It takes long with many groups, and may run on any thread.
+  using MakeOverview = MoveOnlyFunction<std::string()>;
+  // Calls `then` within seconds, with the number of members in the cluster. Callers share one round of requests.
+  void overview(OverviewScope scope, MoveOnlyFunction<void(std::size_t members, MakeOverview make)> then);
+  // Calls `then` within seconds with the text of add_node(), without the metrics of the memory and without
+  // addresses. It is empty if the node does not answer.
+  void metrics(MoveOnlyFunction<void(std::string)> then);
+
+ private:
+  void sample();
+  void gather();
+
+  node::Loop& loop_;
+  client::AsyncClient& client_;
+  host::EmbeddedAccess& access_;
+  const Options options_;
+  const std::string own_address_ = client_.hosts().front();
+  client::StatusReader reader_{{own_address_}, client::AllGroups{}, client::Reach::cluster};
+  std::shared_ptr<const client::ClusterStatus> cluster_;
+  std::int64_t gathered_ms_ = 0;
+  Instant fresh_until_;
+  std::vector<node::Task> waiting_;  // for the gathering in progress
+  Activity activity_;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::http
