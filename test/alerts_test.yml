@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# For `promtool test rules`: ZraftGroupDown of deploy/alerts.yml, with histories that take too long on real nodes.
+rule_files: [../deploy/alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: the node stops after one of its two groups was destroyed
+    interval: 1m
+    input_series:
+      - {series: 'up{job="z", instance="a"}', values: 1x5 0x30}
+      - {series: 'zraft_members{job="z", instance="a"}', values: 2x2 1x2 stale}
+      - {series: 'zraft_has_leader{job="z", instance="a", group="kv"}', values: 1x5 stale}
+      - {series: 'zraft_has_leader{job="z", instance="a", group="old"}', values: 1x2 stale}
+    promql_expr_test: &only_kv_is_down
+      - expr: group by (group) (ALERTS{alertname="ZraftGroupDown", alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{group="kv"}', value: 1}]
+  - name: the node comes back under another label, and does not answer
+    interval: 1m
+    input_series:
+      - {series: 'up{job="z", instance="a"}', values: 1x5 stale}
+      - {series: 'up{job="z", instance="b"}', values: _x8 0x30}
+      - {series: 'zraft_members{job="z", instance="a"}', values: 1x5 stale}
+      - {series: 'zraft_has_leader{job="z", instance="a", group="kv"}', values: 1x5 stale}
+    promql_expr_test: *only_kv_is_down
+  - name: the only node of a group stops, and a node of another group is taken out of the targets
+    interval: 1m
+    input_series:
+      - {series: 'up{job="z", instance="a"}', values: 1x5 0x30}
+      - {series: 'up{job="z", instance="b"}', values: 1x5 stale}
+      - {series: 'up{job="z", instance="c"}', values: 1x35}
+      - {series: 'zraft_members{job="z", instance="c"}', values: 1x35}
+      - {series: 'zraft_has_leader{job="z", instance="a", group="kv"}', values: 1x5 stale}
+      - {series: 'zraft_has_leader{job="z", instance="b", group="old"}', values: 1x5 stale}
+    promql_expr_test: *only_kv_is_down
