@@ -73,7 +73,7 @@ NOT_IN_RAFT = re.compile(r"<(thread|mutex|shared_mutex|condition_variable|future
 SLEEP = re.compile(r"sleep_for|sleep_until|\b(u|nano|time\.)?sleep\s*\(|^\s*sleep\s")
 # Exceptions: the helper that waits for real processes by polling with a deadline, and the chaos run and the careless
 # operator, which use pauses as the length of faults and as the pace of their load.
-MAY_SLEEP = ["test/system/wait*", "test/chaos/*", "test/suites/careless/*"]
+MAY_SLEEP = ["test/system/wait*", "test/chaos/*", "test/suites/careless/*", "test/suites/shortages/shortage_writer.py"]
 WORDS = [
     (re.compile(r"#include\s*<format>"), "<format> is not in libstdc++ 12"),
     (re.compile(r"\bco_(await|return|yield)\b"), "a coroutine: GCC 12.2 miscompiles some"),
