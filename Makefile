@@ -16,6 +16,7 @@ SPHINX = sphinx==9.0.4 myst-parser==5.2.1 furo==2025.12.19
 .DEFAULT_GOAL := help
 .PHONY: help demo build test docs packages test-packages test-upgrade test-etcd sim chaos mutants fuzz clean
 .PHONY: bench-build bench-all bench-peers bench-micro profile test-aarch64 test-library test-systems check-model
+.PHONY: test-package-upgrade
 
 help:
 	@echo "make demo          run three nodes on this machine and kill the leader, until Ctrl-C (ONCE=1: end by itself)"
@@ -27,6 +28,7 @@ help:
 	@echo "make test-library  build the counter of README.md in a new Debian with few packages; needs root"
 	@echo "make test-systems  build and test on each system of docs/versions.md, or on SYSTEMS=NAMES; needs root"
 	@echo "make test-upgrade  run the examples of earlier builds, and upgrade nodes from another commit: FROM=COMMIT"
+	@echo "make test-package-upgrade  the same, and the packages in etcd's place under a real systemd; needs root"
 	@echo "make test-etcd     run the tests of etcd and its clients; LEADER_KILLS=10: kill the leader every 10 s"
 	@echo "                   SUITE=etcd-common: only this suite; RUN=TestKVPut: only these of its tests"
 	@echo "make test-aarch64  cross-compile the tests of the libraries, and run them under qemu-user; needs root"
@@ -109,6 +111,12 @@ test-upgrade:
 		-DCMAKE_CXX_FLAGS_RELWITHDEBINFO=-Og >/dev/null && \
 		cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli
 	@test/upgrade_test.py build/upgrade/build/release/bin build/release/bin
+
+test-package-upgrade: test-upgrade
+	@tools/install_deps.sh packages package_test
+	@for tree in build/upgrade .; do (cd $$tree && rm -rf build/packages && cd build/release && \
+		cpack -D 'CPACK_COMPONENTS_ALL=server;cli' && ../../tools/etcd_package.sh ../packages) || exit; done
+	@test/package_upgrade_test.sh build/upgrade/build/packages build/packages
 
 # The tests come from the registries of their languages, into build/etcd. RUN is a regular expression, so it reaches
 # the script without expansion by make or the shell.

@@ -19,7 +19,7 @@ clang=(clang-19 lld-19 libclang-rt-19-dev llvm-19)
 lint=(clang-format-19 python3-venv libfuse3-dev)
 chaos=(iproute2 python3)
 packages=(dpkg-dev file python3 python3-dev python3-venv)
-package_test=(debootstrap lintian)
+package_test=(debootstrap lintian systemd-container)
 systems=(debootstrap git)
 etcd_test=(iproute2 python3-yaml)
 # redis-tools contains the server too, and does not start a service.
