@@ -184,6 +184,21 @@ TEST_F(Formation, AnEmptyMemberGivesWayOnlyIfTheNodeOfItsFounderHasNoMember) {
   }
 }
 
+TEST_F(Formation, AnEmptyMemberThatKnowsOnlyAFollowerGivesWayToItsSuccessor) {
+  wanted_.priorities = {{peer(0), 5}};
+  ASSERT_EQ(ensure(0).text, "");
+  run_seconds(3);
+  const raft::NodeId first = status(2).self;
+  wipe(2);
+  ASSERT_EQ(ensure(2).text, "");
+  wipe(2);
+  const raft::Membership of_follower = raft::membership_of({{status(1).self, peer(1)}});
+  ASSERT_EQ(hosts_[2].told(net::StartPeer{"kv", status(0).group_id, "memory", first, peer(2), of_follower}).error.text,
+            "");
+  EXPECT_EQ(ensure(2).text, "");
+  EXPECT_TRUE(votes(2));
+}
+
 TEST_F(Formation, ADestroyedMemberStaysAwayUntilItIsReplaced) {
   ASSERT_EQ(ensure(0).text, "");
   ASSERT_TRUE(destroy({.peer = peer(2)}));

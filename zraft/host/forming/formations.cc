@@ -263,8 +263,10 @@ void Formations::ask_others(const Shared& formation, std::optional<net::PeerStat
   if (member) {
     addresses.clear();
     announced_.erase(wish.group);
-    // It shows no members, and the advice depends on whether the others were recovered from an older copy.
-    if (member->is(net::MemberRole::removed)) addresses.insert(wish.addresses.begin(), wish.addresses.end());
+    // A removed member shows no members, and the advice depends on whether the others were recovered from an older
+    // copy. A member without entries may know too few members to find the leader, which may have replaced it.
+    const bool knows_too_few = member->is(net::MemberRole::removed) || member->last == raft::Index{};
+    if (knows_too_few) addresses.insert(wish.addresses.begin(), wish.addresses.end());
     for (const raft::Member& one : member->membership.members) {
       if (member->leader.empty()) addresses.insert(net::address_in(one.peer));
     }
