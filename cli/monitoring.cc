@@ -105,8 +105,9 @@ Outcome run_spares(const Command& command, const Spares& wanted, client::Client&
       continue;
     }
     outcome.status = Exit::refused;
-    outcome.problem += "zraft: " + spare.peer + (*wanted.is_paused ? " is not paused: " : " is not resumed: ") +
-                       error.text + "; run the command again when that is mended\n";
+    outcome.problem += "zraft: " + spare.peer +
+                       (*wanted.is_paused ? " may not be paused: " : " may still be paused: ") + error.text +
+                       "; run the command again when that is mended\n";
   }
   outcome.out = command.format == Format::json ? spares_json(spares) : spares_table(spares);
   return outcome;

@@ -137,7 +137,8 @@ class Operator(SystemTest):
         self.expect(None, 0, "create", GROUP, *(node.peer for node in voters))
         self.assertIn("paused", self.expect(None, 0, "spares", "pause").stdout)
         wait.until("it is healthy", lambda: self.zraft("health").stdout.startswith("healthy\nnote: the spare"))
-        self.assertIn("ready", self.expect(None, 0, "spares", "resume").stdout)
+        for _ in range(2):
+            self.assertIn("ready", self.expect(None, 0, "spares", "resume").stdout)
         voters[2].kill()
         wait.until("the spare votes", lambda: '"votes":1' in self.zraft("--output", "json", "spares").stdout)
         self.expect(None, 0, "put", "later", "write")

@@ -18,7 +18,9 @@ constexpr Duration spare_timeout = Duration::seconds(3);
 
 Result<> write_pause_file(storage::Files& files, bool is_paused) {
   if (is_paused) return storage::replace_file(files, pause_path, {});
-  if (Result<> removed = files.remove(pause_path); !removed && removed.error().code != Code::not_found) return removed;
+  const Result<bool> is_there = files.exists(pause_path);
+  if (!is_there) return fail(is_there);
+  if (Result<> removed = *is_there ? files.remove(pause_path) : Result<>(); !removed) return removed;
   return files.sync_directory({});
 }
 
