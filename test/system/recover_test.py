@@ -98,6 +98,23 @@ class Recover(SystemTest):
             self.assertEqual(added.returncode, 0, added.stderr)
         self.expect("6\n", 0, "count", "")
 
+    def test_a_newer_copy_stays_when_its_node_cannot_find_the_recovered_group(self):
+        old, newer, third = self.start_group(3)
+        self.write(1)
+        old.kill()
+        self.expect(None, 0, "--timeout", str(wait.PATIENCE), "put", "late", "write")
+        newer.kill()
+        third.kill()
+        self.recover(0, "--data", str(old.data), "--apply")
+        old.start()
+        newer.start()
+        wait.until("it hears of the recovery", lambda: self.status().get(newer.name, {}).get("role") == "removed")
+        old.kill()
+        for node in (old, third):
+            shutil.rmtree(node.data)
+            node.start()
+        self.assertIn("only --force", self.expect(None, 5, "delete-copy", GROUP, newer.peer).stderr)
+
     def test_the_log_can_be_in_another_directory(self):
         logs = self.place / "logs"
         node, = self.start_group(1, "--log_dir", str(logs), *SHARDS)

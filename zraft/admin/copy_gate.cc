@@ -94,7 +94,7 @@ const net::PeerStatus* best_informed(const Reports& rows, raft::GroupId group) {
 bool is_beyond_recovery(const net::PeerStatus& copy, const Reports& rows) {
   return std::ranges::any_of(rows, [&copy](const net::PeerStatus& row) {
     const auto point = node::recovery_point(row.membership, copy.group_id);
-    return point && *point < raft::Position{copy.last_term, copy.last};
+    return point && (*point < raft::Position{copy.last_term, copy.last} || point->index < copy.last);
   });
 }
 
@@ -115,8 +115,7 @@ bool is_left_over(const net::PeerStatus& copy, const Reports& rows) {
 }
 
 bool is_within_recovery(const net::PeerStatus& copy, const net::PeerStatus& row) {
-  const auto point = node::recovery_point(row.membership, copy.group_id);
-  return point && copy.last <= point->index && is_left_over(copy, {row});
+  return node::recovery_point(row.membership, copy.group_id) && is_left_over(copy, {row});
 }
 
 bool is_needless(const net::PeerStatus& copy, const Reports& rows, raft::Position first) {

@@ -37,14 +37,15 @@ namespace zraft::client {
 // of them shows a membership.
 [[nodiscard]] const net::PeerStatus* best_informed(const std::vector<net::PeerStatus>& rows, raft::GroupId group);
 
-// True if another row shows that the group was recovered from an older log than that of this copy.
+// True if another row shows that the group was recovered from an older or a shorter log than that of this copy. A
+// longer log of an earlier term may have acknowledged writes, if the other members have returned from old images.
 [[nodiscard]] bool is_beyond_recovery(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
 // True if `row` shows a committed removal of this copy, or a group that continues the one of this copy.
 [[nodiscard]] bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row);
 // True if another row shows that the group has gone on without this copy, and has all its writes.
 [[nodiscard]] bool is_left_over(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
-// True if `row` shows that the group was recovered from a log that is at least as new and as long as that of this copy.
-// A longer one of an earlier term may have acknowledged writes, if the others have returned from old images.
+// True if the copy is left over from a recovery, and `row` shows where the recovered log ended, which a recovery before
+// release 0.6.0 has not noted.
 [[nodiscard]] bool is_within_recovery(const net::PeerStatus& copy, const net::PeerStatus& row);
 // True if the copy has never taken a write, or is left over, or was removed. A removed copy that shows itself among the
 // members may have been stopped by a recovery, so that alone is no evidence. `first`: where the log of the group began,

@@ -15,6 +15,7 @@
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/lineage.h"
 #include "zraft/raft/quorum.h"
+#include "zraft/roles/roles.h"
 
 namespace zraft::health {
 namespace {
@@ -149,10 +150,8 @@ class GroupHealth {
   void tell_former(const MemberStatus& row) {
     const std::string text = row.peer + ": its group was rebuilt without it, and ";
     if (!row.status.is(MemberRole::damaged)) return tell(text + "it stops when it hears of that", {Remedy::wait});
-    const Line line = client::deletion_of(row.address, name_, row.peer, {"--force"});
     tell(text + "it is damaged, so it may have writes that the group lacks: " + row.status.problem +
-             ". Restore its files, and restart it. To give it up: " +
-             (has_etcd_flags_ ? rejoining_of_etcd : client::shell_line(line)),
+             ". Restore its files, and restart it. To give it up: " + how_to_give_up(row),
          {Remedy::decide, row.peer});
   }
 
@@ -492,6 +491,15 @@ class GroupHealth {
 };
 
 }  // namespace
+
+// A node must not be without the roles.
+std::string how_to_give_up(const MemberStatus& copy) {
+  if (copy.status.serves_only_peers) return rejoining_of_etcd;
+  const std::string& group = copy.status.group;
+  return client::shell_line(group == roles::roles_group
+                                ? client::command_of({}, "replace", {group, copy.peer, copy.peer}, {"--force"})
+                                : client::deletion_of(copy.address, group, copy.peer, {"--force"}));
+}
 
 CheckedGroup check_group(const std::string& name, const std::vector<const MemberStatus*>& present,
                          const Evidence& evidence, std::vector<Problem>& problems) {

@@ -39,4 +39,7 @@ CheckedGroup check_group(const std::string& name, const std::vector<const client
 void check_roles(const std::vector<client::MemberStatus>& rows, const CheckedGroup& of_roles,
                  std::vector<Problem>& problems);
 
+// How to delete a copy that may have writes that its group lacks.
+[[nodiscard]] std::string how_to_give_up(const client::MemberStatus& copy);
+
 }  // namespace zraft::health

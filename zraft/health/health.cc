@@ -32,16 +32,12 @@ void add_copies_beyond_recovery(const std::vector<MemberStatus>& rows, std::vect
     const std::string& group = row.status.group;
     if (!by_name.contains(group) || !client::is_beyond_recovery(row.status, by_name.at(group))) continue;
     const Line save = client::command_of({}, "backup", {group, "FILE"}, {"--data", "DIR"});
-    // A node must not be without the roles.
-    const Line drop = group == roles::roles_group
-                          ? client::command_of({}, "replace", {group, row.peer, row.peer}, {"--force"})
-                          : client::deletion_of(row.address, group, row.peer, {"--force"});
-    to.push_back(
-        {group,
-         row.peer + " has a newer copy than the one from which the group was recovered. To save it, stop its " +
-             "node, and run there: " + client::shell_line(save) +
-             ". To give it up: " + (row.status.serves_only_peers ? rejoining_of_etcd : client::shell_line(drop)),
-         {Remedy::decide, row.peer}});
+    to.push_back({group,
+                  row.peer +
+                      " has a newer copy than the one from which the group was recovered, or a longer one. To save it, "
+                      "stop its " +
+                      "node, and run there: " + client::shell_line(save) + ". To give it up: " + how_to_give_up(row),
+                  {Remedy::decide, row.peer}});
   }
 }
 

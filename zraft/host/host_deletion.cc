@@ -11,6 +11,7 @@
 #include "zraft/host/forming/formations.h"
 #include "zraft/host/host.h"
 #include "zraft/net/peer_name.h"
+#include "zraft/raft/lineage.h"
 
 namespace zraft::host {
 namespace {
@@ -118,8 +119,12 @@ void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
   const auto judge = [copy](Survey survey, const std::set<std::string>& silent) {
     survey.others.push_back(copy);
     net::PeerStatus& own = survey.others.back();
-    // If all nodes answer, none hides a recovery.
-    if (own.is(net::MemberRole::removed) && silent.empty()) own.membership = {};
+    // If all nodes answer, and the group is still among them, none hides a recovery.
+    const bool is_found = std::ranges::any_of(survey.others, [&own](const net::PeerStatus& row) {
+      const bool is_same = row.group_id == own.group_id || raft::continues(row.membership, own.group_id);
+      return is_same && !row.is(net::MemberRole::removed);
+    });
+    if (own.is(net::MemberRole::removed) && silent.empty() && is_found) own.membership = {};
     return client::check_deletion(own, survey.others);
   };
   const auto announce = [this, copy, addresses, timeout, judge, then](Survey survey, const auto& silent) {
