@@ -80,7 +80,7 @@ MemberCondition::Finding MemberCondition::of_disk(const node::GrowthGuard::Short
     found.is_problem = true;
   } else if (shortage.obstacle == Obstacle::disk_nearly_full) {
     found.why = "its disk is nearly full" + (refuses ? ", so it refuses " + writes_of(shortage.bytes) : "") +
-                ": free space there, or delete keys and compact the history";
+                ": free space there, or, while a snapshot still fits, delete keys and compact the history";
   } else if (shortage.obstacle == Obstacle::backlog && refuses) {
     found.why = "its snapshots do not keep up, so it refuses writes that add data: see its disk, and its log output";
   } else {

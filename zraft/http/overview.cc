@@ -43,7 +43,7 @@ Json state_json(const std::vector<Problem>& problems, const RowsByGroup& groups)
       verdict +=
           " in " + std::to_string(count) + " of " + std::to_string(groups.size()) + " groups, such as " + worst->group;
     }
-    verdict += ".";
+    verdict += '.';
   }
   return {{"can_read", stops != Stops::everything},
           {"can_write", stops == Stops::nothing},

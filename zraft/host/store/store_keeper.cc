@@ -138,6 +138,11 @@ std::uint64_t StoreKeeper::quota() const {
   return quota != 0 ? quota : default_quota().bytes.value_or(0);
 }
 
+std::uint64_t StoreKeeper::memory_limit() const {
+  if (usage_.memory_limit != 0) return usage_.memory_limit;
+  return default_quota().bytes.value_or(0) * (usage_.has_chosen_quota ? 2 : 1);
+}
+
 void StoreKeeper::warn(const kv::StoreUsage& usage) {
   const std::uint64_t tenths = has_warned_ ? relieved_tenths : nearly_full_tenths;
   const bool is_nearly_full = usage.quota_bytes != 0 && usage.counted_bytes * 10 >= usage.quota_bytes * tenths;

@@ -53,6 +53,8 @@ class StoreKeeper {
   void on_applied();
   // The quota of the store, or the default that the leader would set. 0: none.
   [[nodiscard]] std::uint64_t quota() const;
+  // The same for the memory that the store may take.
+  [[nodiscard]] std::uint64_t memory_limit() const;
   [[nodiscard]] std::vector<raft::NodeId> too_small() const { return default_quota().too_small; }
   [[nodiscard]] std::uint64_t memory_needed() const { return room_ == nullptr ? 0 : room_->memory_needed(); }
 

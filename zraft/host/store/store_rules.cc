@@ -60,9 +60,7 @@ class StoreRules final : public MachineRules {
     if (member_.node.core().is_leader()) status.too_small = keeper_.too_small();
   }
 
-  [[nodiscard]] std::uint64_t memory_limit() const override {
-    return usage_.quota_bytes != 0 ? usage_.memory_limit : keeper_.quota();
-  }
+  [[nodiscard]] std::uint64_t memory_limit() const override { return keeper_.memory_limit(); }
 
   Result<Check> limit_leases(const std::vector<kv::KeyPrefix>& prefixes, raft::Version version,
                              net::RequestBody& request) override {
