@@ -188,13 +188,14 @@ TEST_F(WatchesTest, I39_AnIdleWatchLearnsItsResumePosition) {
   ASSERT_TRUE(add(second, {{"a"}}, 10));
   for (std::uint64_t index = 11; index <= 40; ++index) apply(index, {{"a", Bytes(400, 'x')}});
   std::uint64_t known = 10;
+  const auto can_resume = [&] { return watches.may_add(elsewhere, {true, {}, {known}, {{"quiet"}}}).has_value(); };
   for (const std::string& line : take()) {
     if (!line.starts_with("1 knows")) continue;
     known = std::stoull(line.substr(line.rfind(' ')));
-    EXPECT_TRUE(watches.may_add(elsewhere, {true, {}, {known}, {{"quiet"}}}).has_value() || known < 36);
+    EXPECT_TRUE(can_resume() || known < 36);
   }
   EXPECT_GT(known, 35u);
-  EXPECT_TRUE(watches.may_add(elsewhere, {true, {}, {known}, {{"quiet"}}}).has_value()) << "the watch can resume there";
+  EXPECT_TRUE(can_resume());
 }
 
 // One frame reports the position for all watches of a client.

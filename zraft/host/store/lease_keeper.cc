@@ -22,7 +22,7 @@ constexpr Duration pause_after_failed_end = Duration::seconds(1);
 
 void LeaseKeeper::begin_leadership() {
   end_leadership();
-  leadership_.emplace(node_.core().cluster_time(loop_.now()).value_or(ClusterTime{}));
+  leadership_ = std::make_unique<Leadership>(node_.core().cluster_time(loop_.now()).value_or(ClusterTime{}));
   on_applied();
 }
 

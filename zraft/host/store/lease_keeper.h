@@ -12,7 +12,7 @@
 //   - The entry that ends a lease has no effect if the lease was renewed meanwhile (kv::EndLeases).
 #pragma once
 
-#include <optional>
+#include <memory>
 #include <vector>
 
 #include "zraft/kv/store.h"
@@ -54,7 +54,7 @@ class LeaseKeeper {
   node::WriteQueue& writes_;
   kv::Store& store_;
   kv::StoreUsage& usage_;
-  std::optional<Leadership> leadership_;
+  std::unique_ptr<Leadership> leadership_;  // null: this member does not lead
 };
 
 }  // namespace zraft::host
