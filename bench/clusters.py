@@ -283,7 +283,7 @@ def build_drivers():
     for program in (etcd_program(), "java", "redis-benchmark", "g++"):
         if shutil.which(program) is None:
             fail(f"{program} is not installed: run `tools/install_deps.sh bench`")
-    cxx = ["g++", "-std=c++20", "-O2"]
+    cxx = ["g++", "-std=c++23", "-O2"]
     output_of([*cxx, "-o", BUILT / "floor", DRIVERS / "floor.cc"])
     output_of([*cxx, "-o", BUILT / "zookeeper_load", DRIVERS / "zookeeper_load.cc"])
     output_of([*cxx, "-o", BUILT / "etcd_load", DRIVERS / "etcd_load.cc", "-lnghttp2"])

@@ -98,7 +98,7 @@ def main() -> None:
     arguments = parser.parse_args()
     clusters.build_go_load()
     clusters.BUILT.mkdir(exist_ok=True)
-    clusters.output_of(["g++", "-std=c++20", "-O2", "-o", FLOOR, clusters.DRIVERS / "etcd_floor.cc"])
+    clusters.output_of(["g++", "-std=c++23", "-O2", "-o", FLOOR, clusters.DRIVERS / "etcd_floor.cc"])
     if arguments.write:
         results.prepare_to_write()
     rounds = measure(arguments)

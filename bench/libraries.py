@@ -62,7 +62,8 @@ def build(parts: list[str]) -> None:
     if "disk" in parts and shutil.which("mvn"):
         clusters.output_of(["mvn", "-B", "-q", "-f", RIVALS / "aeron/pom.xml", "dependency:copy-dependencies",
                             f"-DoutputDirectory={AERON_BUILT}"])
-        clusters.output_of(["javac", "-cp", AERON_BUILT / "*", "-d", AERON_BUILT, RIVALS / "aeron/AeronCounter.java"])
+        clusters.output_of(["javac", "--release", "25", "-cp", AERON_BUILT / "*", "-d", AERON_BUILT,
+                            RIVALS / "aeron/AeronCounter.java"])
     if "core" in parts and shutil.which("cargo"):
         target = clusters.BUILT / "cargo"
         for system, folder in ((OPENRAFT, "openraft"), (RAFT_RS, "raft_rs")):
@@ -72,7 +73,7 @@ def build(parts: list[str]) -> None:
     if "slow" in parts:
         clusters.fetch_etcd()
         source = clusters.DRIVERS / "etcd_load.cc"
-        clusters.output_of(["g++", "-std=c++20", "-O2", "-o", clusters.BUILT / "etcd_load", source, "-lnghttp2"])
+        clusters.output_of(["g++", "-std=c++23", "-O2", "-o", clusters.BUILT / "etcd_load", source, "-lnghttp2"])
 
 
 def note(rounds: Rounds, row: str, system: str, found: Figures) -> None:

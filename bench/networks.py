@@ -294,7 +294,7 @@ def build(parts: list[str]) -> None:
     clusters.BUILT.mkdir(parents=True, exist_ok=True)
     programs.etcd_tools("etcd")
     source = clusters.DRIVERS / "etcd_load.cc"
-    clusters.output_of(["g++", "-std=c++20", "-O2", "-o", clusters.BUILT / "etcd_load", source, "-lnghttp2"])
+    clusters.output_of(["g++", "-std=c++23", "-O2", "-o", clusters.BUILT / "etcd_load", source, "-lnghttp2"])
     if "library" in parts:
         clusters.output_of(["go", "build", "-C", libraries.RIVALS, "-o", f"{clusters.BUILT}/", "./dragonboat"])
 

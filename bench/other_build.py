@@ -79,7 +79,7 @@ def rates(arguments: argparse.Namespace, rounds: Rounds) -> None:
     if not ETCD_LOAD.exists():
         clusters.BUILT.mkdir(parents=True, exist_ok=True)
         source = clusters.DRIVERS / "etcd_load.cc"
-        clusters.output_of(["g++", "-std=c++20", "-O2", "-o", ETCD_LOAD, source, "-lnghttp2"])
+        clusters.output_of(["g++", "-std=c++23", "-O2", "-o", ETCD_LOAD, source, "-lnghttp2"])
     keys = arguments.keys or clusters.KEYS
     for number in range(arguments.rounds):
         for size in arguments.sizes or [256, 4096]:

@@ -16,7 +16,7 @@ PROGRAM = ROOT / "build/bench/slow_disk"
 def build() -> None:
     if not PROGRAM.exists() or PROGRAM.stat().st_mtime < SOURCE.stat().st_mtime:
         PROGRAM.parent.mkdir(parents=True, exist_ok=True)
-        flags = ["-std=c++20", "-O2", "-pthread", "-DFUSE_USE_VERSION=312"]
+        flags = ["-std=c++23", "-O2", "-pthread", "-DFUSE_USE_VERSION=312"]
         subprocess.run(["g++", *flags, "-o", PROGRAM, SOURCE, "-lfuse3"], check=True)
 
 

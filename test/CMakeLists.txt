@@ -3,7 +3,7 @@
 # Each folder becomes one test program: test/<name>/*_test.cc is built as <name>_tests. FOLDER gives it another name. A
 # folder with other needs has its own CMakeLists.txt.
 find_package(GTest REQUIRED)
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
+find_package(Python3 3.15 REQUIRED COMPONENTS Interpreter)
 include(GoogleTest)
 
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")

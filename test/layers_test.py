@@ -75,8 +75,7 @@ SLEEP = re.compile(r"sleep_for|sleep_until|\b(u|nano|time\.)?sleep\s*\(|^\s*slee
 # operator, which use pauses as the length of faults and as the pace of their load.
 MAY_SLEEP = ["test/system/wait*", "test/chaos/*", "test/suites/careless/*", "test/suites/shortages/shortage_writer.py"]
 WORDS = [
-    (re.compile(r"#include\s*<format>"), "<format> is not in libstdc++ 12"),
-    (re.compile(r"\bco_(await|return|yield)\b"), "a coroutine: GCC 12.2 miscompiles some"),
+    (re.compile(r"\bco_(await|return|yield)\b"), "a coroutine: take a callback"),
     (re.compile(r"^\s*throw\b"), "we throw nothing: give a Result"),
     (re.compile(r"#define (?!CHECK\(|UNREACHABLE\(|TOML_ASSERT\()"),
      "macros are CHECK and UNREACHABLE only"),

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # How a request waits for its outcome, on a thread or in an event loop, and how its arguments and errors are converted.
-from __future__ import annotations
-
 import asyncio
 import itertools
 import math

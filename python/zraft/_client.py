@@ -1,19 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # A client for a process without a member. zraft/client/client.h has the exact rules.
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from typing import Self, Unpack
 
 from ._calls import NotApplied, checked, options_of
 from ._group import Group
 from ._native import Inbox, Remote
 from ._options import ClientOptions
-
-if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
 
 DEFAULTS = {"requests_max": 10_000_000, "waits_for_room": True}
 

@@ -1,13 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # What a member and a client have in common: they write and read a group.
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from ._calls import (
     Error,
@@ -26,7 +24,6 @@ from ._objects import MARKER, Call, ObjectMachine, Proxy
 if TYPE_CHECKING:
     from ._native import Event
 
-T = TypeVar("T")
 FORMS_MAX = 1_000  # that are remembered; a method may take any keywords
 TIME_LEFT_MIN = 0.001  # seconds
 
@@ -41,7 +38,7 @@ class Group:
     _native: Member | Remote
     _tried: frozenset[object] = frozenset()  # the forms of calls that have passed their trial; see _objects.py
 
-    def proxy(self, kind: type[T], *, timeout: float = 10.0) -> T:
+    def proxy[T](self, kind: type[T], *, timeout: float = 10.0) -> T:
         """Returns an object with the marked methods of this class, which the group replicates.
 
         A call of a method ends like `propose` or `query`, or with the exception that the method has raised.

@@ -109,7 +109,7 @@ def pieces_of(snapshot: Any) -> Iterator[bytes]:
 class Use:
     """Remembers that a backend has returned an instance, for as long as the instance lives."""
 
-    by_id: dict[int, "Use"] = {}  # noqa: RUF012
+    by_id: dict[int, Use] = {}  # noqa: RUF012
 
     def __init__(self, instance: Any) -> None:
         self.machine: Callable[[], Machine | None] = lambda: None

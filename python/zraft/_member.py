@@ -1,11 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # A handle for the member of one group. zraft/host/local_member.h has the exact rules.
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, Unpack
 
 from ._calls import (
     Error,
@@ -25,8 +23,6 @@ from ._objects import ObjectMachine
 from ._options import ChangeOptions, GroupOptions
 
 if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
     from ._node import Node
 
 State = Literal["absent", "runs", "failed", "removed", "destroyed", "stopped"]

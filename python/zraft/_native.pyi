@@ -2,12 +2,12 @@
 #
 # The types of native.cc. The arguments of a request begin with the inbox and the token for its outcome.
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any
 
 # The token, the name of the error or None, the value or the text of the error, and the number. The value of
 # propose_many is a list, with bytes or an Event for each command.
-Event: TypeAlias = tuple[int, str | None, bytes, int]
-Request: TypeAlias = Callable[..., None]
+type Event = tuple[int, str | None, bytes, int]
+type Request = Callable[..., None]
 
 class Inbox:
     def open_signal(self) -> int: ...

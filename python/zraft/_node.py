@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The life of a node. zraft/host/embed.h has the exact rules.
-from __future__ import annotations
-
 import asyncio
 import atexit
 import concurrent.futures
@@ -19,16 +17,13 @@ import time
 import types
 import weakref
 from collections.abc import Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any, Unpack
 
 from . import _calls, _native
 from ._calls import as_string, checked, milliseconds, send, text_of, wait
 from ._machine import Machine, check_methods, report
 from ._member import Member, View, view_of
 from ._options import NodeOptions
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 LEVELS = (logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR)
 STOPPED = len(LEVELS)  # the token that ends the lines of a node's log

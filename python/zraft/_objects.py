@@ -10,8 +10,7 @@
 # A member that skipped a command which its class cannot take would differ from the others, or lose writes at a replay.
 # So it stops. To keep such commands out of the log, a caller first sends each new form of a command as a query, with
 # a second 0xc1 in front: the *trial*. The answer is 0xc1, followed by the reason if the class cannot take the command.
-from __future__ import annotations
-
+import annotationlib
 import collections
 import contextlib
 import dataclasses
@@ -22,13 +21,12 @@ import logging
 import sys
 import weakref
 from collections.abc import Callable, Iterator
-from typing import Any, NamedTuple, TypeVar, cast, overload
+from typing import Any, NamedTuple, cast, overload
 
 from ._calls import Error, NotApplied
 from ._codec import Codec, UnknownError, Used, check_arguments, check_since
 from ._command import current_command, running_command
 
-F = TypeVar("F", bound=Callable[..., Any])
 RETURNED, RAISED, REFUSED = range(3)
 SNAPSHOT_FORMAT = 1
 MARKER = b"\xc1"  # begins no MessagePack
@@ -55,6 +53,11 @@ def check_plain(function: Any) -> None:
         raise TypeError(f"{function!r} must be a plain method, without async and yield")
 
 
+def signature_of(function: Callable[..., Any]) -> inspect.Signature:
+    """Does not evaluate the annotations, which may have names that exist only for a type checker, or later."""
+    return inspect.signature(function, annotation_format=annotationlib.Format.STRING)
+
+
 def mark(marked: Any, method: Method) -> Any:
     check_plain(method.function)
     marked._zraft_method = method
@@ -71,9 +74,9 @@ def mark_of(attribute: Any) -> Method | None:
 
 
 @overload
-def command(method: F, /) -> F: ...
+def command[F: Callable[..., Any]](method: F, /) -> F: ...
 @overload
-def command(*, since: int) -> Callable[[F], F]: ...
+def command[F: Callable[..., Any]](*, since: int) -> Callable[[F], F]: ...
 def command(method: Any = None, /, *, since: int = 0) -> Any:
     """Marks a method that changes the object. Each member runs it, in the same order; the caller gets its result.
 
@@ -104,7 +107,7 @@ def command(method: Any = None, /, *, since: int = 0) -> Any:
     return mark(guarded, Method(method, is_command=True, since=since))
 
 
-def query(method: F, /) -> F:
+def query[F: Callable[..., Any]](method: F, /) -> F:
     """Marks a method that only reads. The leader runs it, and has every command that was acknowledged before."""
     return cast("F", mark(method, Method(method, is_command=False, since=0)))
 
@@ -182,7 +185,7 @@ def method_of(kind: type, name: str, attribute: Any) -> Method:
     if name.startswith("__"):
         raise TypeError(f"a proxy cannot have {kind.__name__}.{name}: give the method a plain name")
     check_plain(attribute)
-    if next((one.kind for one in inspect.signature(attribute).parameters.values()), None) in NO_SELF:
+    if next((one.kind for one in signature_of(attribute).parameters.values()), None) in NO_SELF:
         raise TypeError(f"{kind.__name__}.{name} has no parameter self: give its decorator functools.wraps")
     return method._replace(function=attribute)
 
@@ -272,7 +275,7 @@ class ObjectMachine:
 
     def check_call(self, name: str, arguments: list[Any], keywords: dict[str, Any], is_command: bool) -> None:
         try:
-            inspect.signature(self.function_of(name, is_command)).bind(None, *arguments, **keywords)
+            signature_of(self.function_of(name, is_command)).bind(None, *arguments, **keywords)
         except TypeError as error:
             raise UnknownError(f"{name}() has other parameters: {error}") from None
 
@@ -335,7 +338,7 @@ class Proxy:
             raise TypeError(f"{kind!r} is no class with methods that are marked by zraft.command or zraft.query")
 
         def caller_of(name: str, method: Method) -> Callable[..., Any]:
-            signature = inspect.signature(method.function)
+            signature = signature_of(method.function)
 
             @functools.wraps(method.function)
             def call(*arguments: Any, **keywords: Any) -> Any:

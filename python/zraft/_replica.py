@@ -1,23 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # One node with one group, in one call.
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import Any, Self, Unpack
 
 from ._member import Member, View
 from ._node import Node
 from ._options import IfUnlisted, NodeOptions
 
-if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
 
-T = TypeVar("T")
-
-
-class Replica(Member, Generic[T]):
+class Replica[T](Member):
     """The member that `replicate` has started. Use it in `with`, or call `close`."""
 
     def __init__(self, member: Member, kind: type[T]) -> None:
@@ -55,9 +48,10 @@ class Replica(Member, Generic[T]):
         self.close()
 
 
-def replicate(kind: type[T], name: str, peers: Iterable[str], data_dir: str | os.PathLike[str], *, group: str = "main",
-              listen: str | None = None, if_unlisted: IfUnlisted = "fail", timeout: float = 60.0,
-              on_change: Callable[[View], object] | None = None, **options: Unpack[NodeOptions]) -> Replica[T]:
+def replicate[T](kind: type[T], name: str, peers: Iterable[str], data_dir: str | os.PathLike[str], *,
+                 group: str = "main", listen: str | None = None, if_unlisted: IfUnlisted = "fail",
+                 timeout: float = 60.0, on_change: Callable[[View], object] | None = None,
+                 **options: Unpack[NodeOptions]) -> Replica[T]:
     """Starts a node with a member of one group, and returns when the group has a leader. Call it at every start.
 
     It blocks, so under asyncio call it before the event loop runs, or with `asyncio.to_thread`.

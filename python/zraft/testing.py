@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a class can be replicated, without nodes, ports and disks. See `check`."""
-from __future__ import annotations
-
 import contextvars
 import dataclasses
 import enum

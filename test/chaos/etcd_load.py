@@ -29,7 +29,7 @@ from typing import Any
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "system"))
 import etcd_clients
 
-etcd_clients.use_python_of_debian()
+etcd_clients.use_python_with_grpc()
 import grpc
 
 WRITERS = 6

@@ -7,7 +7,7 @@ import hashlib
 import re
 import subprocess
 
-COMPILER = ["clang++-19", "-std=c++23", "-w", "-Wfatal-errors", "-fno-pie"]
+COMPILER = ["clang++-22", "-std=c++23", "-w", "-Wfatal-errors", "-fno-pie"]
 SYSTEM_HEADERS = ["algorithm", "array", "chrono", "deque", "expected", "functional", "map", "memory", "optional",
                   "ranges", "set", "span", "string", "variant", "vector", "gtest/gtest.h"]
 CHECKER = "zraft-model"

@@ -85,7 +85,7 @@ def copy_tree(source):
 
 
 def configure(source):
-    compiler = ["-DCMAKE_C_COMPILER=clang-19", "-DCMAKE_CXX_COMPILER=clang++-19"] if shutil.which("clang-19") else []
+    compiler = ["-DCMAKE_C_COMPILER=clang-22", "-DCMAKE_CXX_COMPILER=clang++-22"] if shutil.which("clang-22") else []
     subprocess.run(["cmake", "-S", str(source), "-B", str(SCRATCH / "out"), "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Debug",
                     "-DCMAKE_CXX_FLAGS_DEBUG=-O1 -g0", *compiler], check=True, stdout=subprocess.DEVNULL)
 

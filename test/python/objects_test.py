@@ -447,3 +447,14 @@ def test_the_package_has_the_command_line():
 def test_the_examples_pass_their_tests():
     subprocess.run([sys.executable, "-m", "pytest", "-p", "no:cacheprovider", ROOT / "examples/python_objects"],
                    check=True)
+
+
+def test_annotations_may_have_names_that_only_a_type_checker_knows():
+    class Typed:
+        @zraft.command
+        def add(self, amount: Unknown) -> Unknown:  # noqa: F821
+            return amount
+
+    sent = []
+    Proxy(Typed, sent.append).add(1)
+    assert len(sent) == 1

@@ -10,8 +10,6 @@
 # --system etcd runs them on a real etcd: what fails there too is no fault of zraft. --kill kills the leader every
 # SECONDS, and restarts it. Prints each test that failed, with the reason if known_failures.toml has one. The exit
 # status is 1 if there is a failure without a reason.
-from __future__ import annotations
-
 import argparse
 import collections
 import fnmatch
@@ -32,7 +30,7 @@ from dataclasses import dataclass, field
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
 from deployments import kubernetes, patroni
 from harness.etcd_cluster import EtcdCluster
-from harness.programs import ALONE, BUILT, ETCD, build_go, etcd_tools, go_source, need
+from harness.programs import ALONE, BUILT, ETCD, ROOT, build_go, etcd_tools, go_source, need
 from robustness import robustness
 from upstream import end_to_end, kubernetes_storage
 from upstream.restarts import LeaderKiller, start_restarter
@@ -66,7 +64,7 @@ def python_source(name: str, version: str, *packages: str) -> tuple[pathlib.Path
     if not python.exists():
         shutil.rmtree(place, ignore_errors=True)
         place.mkdir(parents=True)
-        need([sys.executable, "-m", "venv", place / "venv"])
+        need(["/usr/bin/python3", "-m", "venv", place / "venv"])  # these old clients need Debian's older Python
         need(
             [
                 python,
@@ -448,12 +446,13 @@ def deployments(*tests: str) -> Callable[[argparse.Namespace, pathlib.Path], Out
     def run_them(arguments: argparse.Namespace, logs: pathlib.Path) -> Outcome:
         etcd_tools()  # The tests cannot reach a registry.
         kubernetes.install_with_kubeadm()
+        python = need([ROOT / "tools/python_env.sh"]).strip()
         shutil.rmtree(logs, ignore_errors=True)
         outcome = Outcome()
         for test in tests:
             log = logs / test / "test.log"
             log.parent.mkdir(parents=True)
-            if run([*ALONE, HERE / "deployments/deployments.py", test, arguments.system, log.parent], log) == 0:
+            if run([*ALONE, python, HERE / "deployments/deployments.py", test, arguments.system, log.parent], log) == 0:
                 outcome.passed.append(test)
             else:
                 outcome.failed[test] = f"see {log}: {log.read_text().strip().splitlines()[-1:]}"

@@ -1,32 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # A gRPC client for the etcd API in Python. Its messages are generated from zraft/etcd/messages/*.proto. grpc comes
-# from Debian, whose packages only Debian's own Python finds: call use_python_of_debian() first.
+# from the environment of tools/python_env.sh: call use_python_with_grpc() first.
 import base64
 import importlib.util
 import json
 import os
 import pathlib
 import queue
-import shutil
 import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-PYTHON_OF_DEBIAN = "/usr/bin/python3"
 PATIENCE = 30  # seconds for each call
 
 
-def use_python_of_debian():
-    if importlib.util.find_spec("grpc") is None and sys.executable != PYTHON_OF_DEBIAN:
-        os.execv(PYTHON_OF_DEBIAN, [PYTHON_OF_DEBIAN, *sys.argv])
+def use_python_with_grpc():
+    if importlib.util.find_spec("grpc") is None:
+        python = subprocess.check_output([ROOT / "tools/python_env.sh"], text=True).strip()
+        os.execv(python, [python, *sys.argv])
 
 
 def messages(place, name="rpc"):
     """Generates the messages into this directory, and returns the module of one file."""
-    # Python's protobuf reads only what the protoc of its own system has written.
-    protoc = shutil.which("protoc", path=os.path.dirname(sys.executable)) or "protoc"
-    subprocess.run([protoc, f"--proto_path={ROOT}", f"--python_out={place}",
+    subprocess.run(["protoc", f"--proto_path={ROOT}", f"--python_out={place}",
                     *(f"zraft/etcd/messages/{name}.proto" for name in ("auth", "health", "kv", "lock", "rpc"))],
                    check=True)
     sys.path.insert(0, str(place))

@@ -17,7 +17,7 @@ import etcd_clients
 import wait
 from processes import SystemTest, free_ports
 
-etcd_clients.use_python_of_debian()
+etcd_clients.use_python_with_grpc()
 
 WRITERS = 4
 

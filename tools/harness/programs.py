@@ -53,7 +53,7 @@ def go_load() -> pathlib.Path:
 def go_source(place: pathlib.Path, module: str) -> pathlib.Path:
     """Begins a new Go module in `place`, and downloads MODULE@VERSION. Returns its directory in Go's cache."""
     place.mkdir(parents=True, exist_ok=True)
-    (place / "go.mod").write_text("module suites\n\ngo 1.26\n")
+    (place / "go.mod").write_text("module suites\n\ngo 1.27\n")
     return pathlib.Path(json.loads(need(["go", "mod", "download", "-json", module], cwd=place))["Dir"])
 
 

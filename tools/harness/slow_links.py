@@ -24,7 +24,7 @@ class Link:
     loss_percent: float = 0
 
     @classmethod
-    def parse(cls, text: str) -> "Link":
+    def parse(cls, text: str) -> Link:
         """ROUND_TRIP_MS/MBIT or ROUND_TRIP_MS/MBIT/LOSS_PERCENT."""
         numbers = [float(word) for word in text.split("/")]
         if len(numbers) not in (2, 3) or min(numbers) < 0 or numbers[1] == 0:

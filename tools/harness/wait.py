@@ -3,19 +3,16 @@
 # The only place that waits for real processes. It polls with a deadline. No test sleeps.
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 PATIENCE = 30  # seconds; the limit for each wait
 PAUSE = 0.02
-
-Found = TypeVar("Found")
 
 
 class TookTooLong(AssertionError):
     pass
 
 
-def until(what: str, happened: Callable[[], Found | None], patience: float = PATIENCE) -> Found:
+def until[Found](what: str, happened: Callable[[], Found | None], patience: float = PATIENCE) -> Found:
     """Calls `happened` until it returns a true value, and returns that. `what` is for the error message."""
     end = time.monotonic() + patience
     while True:

@@ -9,8 +9,6 @@
 #   test/suites/careless/careless.py [--seed N] [--rounds N] [--jobs N] [--episodes N] [--until-failure] [--guarded]
 #
 # A seed fixes the choices, but not the timing of the processes. So a failure keeps its files, with the story.
-from __future__ import annotations
-
 import argparse
 import collections
 import os

@@ -2,8 +2,6 @@
 #
 # Certificates as the usual recipe for `openssl ca` makes them: a root CA and an intermediate one, which both count from
 # 1000. So the first certificate of a client has the number of the intermediate CA. That client is revoked.
-from __future__ import annotations
-
 import pathlib
 from collections.abc import Sequence
 

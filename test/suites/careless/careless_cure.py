@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Does what `zraft health` advises, without a thought, and checks what it calls healthy.
-from __future__ import annotations
-
 import contextlib
 import re
 import shlex

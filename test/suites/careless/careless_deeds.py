@@ -2,8 +2,6 @@
 #
 # What the operator does. The operator does not look at the state, so many arguments are stale. Commands also get empty
 # or swapped arguments, are repeated or interrupted, and run two at a time.
-from __future__ import annotations
-
 import itertools
 import pathlib
 import random

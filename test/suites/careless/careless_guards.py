@@ -16,8 +16,6 @@
 #
 # Besides, at each port of each node, a client without rights never stops asking, and waits as long as the node lets it.
 # Its requests would do harm, so the store shows afterwards whether one has taken effect.
-from __future__ import annotations
-
 import contextlib
 import functools
 import itertools

@@ -7,8 +7,6 @@
 #   - the loss of the disks of a majority, unless a remaining voter is seen to have the write;
 #   - an old copy of a present member together with another fault, for the writes since that copy;
 #   - a write to a second group of the same name, or to an old copy of the only voter.
-from __future__ import annotations
-
 import base64
 import contextlib
 import http.client

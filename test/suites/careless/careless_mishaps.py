@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # What happens to the nodes.
-from __future__ import annotations
-
 import pathlib
 import random
 import shutil

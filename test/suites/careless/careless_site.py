@@ -3,8 +3,6 @@
 # The nodes of one seed, what can happen to them, and the command `zraft`. The first three nodes begin with the groups,
 # and the fourth is free, or their spare. A fifth one is no part of the site: backups are restored there, to look into
 # them.
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

@@ -6,8 +6,6 @@
 # promise.
 #
 #   test/suites/comparisons/beside.py [--system zraft|etcd] [PART...]
-from __future__ import annotations
-
 import argparse
 import contextlib
 import itertools

@@ -10,8 +10,6 @@
 #   test/suites/comparisons/capped.py [--seed N] [--rounds N] [--cap MIB] [--verbose]
 #
 # It needs the right to make a cgroup. A seed repeats the load, and not its timing.
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

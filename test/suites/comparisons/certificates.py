@@ -5,8 +5,6 @@
 # both look up the names in the certificates.
 #
 #   test/suites/comparisons/certificates.py [--seed N] [--rounds N]
-from __future__ import annotations
-
 import pathlib
 import subprocess
 import sys

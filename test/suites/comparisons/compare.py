@@ -6,8 +6,6 @@
 #   test/suites/comparisons/compare.py [--seconds N | --rounds N] [--seed N] [--revisions index]
 #
 # Revisions are compared as numbers. With --revisions index, the group does not count them, and only their order counts.
-from __future__ import annotations
-
 import argparse
 import pathlib
 import subprocess

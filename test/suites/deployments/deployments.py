@@ -1,13 +1,11 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 #
 # Runs zraft in etcd's place: with the manifests that kubeadm writes, with the compose file and the StatefulSet of
 # deploy/, and in a swap below a running API server of Kubernetes. No container engine takes part: the command lines and
-# probes run as processes (machines.py). ../run.py starts each test in a network of its own, with Debian's Python.
+# probes run as processes (machines.py). ../run.py starts each test in a network of its own.
 #
 #   deployments.py TEST SYSTEM LOGS
-from __future__ import annotations
-
 import base64
 import concurrent.futures
 import itertools

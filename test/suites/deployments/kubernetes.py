@@ -2,8 +2,6 @@
 #
 # The API server of Kubernetes keeps its objects in zraft: pages of lists, watches, conflicts, compaction, and writes
 # while the leader of zraft is dead. At last it restarts with more Secrets than fit into 256 MiB.
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -2,8 +2,6 @@
 #
 # Stands in for machines and containers, so that command lines run as they are written. A machine is a set of namespaces
 # with its own address, /etc, /var/lib and /usr/local/bin. The caller must have a network of its own (ALONE).
-from __future__ import annotations
-
 import os
 import pathlib
 import re

@@ -3,8 +3,6 @@
 # Patroni keeps the leader of two PostgreSQL servers in zraft. The database must fail over when its primary is killed,
 # and neither when the leader of zraft is, nor when zraft takes the place of etcd. PostgreSQL refuses to run as root, so
 # root starts it as the user postgres.
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

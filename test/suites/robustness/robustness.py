@@ -9,8 +9,6 @@
 # Each round has a new cluster, a network of its own, and the next seed. A round is undecided if a check could not be
 # made, for example within its time. That is no pass: the seed runs again, and fails if it stays undecided.
 # The files of a round that has not passed stay in build/etcd.
-from __future__ import annotations
-
 import argparse
 import collections
 import importlib.util

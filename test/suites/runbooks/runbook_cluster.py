@@ -3,8 +3,6 @@
 # The processes of one run of a runbook (runbooks.py), and what clients and probes see of them. The run has a network of
 # its own, so all runs of a seed use the same addresses. Ids of members and clusters depend on the time, and so are
 # replaced by the order of their appearance.
-from __future__ import annotations
-
 import functools
 import hashlib
 import http.client

@@ -2,8 +2,6 @@
 #
 # Draws the steps of a runbook from a seed (runbooks.py). A model of the cluster admits only steps whose outcome on etcd
 # does not depend on timing. Each step names a method of runbook_steps.Operator, and has its arguments.
-from __future__ import annotations
-
 import dataclasses
 import random
 from typing import Any

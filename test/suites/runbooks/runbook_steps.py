@@ -3,8 +3,6 @@
 # Carries out the steps of a runbook on one system, as etcd's manual prescribes them. runbooks.py starts this program in
 # namespaces of its own (ALONE), with a directory that has the file `plan`. The program adds the logs of the
 # members, and prints a line of JSON for each step: what was seen, or why the run ends.
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

@@ -6,8 +6,6 @@
 # probes must see the same (runbook_cluster.py), except for what runbook_differences.toml lists.
 #
 #   test/suites/runbooks/runbooks.py [--seed N] [--rounds N] [--jobs N] [--operations N] [--link MS/MBIT[/LOSS]]
-from __future__ import annotations
-
 import argparse
 import fnmatch
 import json

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # What runs out or fails, and how an operator mends it. Each fault adds the causes that `zraft health` may name for it.
-from __future__ import annotations
-
 import os
 import random
 import signal

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The three nodes of one seed, each with a small disk and little memory, and the ways to reach them.
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

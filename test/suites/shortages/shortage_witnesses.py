@@ -2,8 +2,6 @@
 #
 # All that tells an operator whether clients can write: `zraft health`, a real Prometheus with the files of deploy/, the
 # dashboard, etcd's probes and alarms, and the status for systemd.
-from __future__ import annotations
-
 import json
 import re
 import threading

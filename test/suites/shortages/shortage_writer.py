@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # A client that keeps adding keys through etcd's API. Like a real one, it turns to the next node when a node fails.
-from __future__ import annotations
-
 import itertools
 import threading
 import time

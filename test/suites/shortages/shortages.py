@@ -11,8 +11,6 @@
 #   test/suites/shortages/shortages.py [--seed N] [--rounds N] [--jobs N] [--episodes N]
 #
 # A seed fixes the choices, but not the timing of the processes. So a failure keeps its story and the nodes' logs.
-from __future__ import annotations
-
 import argparse
 import os
 import pathlib

@@ -2,8 +2,6 @@
 #
 # The end-to-end tests of etcd itself, unchanged. They start the program `etcd` of a directory, which is zraftd here.
 # Their ports are fixed, so each test gets a network of its own, and several run at once.
-from __future__ import annotations
-
 import concurrent.futures
 import fnmatch
 import os
@@ -95,7 +93,7 @@ class Package:
         self.program, self.bin = PLACE / f"{name}.test", programs
         if not (PLACE / "go.sum").exists():
             PLACE.mkdir(parents=True, exist_ok=True)
-            (PLACE / "go.mod").write_text("module suites\n\ngo 1.26\n")
+            (PLACE / "go.mod").write_text("module suites\n\ngo 1.27\n")
             need(["go", "get", f"{MODULE}@{ETCD}"], cwd=PLACE)
         if not self.program.exists():
             flags = ["-mod=mod", "-vet=off", "-tags", "e2e"]

@@ -3,8 +3,6 @@
 # The tests of the storage layer of Kubernetes, unchanged. Where one asks for an embedded etcd, it gets three new nodes
 # (storage/three_nodes.go), and its client uses all of them. Each test is a process with a network of its own, so a
 # panic ends only that test, and several run at once.
-from __future__ import annotations
-
 import concurrent.futures
 import os
 import pathlib
