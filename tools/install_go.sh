@@ -7,7 +7,7 @@
 #   PATH=$(tools/install_go.sh):$PATH
 set -euo pipefail
 cd "$(dirname "$0")/.."
-version=1.26.8
+version=1.27.5
 
 # A Go that is too old for a module refuses it, unless it is older than 1.21. Those do not know GOTOOLCHAIN.
 if [[ -n $(go env GOTOOLCHAIN 2>/dev/null) ]] && go list -C test/suites/robustness -m >/dev/null 2>&1; then
