@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 # The version is defined only here. test/layers_test.py compares it with the newest one in CHANGELOG.md.
 project(zraft VERSION 0.7.0 LANGUAGES C CXX)
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # there are none, and a scanned file is left out of a unity build
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
@@ -33,6 +34,13 @@ elseif(ZRAFT_TESTS STREQUAL "libraries")
 elseif(ZRAFT_TESTS OR ZRAFT_FUZZ)
   set(ZRAFT_SERVER ON)
 endif()
+# The core alone also serves systems whose compilers are older.
+set(oldest_GNU 16)
+set(oldest_Clang 22)
+if(NOT ZRAFT_CORE_ONLY AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_CXX_COMPILER_ID}}")
+  message(FATAL_ERROR "zraft needs GCC ${oldest_GNU} or clang ${oldest_Clang}, but ${CMAKE_CXX_COMPILER} has the "
+    "version ${CMAKE_CXX_COMPILER_VERSION}. See \"Supported systems\" in docs/versions.md")
+endif()
 option(ZRAFT_WERROR "treat compiler warnings as errors; for changes to zraft, not for its users" OFF)
 option(ZRAFT_QUICK "hardly optimise: the build takes half the time, and the programs are slower" OFF)
 set(ZRAFT_PYTHON "" CACHE STRING "an interpreter with nanobind and pytest, to build and test the package for Python")
@@ -51,8 +59,6 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   add_compile_options(-Wno-missing-designated-field-initializers)
 else()
   add_compile_options(-Wno-missing-field-initializers)
-  # With -O3, GCC 12 reports an overlap in "text" + std::string.
-  add_compile_options($<$<AND:$<CONFIG:Release>,$<VERSION_LESS:$<CXX_COMPILER_VERSION>,13>>:-Wno-restrict>)
 endif()
 # A unity build compiles several files as one. Names of one file can then shadow those of another, and GCC treats the
 # types of a source file like those of a header.

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Common tasks. Each target installs the Debian packages that it needs (tools/install_deps.sh), so it works on a fresh
-# Debian 12 or 13. CMake does the building (CMakePresets.json). With ZRAFT_WERROR=ON, a warning stops it.
+# Debian 12 or 13 with the compiler, CMake and Python of docs/versions.md.
+# CMake does the building (CMakePresets.json). With ZRAFT_WERROR=ON, a warning stops it.
 SHELL := /bin/bash
 JOBS ?= $(shell nproc)
 MINUTES ?= 2
@@ -11,7 +12,7 @@ LEADER_KILLS ?=
 SUITE ?=
 RUN ?=
 SYSTEMS ?=
-SPHINX = sphinx==9.0.4 myst-parser==5.2.1 furo==2025.12.19
+SPHINX = sphinx==9.2.0 myst-parser==5.2.1 furo==2025.12.19
 
 .DEFAULT_GOAL := help
 .PHONY: help demo build test docs packages test-packages test-upgrade test-etcd sim chaos mutants fuzz clean

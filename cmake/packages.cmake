@@ -23,6 +23,14 @@ install(FILES ${systemd}/zraft.sysusers DESTINATION lib/sysusers.d RENAME zraft.
 install(FILES ${systemd}/zraft.tmpfiles DESTINATION lib/tmpfiles.d RENAME zraft.conf
   COMPONENT server EXCLUDE_FROM_ALL)
 
+# Debian's C++ library is older than that of the compiler. So the packages have a copy, which Debian's libraries do not
+# see.
+if(ZRAFT_CAN_COPY_CXX AND NOT ZRAFT_SANITIZE)
+  foreach(target zraftd zraft-cli zraft_c)
+    target_link_options(${target} PRIVATE -static-libstdc++ -Wl,--exclude-libs,libstdc++.a)
+  endforeach()
+endif()
+
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_CONTACT "zraft maintainers <zraft@example.org>")
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)

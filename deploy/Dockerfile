@@ -15,9 +15,10 @@
 # image of etcd does: as root, who owns etcd's files, in /var/lib/etcd, and with any command in place of the default one.
 #   docker build -f deploy/Dockerfile -t zraft-etcd --target etcd .
 FROM debian:12 AS build
-RUN apt-get update && apt-get install -y --no-install-recommends make
+RUN apt-get update && apt-get install -y --no-install-recommends make ca-certificates
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
 COPY . /source
-RUN make -C /source packages
+RUN /source/tools/install_toolchain.sh && make -C /source packages
 
 FROM scratch AS packages
 COPY --from=build /source/build/packages/ /

@@ -15,7 +15,7 @@ source "$source_dir/test/parent_project.sh"
 parent=$place/parent
 mkdir "$parent"
 cat >"$parent/CMakeLists.txt" <<END
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(parent LANGUAGES CXX)
 add_library(util INTERFACE)
 include_directories(\$<TARGET_PROPERTY:util,INTERFACE_INCLUDE_DIRECTORIES>)
@@ -56,7 +56,7 @@ grep -q -- "-L'$place/prefix/lib64'" "$(find "$parent/tree" -name zraft_backup.p
   parent=$place/user
   touch "$parent/main.cc"
   cat >"$parent/CMakeLists.txt" <<END
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(user LANGUAGES CXX)
 find_package(zraft REQUIRED PATHS $package NO_DEFAULT_PATH)
 add_executable(user main.cc)

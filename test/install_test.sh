@@ -86,7 +86,7 @@ done
 # The backend `rocksdb`, for programs that ask for it. Without RocksDB, CMake names the package that is missing.
 mkdir "$place/store"
 cat >"$place/store/CMakeLists.txt" <<'END'
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(store LANGUAGES CXX)
 set(CMAKE_CXX_STANDARD 23)
 find_package(zraft REQUIRED COMPONENTS rocksdb)
@@ -113,7 +113,7 @@ confined=("-DCMAKE_FIND_ROOT_PATH=$sysroot" -DCMAKE_FIND_ROOT_PATH_MODE_{INCLUDE
 # The Raft core needs no package. A unity build is faster.
 mkdir "$place/core"
 cat >"$place/core/CMakeLists.txt" <<END
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(core LANGUAGES CXX)
 add_subdirectory($source_dir zraft)
 add_executable(core main.cc)
@@ -145,7 +145,7 @@ expect_compiled() {
 # The counter of README.md. Without packages, CMake names those of the README. With them, it compiles no server.
 write_counter "$parent"
 ln -s "$source_dir" "$parent/zraft"
-packages=$(line_of_readme 'apt install g++' | sed 's/.* make //; s/ liburing-dev//')  # which is optional
+packages=$(line_of_readme 'apt install make' | sed 's/.* make //; s/ liburing-dev//')  # which is optional
 if said=$(configure_parent "${confined[@]}") || [[ $(xargs <<<"$said") != *"install: $packages "* ]]; then
   echo "install_test: without packages, CMake said: $said" >&2
   exit 1
@@ -212,7 +212,7 @@ expect_usage() {
 mkdir "$place/c_client"
 cp "$source_dir/test/c/c_client.c" "$place/c_client"
 cat >"$place/c_client/CMakeLists.txt" <<'END'
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(c_client LANGUAGES C)
 find_package(zraft REQUIRED)
 add_executable(c_client c_client.c)

@@ -7,8 +7,8 @@
 # older libraries, and the wheel in Debian 12 and 13.
 # Neither systemd nor a container engine runs: the test starts the commands of their files. package_upgrade_test.sh has
 # a real systemd.
-# Needs root and a network for apt. With a second argument, the new systems are kept in this directory, and the next run
-# uses copies of them.
+# Needs root, micromamba and a network. With a second argument, the new systems are kept in this directory, and the next
+# run uses copies of them.
 #
 #   test/packages_test.sh PACKAGES_DIRECTORY [SYSTEMS_DIRECTORY]        (make test-packages)
 set -euo pipefail
@@ -49,6 +49,10 @@ new_system() {
   printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$root/usr/sbin/policy-rc.d"  # No package starts a service.
 }
 
+# The packages must work without the C++ library of a newer compiler, so only the checks that compile get one.
+add_toolchain() { PATH=$callers_path "$source_dir/tools/install_toolchain.sh" "$root"; }
+callers_path=$PATH
+
 # Runs the script from stdin in the system $root.
 export DEBIAN_FRONTEND=noninteractive PATH=/usr/sbin:/usr/bin:/sbin:/bin
 inside() {
@@ -63,18 +67,23 @@ new_system "$release"
 cp -r "$source_dir/examples" "$source_dir/test/c/c_client.c" "$root/root"
 inside env <<'END'
 apt-get -qq update
-apt-get -qq -y install --no-install-recommends /packages/zraft*.deb /packages/libzraft*.deb g++ pkgconf >/root/installed
+apt-get -qq -y install --no-install-recommends /packages/zraft*.deb /packages/libzraft*.deb pkgconf >/root/installed
 grep 'edit /etc/zraft/zraftd.toml' /root/installed
 test ! -e /etc/systemd/system/multi-user.target.wants/zraftd.service
 test "$(stat -c '%U %a' /var/lib/zraft)" = 'zraft 700'
 systemd-analyze verify --man=no /lib/systemd/system/zraftd.service
 zraftd --config /etc/zraft/zraftd.toml --check-config
 man -w zraft zraftd zraftd.toml
+END
+add_toolchain
+inside env PATH="/usr/local/bin:$PATH" <<'END'
 cd /root
 g++ -std=c++23 examples/lock/main.cc $(pkgconf --cflags --libs zraft) -o lock
 gcc -D_POSIX_C_SOURCE=200809L c_client.c $(pkgconf --cflags --libs zraft_c) -o c_client
 ldd c_client | grep /libzraft_c.so.0
 gcc examples/c_counter/main.c $(pkgconf --cflags --libs zraft_c_node) -o c_counter
+rm /etc/ld.so.conf.d/00-toolchain.conf
+ldconfig
 END
 
 # A node with TLS, in a network of its own.
@@ -215,17 +224,17 @@ zraft put greeting hello
 test "$(zraft get greeting)" = hello
 END
 
-# The wheel, in an empty environment of each supported Python. pip fetches only what the wheel names.
+# The wheel, in an empty environment on each Debian. pip fetches only what the wheel names.
 for system in bookworm trixie; do
   new_system "$system"
+  add_toolchain
   inside env <<'END'
-apt-get -qq update
-apt-get -qq -y install --no-install-recommends python3-venv >/dev/null
-python3 -m venv /root/empty
+rm /etc/ld.so.conf.d/00-toolchain.conf
+ldconfig
+/usr/local/bin/python3 -m venv /root/empty
 END
-  version=$(chroot "$root" python3 -c 'import sysconfig; print(sysconfig.get_python_version())')
-  "$source_dir/build/venv/bin/pip" --quiet download --only-binary :all: --python-version "$version" \
-    --dest "$root/root/wheels" "$packages"/zraft-*.whl
+  "$source_dir/build/venv/bin/pip" --quiet download --only-binary :all: --dest "$root/root/wheels" \
+    "$packages"/zraft-*.whl
   sed -n '/^```python/,/^```$/ { /^```$/q; /^```/d; s/replica.wait()/pass/; s/\["1@.*\]/["1@127.0.0.1:7101"]/; p }' \
     "$source_dir/docs/python.md" >"$root/root/counter.py"
   inside unshare --net <<'END'

@@ -18,7 +18,7 @@ write_counter() {
   done
   mkdir -p "$1"
   block_of README.md cpp | sed "s/:710/:$ports/g" >"$1/counter.cc"
-  printf 'cmake_minimum_required(VERSION 3.25)\nproject(counter)\n' >"$1/CMakeLists.txt"
+  printf 'cmake_minimum_required(VERSION 4.4)\nproject(counter)\n' >"$1/CMakeLists.txt"
   block_of README.md cmake >>"$1/CMakeLists.txt"
 }
 

@@ -40,8 +40,10 @@ ln -s etcd "$place/$name/zraftd"
 link zraft zraft
 
 cp "$source_dir/LICENSE" "$place/$name"
-linked=$(grep '^/.*\.a$' "$place/linked" | xargs realpath | sort -u | xargs dpkg-query --search | cut -d: -f1)
-for package in $linked libcli11-dev libtomlplusplus-dev nlohmann-json3-dev; do
+# The libraries of the compiler may come from no package. They have the licence of Debian's.
+linked=$(grep '^/.*\.a$' "$place/linked" | grep -vE '/lib(stdc\+\+|gcc|gcc_eh)\.a$' | xargs realpath | sort -u |
+  xargs dpkg-query --search | cut -d: -f1)
+for package in $linked libstdc++6 libcli11-dev libtomlplusplus-dev nlohmann-json3-dev; do
   cp "/usr/share/doc/$package/copyright" "$place/$name/licenses/$package"
 done
 cp -rL /usr/share/common-licenses "$place/$name/licenses"

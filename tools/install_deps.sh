@@ -9,27 +9,26 @@
 #     [package_test] [systems] [etcd_test] [go] [aarch64] [libcxx] [mingw]      (no group: build)
 set -euo pipefail
 
-library=(g++ cmake make libssl-dev liburing-dev nlohmann-json3-dev)
+library=(binutils libc6-dev make libssl-dev liburing-dev nlohmann-json3-dev)
 build=("${library[@]}" ninja-build ccache libcli11-dev libbrotli-dev
   libtomlplusplus-dev librocksdb-dev libzstd-dev libgoogle-perftools-dev libnghttp2-dev
   libprotobuf-dev protobuf-compiler libyaml-dev libcrypt-dev)
-test=(libgtest-dev pkgconf python3 procps strace patch curl doxygen chromium prometheus etcd-client python3-grpcio
-  libsqlite3-dev libasio-dev python3-dev python3-venv)
-clang=(clang-19 lld-19 libclang-rt-19-dev llvm-19)
-lint=(clang-format-19 python3-venv libfuse3-dev)
-chaos=(iproute2 python3)
-packages=(dpkg-dev file python3 python3-dev python3-venv)
+test=(libgtest-dev pkgconf procps strace patch curl doxygen chromium prometheus etcd-client libsqlite3-dev libasio-dev)
+clang=(clang-22 lld-22 libclang-rt-22-dev llvm-22)
+lint=(clang-format-22 libfuse3-dev)
+chaos=(iproute2)
+packages=(dpkg-dev file)
 package_test=(debootstrap lintian systemd-container)
 systems=(debootstrap git)
-etcd_test=(iproute2 python3-yaml)
+etcd_test=(iproute2 python3-venv)
 # redis-tools contains the server too, and does not start a service.
-bench=(etcd-server iproute2 golang-go maven zookeeper libnghttp2-dev redis-tools python3 strace libsqlite3-dev
-  libfuse3-dev fuse3 python3-dev python3-venv)
+bench=(etcd-server iproute2 golang-go maven zookeeper libnghttp2-dev redis-tools strace libsqlite3-dev
+  libfuse3-dev fuse3)
 micro=(libbenchmark-dev)
-profile=(linux-perf python3)
+profile=(linux-perf)
 go=(golang-go ca-certificates)
-aarch64=(cmake ninja-build g++-aarch64-linux-gnu qemu-user)
-libcxx=(libc++-19-dev libc++abi-19-dev)
+aarch64=(ninja-build clang-22 g++-aarch64-linux-gnu qemu-user)
+libcxx=(libc++-22-dev libc++abi-22-dev)
 mingw=(g++-mingw-w64-x86-64-posix wine wine64)
 
 wanted=()
@@ -82,6 +81,11 @@ end_without_installing() {
 if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
   echo "install_deps: this system has no apt-get, so nothing is installed" >&2
   end_without_installing
+fi
+
+if [[ " ${wanted[*]} " == *" libc6-dev "* ]] && ! command -v cmake >/dev/null; then
+  echo "install_deps: install GCC 16 and CMake 4.4, for example with tools/install_toolchain.sh" >&2
+  exit 1
 fi
 
 for package in "${wanted[@]}"; do

@@ -14,7 +14,7 @@ tools/install_deps.sh build test clang lint
 added() { git diff --find-renames=40% --diff-filter=A --name-only "$base" -- "$@"; }
 
 python3 -m venv build/lint
-build/lint/bin/pip --quiet install clang-tidy==23.1.7 ruff==0.17.8 mypy==2.5.0 msgpack==1.2.4 nanobind==3.1.0 \
+build/lint/bin/pip --quiet install clang-tidy==23.1.8 ruff==0.17.9 mypy==2.5.0 msgpack==1.2.4 nanobind==3.1.0 \
   pytest==9.2.0
 
 # Reading the headers takes most of the time, so the files of a folder are checked as one. Each folder is one unit of
@@ -38,13 +38,14 @@ print("-isystem", nanobind.include_dir(), "-isystem", sysconfig.get_path("includ
   find "$units" -maxdepth 1 -name '*.cc' -print0 |
     xargs -0 -P "$(nproc)" -I UNIT build/lint/bin/clang-tidy --quiet --header-filter='.*' \
       --line-filter="[${lines%,}]" --checks=-bugprone-suspicious-include UNIT \
-      -- -std=c++2b -I. "-I$units" "-DZRAFT_SOURCE_DIR=\"$PWD\"" '-DZRAFT_VERSION=""' -DFUSE_USE_VERSION=312 $python \
+      -- -std=c++23 "--gcc-install-dir=$(dirname "$(g++ -print-libgcc-file-name)")" \
+      -I. "-I$units" "-DZRAFT_SOURCE_DIR=\"$PWD\"" '-DZRAFT_VERSION=""' -DFUSE_USE_VERSION=312 $python \
       2> >(grep -v ' warnings\? generated' >&2)
 }
 
 mapfile -t files < <(added '*.cc' '*.h')
 if ((${#files[@]})); then
-  clang-format-19 --dry-run --Werror "${files[@]}"
+  clang-format-22 --dry-run --Werror "${files[@]}"
   tidy "${files[@]}"
 fi
 

@@ -8,7 +8,7 @@
 set -euo pipefail
 packages=$(cd "$1" && pwd)
 cd "$(dirname "$0")/.."
-python=$(tools/python_env.sh auditwheel==6.8.2 patchelf==0.17.2.4 scikit-build-core==1.2.1)
+python=$(tools/python_env.sh auditwheel==6.8.2 patchelf==0.19.3.0 scikit-build-core==1.2.1)
 rm -rf build/wheel/plain
 "$python" -m pip --quiet --disable-pip-version-check wheel --no-deps --no-build-isolation \
   --wheel-dir build/wheel/plain --config-settings build-dir=build/wheel .

@@ -2,7 +2,7 @@
 #
 # Builds the program against the installed package, as a project of its own:
 #   cmake -S . -B build -DCMAKE_PREFIX_PATH=/where/zraft/was/installed && cmake --build build
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(accounts LANGUAGES CXX)
 set(CMAKE_CXX_STANDARD 23)
 find_package(zraft REQUIRED)

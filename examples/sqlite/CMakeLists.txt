@@ -2,7 +2,7 @@
 #
 # Builds the program and its test against the installed package and Debian's libsqlite3-dev, as a project of its own:
 #   cmake -S . -B build -DCMAKE_PREFIX_PATH=/where/zraft/was/installed && cmake --build build && ctest --test-dir build
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(sqlite LANGUAGES CXX)
 set(CMAKE_CXX_STANDARD 23)
 find_package(zraft REQUIRED)

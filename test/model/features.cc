@@ -18,7 +18,11 @@ namespace {
 using Names = std::set<std::string, std::less<>>;
 
 constexpr auto kinds_of_member = std::to_array<std::string_view>({
-    "one_voter", "two_voters", "five_voters", "learner", "future_voter",
+    "one_voter",
+    "two_voters",
+    "five_voters",
+    "learner",
+    "future_voter",
     "preferred",       // member 2 has a higher priority
     "reluctant",       // the last voter has the priority 0
     "hasty",           // member 2 has a quarter of the others' election timeout

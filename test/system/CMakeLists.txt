@@ -56,5 +56,5 @@ set_target_properties(c_client PROPERTIES C_STANDARD 99 C_STANDARD_REQUIRED ON C
 target_compile_definitions(c_client PRIVATE _POSIX_C_SOURCE=200809L)
 target_link_libraries(c_client PRIVATE zraft::c)
 add_executable(example_c_counter ${PROJECT_SOURCE_DIR}/examples/c_counter/main.c)
-set_target_properties(example_c_counter PROPERTIES C_STANDARD 99 C_STANDARD_REQUIRED ON C_EXTENSIONS OFF)
+set_target_properties(example_c_counter PROPERTIES C_STANDARD 23 C_STANDARD_REQUIRED ON C_EXTENSIONS OFF)
 target_link_libraries(example_c_counter PRIVATE zraft::c_node)

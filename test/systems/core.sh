@@ -12,7 +12,7 @@ place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
 mkdir "$place/user"
 cat >"$place/user/CMakeLists.txt" <<END
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(user LANGUAGES CXX)
 find_package(zraft REQUIRED COMPONENTS core)
 add_executable(user main.cc)
@@ -46,7 +46,7 @@ for system in "$@"; do
     libstdc++) tools/install_deps.sh build test && options=(-DZRAFT_CORE_ONLY=ON) ;;
     libc++)
       tools/install_deps.sh build test clang libcxx
-      options=(-DZRAFT_CORE_ONLY=ON -DCMAKE_CXX_COMPILER=clang++-19)
+      options=(-DZRAFT_CORE_ONLY=ON -DCMAKE_CXX_COMPILER=clang++-22)
       flags+=" -stdlib=libc++"
       ;;
     mingw)

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# What test/systems/run.sh does in each new Debian, as root, in the source tree. Only `make` is installed at first.
+# What test/systems/run.sh does in each new Debian, as root, in the source tree. Only `make` and the toolchain are
+# installed at first.
 set -euo pipefail
 source_dir=$PWD
 source test/readme_counter.sh
@@ -23,9 +24,9 @@ readme() {
 # The libraries, without liburing. Debian's GoogleTest and RocksDB need libstdc++, so the one is built, and the other is
 # left out.
 libcxx() {
-  add clang-19 libc++-19-dev libc++abi-19-dev cmake ninja-build libssl-dev nlohmann-json3-dev libzstd-dev \
-    libsqlite3-dev googletest python3 strace
-  export CC=clang-19 CXX=clang++-19 CXXFLAGS=-stdlib=libc++ CMAKE_GENERATOR=Ninja
+  add clang-22 libc++-22-dev libc++abi-22-dev ninja-build libssl-dev nlohmann-json3-dev libzstd-dev \
+    libsqlite3-dev googletest strace
+  export CC=clang-22 CXX=clang++-22 CXXFLAGS=-stdlib=libc++ CMAKE_GENERATOR=Ninja
   cmake -S /usr/src/googletest -B build/googletest -DBUILD_GMOCK=OFF -DCMAKE_CXX_STANDARD=23 >/dev/null
   cmake --build build/googletest --target install >/dev/null
   cmake --preset release -DZRAFT_TESTS=libraries -DZRAFT_QUICK=ON -DZRAFT_WERROR=ON
@@ -40,10 +41,10 @@ libcxx() {
 aarch64() {
   dpkg --add-architecture arm64 && apt-get -qq update
   tools/install_deps.sh aarch64
-  add python3 nlohmann-json3-dev lib{ssl,uring,zstd,rocksdb,sqlite3,gtest}-dev:arm64
+  add nlohmann-json3-dev lib{ssl,uring,zstd,rocksdb,sqlite3,gtest}-dev:arm64
   cmake --preset release -DZRAFT_TESTS=libraries -DZRAFT_QUICK=ON -DCMAKE_SYSTEM_NAME=Linux \
-    -DCMAKE_SYSTEM_PROCESSOR=aarch64 -DCMAKE_C_COMPILER=aarch64-linux-gnu-gcc \
-    -DCMAKE_CXX_COMPILER=aarch64-linux-gnu-g++ -DCMAKE_CROSSCOMPILING_EMULATOR=qemu-aarch64
+    -DCMAKE_SYSTEM_PROCESSOR=aarch64 -DCMAKE_C_COMPILER=clang-22 -DCMAKE_CXX_COMPILER=clang++-22 \
+    -DCMAKE_{C,CXX}_COMPILER_TARGET=aarch64-linux-gnu -DCMAKE_CROSSCOMPILING_EMULATOR=qemu-aarch64
   cmake --build --preset release -- -k 0
   # qemu reports the abort on stderr, which the one test has filled. The other traces the calls of the processor's own
   # programs.
@@ -63,7 +64,7 @@ expect_refusal() {
 # Stands for other distributions: no apt, no compiler or library of Debian. It has only the programs that tests run.
 newest() {
   if command -v apt-get >/dev/null; then
-    add python3 procps strace patch curl doxygen chromium prometheus etcd-client python3-grpcio protobuf-compiler
+    add procps strace patch curl doxygen chromium prometheus etcd-client
     rm /usr/bin/apt-get
   fi
   expect_refusal g++ cmake ninja

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Builds and tests the last commit on the systems of docs/versions.md: all of them, or the named ones. Each is a new
-# Debian, in which inside.sh runs. Needs root, a network, and for the last three micromamba. All take four hours on two
-# cores. With ZRAFT_SYSTEMS, the systems stay in this directory, and the next run builds only what has changed.
+# Debian, in which inside.sh runs. Needs root, a network and micromamba. All take four hours on two cores.
+# With ZRAFT_SYSTEMS, the systems stay in this directory, and the next run builds only what has changed.
 #
 #   test/systems/run.sh [debian-12] [debian-13] [libc++] [aarch64] [newest] [conan] [vcpkg]        (make test-systems)
 set -euo pipefail
@@ -26,6 +26,7 @@ install_system() {
   debootstrap --variant=minbase --include=make "$release" "$2" >"$place/log" || { cat "$place/log" && return 1; }
   printf '127.0.0.1 localhost\n::1 localhost\n' >"$2/etc/hosts"
   printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$2/usr/sbin/policy-rc.d"  # No package starts a service.
+  [[ $1 == newest ]] || "$source_dir/tools/install_toolchain.sh" "$2"
   case $1 in
     newest) "$source_dir/tools/newest_toolchain.sh" "$2/opt/forge" "${forge[@]}" ;;
     conan | vcpkg)
@@ -52,7 +53,8 @@ try_system() {
   unshare --mount --pid --fork --kill-child sh -ec 'mount --bind "$1" "$1" && cd "$1"
     mount -t proc proc proc && mount --rbind /dev dev && mount --rbind /sys sys
     pivot_root . mnt && umount --lazy /mnt && cd /src/zraft
-    exec env -i HOME=/root LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin test/systems/inside.sh "$2"' sh "$root" "$1"
+    exec env -i HOME=/root LANG=C.UTF-8 PATH=/usr/local/bin:/usr/sbin:/usr/bin \
+      test/systems/inside.sh "$2"' sh "$root" "$1"
 }
 
 summary=()

@@ -122,7 +122,7 @@ Result<> Creations::check_new(const directories::CatalogueEntry& entry) {
     const std::string deletion = client::shell_line(client::deletion_of({}, other->group, entry.peer));
     const std::string removed = other->group_id == entry.group_id ? "first run: " + deletion : "see zraft health";
     const std::string advice = obstacle->is<members::Removed>() ? ", which was removed from it; " + removed
-                               : is_same_group                  ? "; each member needs a node of its own"
+                               : is_same_group ? "; each member needs a node of its own"
                                                : "; choose another group name or other nodes, or see zraft health";
     return fail(Code::already_present, "node " + shard_.options.name + " already has " + other->peer +
                                            ", a member of a group " + entry.group + advice);
