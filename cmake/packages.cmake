@@ -23,13 +23,22 @@ install(FILES ${systemd}/zraft.sysusers DESTINATION lib/sysusers.d RENAME zraft.
 install(FILES ${systemd}/zraft.tmpfiles DESTINATION lib/tmpfiles.d RENAME zraft.conf
   COMPONENT server EXCLUDE_FROM_ALL)
 
-# Debian's C++ library is older than that of the compiler. So the packages have a copy, which Debian's libraries do not
-# see.
+# Debian's C++ library is older than that of the compiler, so each package has a copy. That of a program is shared with
+# RocksDB and protobuf: beside a static copy, their std::call_once would crash.
 if(ZRAFT_CAN_COPY_CXX AND NOT ZRAFT_SANITIZE)
-  foreach(target zraftd zraft-cli zraft_c)
-    target_link_options(${target} PRIVATE -static-libstdc++ -Wl,--exclude-libs,libstdc++.a)
-  endforeach()
+  target_link_options(zraft_c PRIVATE -static-libstdc++)
 endif()
+execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.so.6
+  OUTPUT_VARIABLE cxx_library OUTPUT_STRIP_TRAILING_WHITESPACE)
+function(zraft_add_cxx_library target component package)
+  file(REAL_PATH ${cxx_library} file)
+  install(FILES ${file} DESTINATION lib/${package} RENAME libstdc++.so.6 COMPONENT ${component} EXCLUDE_FROM_ALL)
+  set_property(TARGET ${target} APPEND PROPERTY INSTALL_RPATH $ORIGIN/../lib/${package})
+  # Otherwise CMake would pad the path in the build with empty entries, which stand for the working directory.
+  set_target_properties(${target} PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH_USE_LINK_PATH ON)
+endfunction()
+zraft_add_cxx_library(zraftd server zraft-server)
+zraft_add_cxx_library(zraft-cli cli zraft)
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_CONTACT "zraft maintainers <zraft@example.org>")

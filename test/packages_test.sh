@@ -30,6 +30,7 @@ trap 'umount "$root/proc" 2>/dev/null || true; rm -rf --one-file-system "$place"
 ignored=initial-upload-closes-no-bugs,package-name-doesnt-match-sonames,pkg-config-unavailable-for-cross-compilation
 ignored+=,lacks-ldconfig-trigger,maintscript-calls-ldconfig,postrm-contains-additional-updaterc.d-calls
 ignored+=,embedded-library  # libzraft_c_node must not meet the OpenSSL of a program
+ignored+=,package-has-unnecessary-activation-of-ldconfig-trigger  # CPack adds it for the private C++ library
 lintian --fail-on error,warning --suppress-tags "$ignored" "$packages"/*.deb
 
 # Makes $root a new system of this release of Debian, with the packages in /packages.
