@@ -98,7 +98,8 @@ test-library:
 test-systems:
 	@test/systems/run.sh $(SYSTEMS)
 
-# The other commit is built in a clone, build/upgrade, with little optimisation.
+# The other commit is built in a clone, build/upgrade, with little optimisation. Releases before 0.7.0 are built as
+# they were published, with Debian's compiler.
 test-upgrade:
 	@test -n "$(FROM)" || { echo "test-upgrade: name another commit: make test-upgrade FROM=COMMIT" >&2; exit 2; }
 	@tools/install_deps.sh build test
@@ -108,7 +109,8 @@ test-upgrade:
 	@test -d build/upgrade || git clone --quiet --shared . build/upgrade
 	@git -C build/upgrade checkout --quiet $$(git rev-parse $(FROM))
 	@build/upgrade/tools/install_deps.sh build
-	@cd build/upgrade && cmake --preset release -DZRAFT_TESTS=OFF -DZRAFT_WERROR=OFF \
+	@cd build/upgrade && { test -f tools/install_toolchain.sh || export CC=/usr/bin/gcc CXX=/usr/bin/g++; } && \
+		cmake --preset release -DZRAFT_TESTS=OFF -DZRAFT_WERROR=OFF \
 		-DCMAKE_CXX_FLAGS_RELWITHDEBINFO=-Og >/dev/null && \
 		cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli
 	@test/upgrade_test.py build/upgrade/build/release/bin build/release/bin
