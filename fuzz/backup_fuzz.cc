@@ -37,8 +37,8 @@ void mend_backup(std::span<char> bytes) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const BytesView input = fuzz::view(data, size);
   read_to_the_end(input);
-  fuzz::expect_one_encoding(input, backup::decode_backup_header,
-                            [](const backup::BackupHeader& value) { return backup::encode(value); });
+  static_cast<void>(fuzz::expect_one_encoding(input, backup::decode_backup_header,
+                                              [](const backup::BackupHeader& value) { return backup::encode(value); }));
   return 0;
 }
 
