@@ -8,7 +8,7 @@ add_library(zraft_server STATIC certificates.cc client_warnings.cc command_line.
   line_writer.cc log_lines.cc memory_keeper.cc memory_limit.cc memory_settings.cc port_keeper.cc reload.cc
   setting_kinds.cc settings.cc settings_file.cc settings_for_etcd.cc settings_for_tls.cc settings_table.cc
   start_checks.cc systemd.cc wording.cc ${etcd_flags})
-target_link_libraries(zraft_server PUBLIC zraft_host zraft_machines PRIVATE ${YAML_LIBRARY})
+target_link_libraries(zraft_server PUBLIC zraft_host zraft_machines PRIVATE zraft_http ${YAML_LIBRARY})
 target_compile_definitions(zraft_server PRIVATE TOML_EXCEPTIONS=0)
 zraft_use_tcmalloc(zraft_server)
 
