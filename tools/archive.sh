@@ -41,8 +41,8 @@ link zraft zraft
 
 cp "$source_dir/LICENSE" "$place/$name"
 # The libraries of the compiler may come from no package. They have the licence of Debian's.
-linked=$(grep '^/.*\.a$' "$place/linked" | grep -vE '/lib(stdc\+\+|gcc|gcc_eh)\.a$' | xargs realpath | sort -u |
-  xargs dpkg-query --search | cut -d: -f1)
+linked=$(grep '^/.*\.a$' "$place/linked" | xargs realpath | grep '^/usr/lib/' | sort -u | xargs dpkg-query --search |
+  cut -d: -f1)
 for package in $linked libstdc++6 libcli11-dev libtomlplusplus-dev nlohmann-json3-dev; do
   cp "/usr/share/doc/$package/copyright" "$place/$name/licenses/$package"
 done
