@@ -68,7 +68,8 @@ new_system "$release"
 cp -r "$source_dir/examples" "$source_dir/test/c/c_client.c" "$root/root"
 inside env <<'END'
 apt-get -qq update
-apt-get -qq -y install --no-install-recommends /packages/zraft*.deb /packages/libzraft*.deb pkgconf >/root/installed
+apt-get -qq -y install --no-install-recommends /packages/zraft*.deb /packages/libzraft*.deb libc6-dev pkgconf \
+  >/root/installed
 grep 'edit /etc/zraft/zraftd.toml' /root/installed
 test ! -e /etc/systemd/system/multi-user.target.wants/zraftd.service
 test "$(stat -c '%U %a' /var/lib/zraft)" = 'zraft 700'
