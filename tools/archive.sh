@@ -25,11 +25,16 @@ END
 
 # What the shared libraries of the build bring with them.
 indirect=(-lbrotlicommon -lgflags -lsnappy -lbz2 -llz4 -lzstd -lz)
+# A compiler that was built for an older glibc refers only weakly to the functions for threads, so they would be null.
+compiler=$(cached CMAKE_CXX_COMPILER)
+mapfile -t threads < <(for library in libstdc++.a libgcc_eh.a; do
+  nm --quiet "$("$compiler" -print-file-name=$library)"
+done | sed -nE 's/^ +w (_*pthread_\w+)$/-Wl,--undefined=\1/p' | sort -u)
 link() {
   local inputs
   mapfile -t inputs < <(ninja -t commands -s "bin/$1" | tr -s ' ' '\n' | grep -E '\.(o|a|so)$|^-l' | sed 's/\.so$/.a/')
   # The linker warns of each function that could load a library.
-  "$(cached CMAKE_CXX_COMPILER)" -static-pie -s -o "$place/$name/$2" "$place/lookup.o" -Wl,--trace \
+  "$compiler" -static-pie -s -o "$place/$name/$2" "$place/lookup.o" "${threads[@]}" -Wl,--trace \
     -Wl,--start-group "${inputs[@]}" "${indirect[@]}" -Wl,--end-group >>"$place/linked" 2>"$place/log" || {
     cat "$place/log" >&2 && exit 1
   }
