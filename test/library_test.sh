@@ -32,7 +32,7 @@ cmake() { if [[ $1 == -B ]]; then command cmake "$@" -DCMAKE_UNITY_BUILD=ON; els
 build=$(line_of_readme 'cmake -B')
 
 apt update
-apt install libc6-dev make
+apt install make
 cd /src
 cat >CMakeLists.txt <<'END'
 cmake_minimum_required(VERSION 4.4)

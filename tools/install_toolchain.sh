@@ -11,6 +11,9 @@ root=${1:-}
 place=/opt/toolchain
 command -v micromamba >/dev/null || { echo "install_toolchain: install micromamba, and try again" >&2 && exit 1; }
 
+chroot "${root:-/}" sh -c 'apt-get -qq update &&
+  DEBIAN_FRONTEND=noninteractive apt-get -qq -y install --no-install-recommends binutils libc6-dev' >/dev/null
+
 # Each part has a directory of its own, so that CMake finds no library of conda-forge.
 add() {
   [[ -d $root$place/$1/conda-meta ]] ||
