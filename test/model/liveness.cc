@@ -179,7 +179,11 @@ std::string_view Liveness::reason_to_wait(const Run& run, std::size_t& leader) c
     if (is_healthy(run, member) && !member_at(member).open.empty()) return "a request does not end";
     // It can ask only the voters that it knows.
     const raft::Membership& its = member_at(member).core->membership();
-    const bool can_learn = its.find({member + 1}) != nullptr && its.is_voter(leading->config().self);
+    const auto can_tell = [&](const raft::Member& one) {
+      return its.is_voter(one.id) && (one.id == leading->config().self || is_healthy(run, one.id.value - 1));
+    };
+    const bool can_learn =
+        its.find({member + 1}) != nullptr && std::ranges::any_of(leading->membership().members, can_tell);
     const bool is_removed = std::ranges::count(leading->membership().removed, raft::NodeId{member + 1}) > 0;
     if (is_removed && can_learn && runs(run, member) && !has(static_cast<Set>(run.stalled), member)) {
       return "a removed member does not stop";

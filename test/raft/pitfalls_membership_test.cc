@@ -386,6 +386,21 @@ TEST(Pitfall, P18_ALeaderWithoutACommitInItsTermInformsNoRemovedMember) {
   EXPECT_EQ(bench.sent<Removed>().size(), 1U);
 }
 
+// The removed member may know no other member that is still in the group.
+TEST(Pitfall, P18_AFollowerInformsAMemberWhoseRemovalIsCommitted) {
+  OneCore bench;
+  bench.append(2, 2, at(1, 1), {membership_entry(2, 2, with_removed(voters_up_to(2), {{3}}))});
+  const RequestPreVote search{.proposed = {}, .last = at(1, 1), .membership = {1}};
+  bench.receive(3, 1, search);
+  EXPECT_TRUE(bench.sent<Removed>().empty());
+  bench.append(2, 2, at(2, 2), {}, 2);
+  bench.receive(3, 1, search);
+  EXPECT_EQ(bench.sent_to<Removed>(3).value_or(Removed{}).membership, Index{2});
+  // This follower may have missed the addition of member 4.
+  bench.receive(4, 1, search);
+  EXPECT_FALSE(bench.sent_to<Removed>(4));
+}
+
 TEST(Pitfall, P18_ARemovedMemberNeverCampaignsEvenIfItIsAskedTo) {
   OneCore bench;
   bench.append(2, 2, at(1, 1), {});

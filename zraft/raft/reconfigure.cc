@@ -10,6 +10,7 @@
 
 #include "zraft/base/check.h"
 #include "zraft/raft/core.h"
+#include "zraft/raft/lineage.h"
 #include "zraft/raft/quorum.h"
 
 namespace zraft::raft {
@@ -162,12 +163,14 @@ void Core::promote(Leader& role) {
 // --- removal ---
 
 // Informs a member that it was removed, if the newest committed membership does not contain it. `its_membership` is the
-// index of the membership that this member uses.
+// index of the membership that this member uses. Every member informs, because the removed one may not know the leader.
 bool Core::tell_removed(NodeId who, Index its_membership) {
   const auto* role = std::get_if<Leader>(&role_);
-  // Before the first commit of its term, a leader does not know which entries are committed.
-  if (role == nullptr || commit_ < role->term_start) return false;
   const LogWindow::Placed& committed = log_.membership_at(commit_);
+  // Only a leader that has committed an entry of its term knows all committed memberships. Any other member may have
+  // missed an addition, and needs a record of the removal.
+  const bool knows_all = role != nullptr && role->term_start <= commit_;
+  if (!knows_all && !was_removed(committed.membership, who)) return false;
   if (committed.membership.find(who) != nullptr || membership().find(who) != nullptr) return false;
   if (committed.index < its_membership) return false;
   send(who, Removed{committed.index});
@@ -185,8 +188,8 @@ void Core::be_removed(NodeId told_by, const char* why) {
 }
 
 void Core::on(const Message& message, const Removed& body) {
-  // A leader ignores this message, because it is from a leader of an earlier term. A membership before the one in force
-  // is from the time before this member joined.
+  // A leader ignores this message: if it is true, the leader loses its quorum and steps down. A membership before the
+  // one in force is from the time before this member joined.
   if (is_leader() || body.membership < log_.membership_index()) return;
   if (std::ranges::binary_search(membership().leaving, config_.self)) return be_removed(message.from);
   // This member may not know the leader that removed it, so it cannot check who sent the message. It waits: the leader
