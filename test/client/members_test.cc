@@ -79,6 +79,8 @@ class MembersTest : public SessionBench {
     } else if (const auto* handover = std::get_if<net::TransferLeadership>(&body)) {
       const raft::Member* target = membership_.find(handover->target);
       leader_ = target != nullptr ? target->peer : "y@b:1";
+    } else if (std::holds_alternative<net::DestroyPeer>(body) && host == starting_ && loop_.now() < started_at_) {
+      reply.error = {Code::loading, "the node is starting"};
     } else if (const auto* destruction = std::get_if<net::DestroyPeer>(&body)) {
       destroyed_.insert(host);
       lost_.insert(destruction->self);
@@ -170,6 +172,8 @@ class MembersTest : public SessionBench {
   std::uint64_t last_id_ = 0;  // of a request
   std::set<std::string> dead_;
   std::string misnamed_;  // this host does not have the name that its peers have
+  std::string starting_;  // this host deletes nothing before `started_at_`
+  Instant started_at_;
   std::map<std::string, raft::NodeId> running_;
   std::set<std::string> destroyed_;
   std::set<raft::NodeId> lost_;
@@ -530,6 +534,31 @@ TEST_F(MembersTest, W67_DestroysAGroupOnAllMembersOrOnOne) {
   results_.clear();
   destroy();
   expect_refused(Code::not_found, "kv");
+}
+
+TEST_F(MembersTest, ADeletionWaitsForANodeThatIsStarting) {
+  starting_ = "b:1";
+  started_at_ = loop_.now() + Duration::seconds(1);
+  destroy("y@b:1");
+  expect_done();
+  EXPECT_EQ(destroyed_, std::set<std::string>{"b:1"});
+}
+
+// Only the members that are deleted first name the node that is starting.
+TEST_F(MembersTest, AGroupIsDestroyedAtANodeThatIsStartingToo) {
+  make({.hosts = {"a:1"}});
+  starting_ = "c:1";
+  started_at_ = loop_.now() + Duration::seconds(1);
+  destroy();
+  expect_done();
+  EXPECT_EQ(destroyed_, (std::set<std::string>{"a:1", "b:1", "c:1"}));
+}
+
+TEST_F(MembersTest, ADeletionNamesANodeThatDoesNotStartInTime) {
+  starting_ = "b:1";
+  started_at_ = Instant::never();
+  destroy("y@b:1");
+  expect_refused(Code::loading, "y@b:1: the node is starting");
 }
 
 TEST_F(MembersTest, NamesAHostWhereDataRemains) {

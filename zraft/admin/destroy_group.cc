@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Implements destroy() of async_admin.h: finds all members, and tells each member's node to delete it. The address in
-// the membership may be outdated, so each request goes to the address that returned the member's status.
+// the membership may be outdated, so each request goes to the address that returned the member's status. A node that is
+// starting deletes nothing. The search then begins again, so that the decision rests on what that node has loaded.
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "zraft/admin/advice.h"
@@ -16,14 +18,26 @@
 namespace zraft::client {
 namespace {
 
+constexpr Duration pause_for_start = Duration::milliseconds(50);
+
 using Rows = std::vector<MemberStatus>;
 using Destroyed = MoveOnlyFunction<void(Result<std::vector<std::string>>)>;
 
 class Destroying : public std::enable_shared_from_this<Destroying> {
  public:
-  Destroying(AsyncClient& client, Destruction wanted, Instant deadline, Destroyed done)
-      : client_(client), wanted_(std::move(wanted)), deadline_(deadline), done_(std::move(done)) {}
+  Destroying(node::Loop& loop, AsyncClient& client, Destruction wanted, Instant deadline, Destroyed done)
+      : loop_(loop), client_(client), wanted_(std::move(wanted)), deadline_(deadline), done_(std::move(done)) {}
 
+  // Gathering gets a third of the time, so that a silent node leaves time for the requests to the others.
+  void look() {
+    std::vector<std::string> hosts = given_;
+    if (wanted_.peer) hosts.push_back(net::parse_peer(*wanted_.peer)->address);  // the members may not know it
+    for (const MemberStatus& row : rows_) hosts.push_back(row.address);
+    gather_status(loop_, client_, std::move(hosts), wanted_.group, loop_.now() + ((deadline_ - loop_.now()) / 3),
+                  [self = shared_from_this()](Rows rows) { self->take(std::move(rows)); });
+  }
+
+ private:
   // The nodes that the caller has named come last, so that a repeated call finds the remaining members through them.
   void take(Rows rows) {
     rows_ = std::move(rows);
@@ -43,7 +57,6 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
     destroy(first);
   }
 
- private:
   void destroy(const std::vector<const MemberStatus*>& members) {
     under_way_ = members.size() + 1;
     // A node that loses only its own member of the roles stays guarded.
@@ -53,7 +66,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
                           .ends_group = !wanted_.peer && is_last};
     for (const MemberStatus* row : members) {
       destroy_copy(client_, rows_, *row, caution, deadline_, [self = shared_from_this(), row](const Result<>& gone) {
-        gone ? self->peers_.push_back(row->peer) : self->note(*row, gone.error());
+        gone ? void(self->peers_.insert(row->peer)) : self->note(*row, gone.error());
         self->end_one();
       });
     }
@@ -101,6 +114,11 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   }
 
   void finish() {
+    if (first_error_ && first_error_->code == Code::loading && loop_.now() < last_look_) {
+      first_error_.reset();
+      loop_.wake_at(loop_.now() + pause_for_start, [self = shared_from_this()] { self->look(); });
+      return;
+    }
     Destroyed done = std::exchange(done_, nullptr);
     if (first_error_ && !peers_.empty() && !wanted_.is_dry_run) {
       // These codes would tell the caller that nothing was changed.
@@ -112,18 +130,19 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
       const std::string where = wanted_.peer ? *wanted_.peer + " has no" : "none of the nodes has a";
       return done(fail(Code::not_found, where + " member of the group " + wanted_.group));
     }
-    std::ranges::sort(peers_);
-    done(std::move(peers_));
+    done(std::vector(peers_.begin(), peers_.end()));
   }
 
+  node::Loop& loop_;
   AsyncClient& client_;
   const std::vector<std::string> given_ = client_.hosts();
   const Destruction wanted_;
   const Instant deadline_;
+  const Instant last_look_ = deadline_ - ((deadline_ - loop_.now()) / 3) - pause_for_start;
   Destroyed done_;
   Rows rows_;
   std::vector<const MemberStatus*> last_;
-  std::vector<std::string> peers_;  // whose copies are gone
+  std::set<std::string> peers_;  // whose copies are gone
   std::size_t under_way_ = 0;
   bool was_destroyed_ = false;
   std::optional<Error> first_error_;
@@ -160,14 +179,7 @@ void destroy(node::Loop& loop, AsyncClient& session, Destruction wanted, Instant
   const auto peer = wanted.peer ? net::parse_peer(*wanted.peer) : net::PeerName();
   const Result<> good = peer ? check_group_name(wanted.group) : fail(peer);
   if (!good) return loop.post([good, done = std::move(done)]() mutable { done(fail(good)); });
-  std::vector<std::string> hosts = session.hosts();
-  if (wanted.peer) hosts.push_back(peer->address);  // the members may not know this address
-  const std::string group = wanted.group;
-  auto destroying = std::make_shared<Destroying>(session, std::move(wanted), deadline, std::move(done));
-  // Gathering gets a third of the time, so that a silent node leaves time for the requests to the others.
-  const Instant patience = loop.now() + ((deadline - loop.now()) / 3);
-  gather_status(loop, session, std::move(hosts), group, patience,
-                [destroying](Rows rows) { destroying->take(std::move(rows)); });
+  std::make_shared<Destroying>(loop, session, std::move(wanted), deadline, std::move(done))->look();
 }
 
 }  // namespace zraft::client

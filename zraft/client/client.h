@@ -113,8 +113,8 @@ class Client : public ClientInside {
   [[nodiscard]] Result<> upgrade_group(Duration timeout);
   // Stops members and deletes their data, and returns their peers. A repeated call succeeds, and returns none. Errors:
   // bad_request (an empty name or peer), not_found (no node has or remembers such a member), conflict (the group has no
-  // majority without Destruction::peer), all_failed. If the text names an unreachable host, call this again when the
-  // host is back.
+  // majority without Destruction::peer), all_failed, loading (a node has not started in time). If the text names an
+  // unreachable host, call this again when the host is back.
   [[nodiscard]] Result<std::vector<std::string>> destroy(const Destruction& wanted, Duration timeout);
   // An older form of destroy(), in which an empty `at` means all members.
   [[nodiscard]] Result<> destroy_group(const std::string& group, const std::string& at, Duration timeout);
