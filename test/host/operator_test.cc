@@ -272,5 +272,17 @@ TEST_F(FiveHosts, AChangeIsNotDoneByTheWordOfALeaderThatIsCutOff) {
   EXPECT_FALSE(change({.gone = {peer(3)}}));
 }
 
+TEST_F(Operated, ARemovedMemberThatDoesNotKnowTheLeaderIsToldByAFollower) {
+  hosts_[3].end();
+  ASSERT_TRUE(change({.gone = {peer(3)}}));
+  ASSERT_TRUE(change({.voters = {peer(4)}}));
+  ASSERT_TRUE(change({.priorities = {{peer(4), 3}}}));
+  run_seconds(5);
+  ASSERT_TRUE(status(4).is(net::MemberRole::leader));
+  hosts_[3].must_start();
+  run_seconds(10);
+  EXPECT_TRUE(status(3).is(net::MemberRole::removed)) << status(3).role;
+}
+
 }  // namespace
 }  // namespace zraft::host::test
