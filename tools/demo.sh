@@ -282,7 +282,7 @@ $bin/zraft scan '' --limit 10
 $bin/zraft status
 $bin/zraft members kv
 $bin/zraft store kv
-$bin/zraft destroy kv $(peer_of "$leaving")       # delete the data that $leaving still has
+$bin/zraft delete-copy kv $(peer_of "$leaving")   # delete the data that $leaving still has
 $bin/zraft add kv $(peer_of "$leaving")           # add it again
 $bin/zraft transfer kv
 kill -9 ${pid[$leading]}        # kill the leader, $leading, and continue to write
