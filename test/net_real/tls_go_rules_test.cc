@@ -184,6 +184,14 @@ TEST(GoNames, AnAddressMatchesWhateverItsZone) {
   EXPECT_FALSE(has_host(names, "fe80::2%eth0"));
 }
 
+// Go 1.27 refuses such a certificate, but members that run an earlier build of etcd may have one.
+TEST(GoNames, AMappedAddressStandsForItsIpv4Address) {
+  GoNames names;
+  names.ips = {std::string("\0\0\0\0\0\0\0\0\0\0\xff\xff\x7f\0\0\1", 16)};
+  EXPECT_TRUE(has_host(names, "127.0.0.1"));
+  EXPECT_FALSE(has_host(names, "127.0.0.2"));
+}
+
 TEST(GoNames, AStarStandsForOneLabel) {
   const GoNames names{.dns = {"*.Etcd", "a*.b", "*"}, .ips = {std::string("\x7f\0\0\1", 4)}, .emails = {}, .uris = {}};
   for (const char* host : {"a.etcd", "A.ETCD.", "127.0.0.1", "::ffff:127.0.0.1"}) EXPECT_TRUE(has_host(names, host));

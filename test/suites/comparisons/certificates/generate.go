@@ -259,8 +259,9 @@ func (g *generator) leaf(parent *certificate, hasPolicies bool) *certificate {
 	g.addUsages(vary(g, "key usage", 40, 0xa0, -1, 0x80, 0x30, 0x20, 0x08, 0x04, 0),
 		vary(g, "extended usage", 30, serverAuth+" "+clientAuth, "", "", anyUsage, anyUsage, " ", serverAuth, clientAuth,
 			"1.3.6.1.4.1.311.10.3.3", clientAuth+" 1.2.3 "+serverAuth))
+	// No address is in the form ::ffff:127.0.0.1: whether etcd accepts that depends on the Go that has built it.
 	g.addNames(vary(g, "addresses", 20, "IP:127.0.0.1 DNS:localhost", "", "", "IP:127.0.0.1", "DNS:localhost",
-		"DNS:LocalHost", "IP:::ffff:127.0.0.1", "IP:127.0.0.9", "IP:127.0.0.9 DNS:localhost", "DNS:localhost.", "DNS:*",
+		"DNS:LocalHost", "IP:::1", "IP:127.0.0.9", "IP:127.0.0.9 DNS:localhost", "DNS:localhost.", "DNS:*",
 		"IP:127.0.0.1 IP:::1", "IP:short") +
 		vary(g, "names", 50, " DNS:a.etcd", "", "", " DNS:*.etcd", " DNS:*.etcd", " DNS:A.Etcd", " DNS:a*.etcd", " DNS:*.*",
 			" DNS:*.a.etcd", " DNS:a.etcd.", " DNS:.etcd", " DNS:", " DNS:a_b.etcd", " DNS:a.etcd email:a@etcd",
