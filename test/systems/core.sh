@@ -46,7 +46,8 @@ for system in "$@"; do
     libstdc++) tools/install_deps.sh build test && options=(-DZRAFT_CORE_ONLY=ON) ;;
     libc++)
       tools/install_deps.sh build test clang libcxx
-      options=(-DZRAFT_CORE_ONLY=ON -DCMAKE_CXX_COMPILER=clang++-22)
+      # On Debian 12, the shared libc++ may be Chromium's, which is older than the headers.
+      options=(-DZRAFT_CORE_ONLY=ON -DCMAKE_CXX_COMPILER=clang++-22 -DCMAKE_EXE_LINKER_FLAGS=-static-libstdc++)
       flags+=" -stdlib=libc++"
       ;;
     mingw)
