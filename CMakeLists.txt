@@ -59,6 +59,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   add_compile_options(-Wno-missing-designated-field-initializers)
 else()
   add_compile_options(-Wno-missing-field-initializers)
+  # With -O3, GCC 12 reports an overlap in "text" + std::string. It may still build the core alone.
+  add_compile_options($<$<AND:$<CONFIG:Release>,$<VERSION_LESS:$<CXX_COMPILER_VERSION>,13>>:-Wno-restrict>)
 endif()
 # A unity build compiles several files as one. Names of one file can then shadow those of another, and GCC treats the
 # types of a source file like those of a header.
