@@ -62,6 +62,8 @@ enum class Kind : std::uint8_t {
   wait,      // an election timeout, on the clock of one member, without a Tick. Only a leader needs a budget
   wake,
   hear,  // the hosts of all members
+  gone,  // the hint that its leader is gone, whether that is true or not
+  look,  // for a leader, if it has had none since its start
   // These have none.
   deliver,
   tick,
@@ -73,10 +75,10 @@ enum class Kind : std::uint8_t {
 };
 constexpr std::size_t budgets = static_cast<std::size_t>(Kind::deliver);
 constexpr auto kind_names = std::to_array<std::string_view>(
-    {"propose",  "propose_in_term", "propose_two", "read",    "change",   "transfer", "announce", "long_query",
-     "snapshot", "free_log",        "drop_old",    "crash",   "shorten",  "shrink",   "lose",     "restore",
-     "wipe",     "replace",         "hang",        "pass",    "wait",     "wake",     "hear",     "deliver",
-     "tick",     "timeout",         "written",     "install", "read_old", "copy"});
+    {"propose",  "propose_in_term", "propose_two", "read",    "change",  "transfer", "announce", "long_query",
+     "snapshot", "free_log",        "drop_old",    "crash",   "shorten", "shrink",   "lose",     "restore",
+     "wipe",     "replace",         "hang",        "pass",    "wait",    "wake",     "hear",     "gone",
+     "look",     "deliver",         "tick",        "timeout", "written", "install",  "read_old", "copy"});
 static_assert(kind_names.size() == static_cast<std::size_t>(Kind::copy) + 1, "each action needs its name");
 
 [[nodiscard]] constexpr bool needs_leader(Kind kind) { return kind <= Kind::long_query && kind != Kind::read; }

@@ -43,6 +43,9 @@ Names with_needs(const std::vector<std::string>& wanted) {
                                                                           {"old_log", "lagging"},
                                                                           {"unnoticed", "restore"},
                                                                           {"wake", "quiescence"},
+                                                                          {"gone", "pass"},
+                                                                          {"look", "pass"},
+                                                                          {"look", "crash"},
                                                                           {"leases", "pass"},
                                                                           {"quiescence", "pass"},
                                                                           {"heartbeats", "pass"},
@@ -125,7 +128,7 @@ class Plan {
 
   [[nodiscard]] static std::string budget_of(Kind kind) {
     if (kind == Kind::pass) return "=3";
-    return kind == Kind::change || kind == Kind::shrink ? "=2" : "=1";
+    return kind == Kind::change || kind == Kind::shrink || kind == Kind::gone ? "=2" : "=1";
   }
 
   [[nodiscard]] std::string others() const {

@@ -40,7 +40,7 @@ class Key {
         has_quiescence_(bounds.has_quiescence),
         has_old_log_(bounds.has_old_log),
         has_narrow_window_(bounds.has_narrow_window),
-        has_replacements_(bounds.allows(Kind::replace)) {}
+        needs_has_had_leader_(bounds.allows(Kind::replace) || bounds.allows(Kind::look)) {}
 
   void put(const auto&... values) { (add(values), ...); }
   std::string text;
@@ -200,6 +200,11 @@ class Key {
     if (has_quiescence_) add(disturbed.ns), add_set(agreed);
     if (has_leases_) add(lease_is_void);
   }
+  void add(const EarlyElection& election) {
+    const auto& [gone, end, competes] = election;
+    put(gone, competes);
+    add_due(end);
+  }
   void add(const Handover& handover) {
     const auto& [target, end, id, is_named, is_told] = handover;
     put(target, id, is_named, is_told);
@@ -248,12 +253,15 @@ class Key {
     // For `random`, see key.h. `change` and `out` are empty between steps. `next_ignored` only limits log lines.
     const auto& [config, random, now, hard, log, snapshot, commit, free_to, handed, applied, applying_since, role,
                  change, election_due, leader_heard, promises, out, told_removed_by, is_removed, has_had_leader,
-                 is_quiesced, reads_old_log, next_ignored] = core;
+                 is_quiesced, reads_old_log, next_ignored, early_election, leaderless_voters] = core;
     put(config.self, config.election_timeout, hard, log, snapshot, commit, free_to, handed, applied, role, promises,
         told_removed_by, is_removed, is_quiesced, reads_old_log);
     add(config.log_bytes_max == small_log_bytes);
-    if (has_replacements_) add(has_had_leader);
+    if (needs_has_had_leader_) add(has_had_leader);
     add_due(config.promised_until);
+    add(core.is_in_early_election() ? early_election : std::nullopt);
+    add(leaderless_voters.has_value());
+    if (leaderless_voters) add_set(*leaderless_voters);
     if (!core.is_leader()) add_due(election_due);
     if (applied < handed) add_age(applying_since, 2);
     // A claim of removal that arrives after a long silence takes effect later here than in a real member.
@@ -275,7 +283,7 @@ class Key {
   const bool has_quiescence_;
   const bool has_old_log_;
   const bool has_narrow_window_;
-  const bool has_replacements_;
+  const bool needs_has_had_leader_;
   Instant now_;
   Duration timeout_;
   Duration heartbeat_interval_;

@@ -63,6 +63,8 @@ class Turn {
       case Kind::free_log: return give(raft::FreeLog{core().applied()});
       case Kind::drop_old: return core().reads_old_log() && give(raft::OldLog{false});
       case Kind::hear: return give(all_heard());
+      case Kind::gone: return core().leader() && give(raft::Gone{*core().leader()});
+      case Kind::look: return !core().has_had_leader() && give(raft::LookForLeader{});
       case Kind::snapshot: return save_own(details.number);
       case Kind::replace: return replace(id, {lost_in(details.number)}, {successor_in(details.number)});
       case Kind::install: return install(*details.snapshot);

@@ -54,6 +54,10 @@ constexpr const char* split_record =
 constexpr const char* handing_over = "timeout 1,settle,transfer 1 2,pass,settle 1 3";
 // Member 1 has removed the lost voter 3 in its own log. Members 2 and 3 have committed an entry of term 3 since.
 constexpr const char* outvoted = "timeout 1,settle 1 2,copy 2,replace 1 34,timeout 2,settle 2 3";
+// All members have restarted, and member 3 lacks the last entry.
+constexpr const char* all_restarted = "timeout 1,settle,propose 1,settle 1 2,crash 1,crash 2,crash 3";
+// Member 1 has a lease.
+constexpr const char* leased = "timeout 1,settle,pass,settle";
 // All members have restarted with a log that is too long, and only member 1 has its last entry.
 constexpr const char* shrunk = "timeout 1,settle,propose 1,settle,propose 1,shrink 1,shrink 2,shrink 3";
 
@@ -114,6 +118,11 @@ constexpr auto quick_profiles = std::to_array<Row>({
     {"hasty_join", "terms=2 clocks=common heartbeats timeouts=4,1,4 wipe=1 leaps", led},
     {"lease_and_handover", "terms=3 clocks=common leases transfer=1 depth=8", led},
     {"lease_after_handover", "terms=3 clocks=common leases pass=1 depth=10", handing_over},
+    {"hints", "terms=4 clocks=common gone=3 propose=1 depth=11", led},
+    {"hints_of_five", "members=12345 terms=3 clocks=common gone=3 depth=9", without_5},
+    {"hints_and_leases", "terms=3 clocks=common leases gone=2 pass=2 crash=1 look=1 depth=9", leased},
+    {"hints_of_two", "members=12 terms=4 clocks=common gone=1 replace=2 pass=2 depth=8", led},
+    {"early_start", "terms=3 clocks=common look=3 depth=16", all_restarted},
     {"split_record", "members=12345 terms=4 message_bytes=4096,1 depth=5", split_record},
     {"early_snapshots", "terms=2 propose_two=1 snapshot=2 early_snapshots crash=1 message_bytes=1 depth=8", led},
     {"full_logs", "terms=3 shrink=1 propose=1 depth=8", shrunk},
@@ -134,6 +143,9 @@ constexpr auto deep_profiles = std::to_array<Row>({
      ""},
     {"deep_full_logs", "shrink=3 propose=4 propose_two=2 crash=2 slow_disks retained old_log message_bytes=4096,1", ""},
     {"deep_leases", "clocks=common leases speeds=1,2,1 pass=20 transfer=3 read=3 propose=2 crash=1", ""},
+    {"deep_hints", "members=12345 clocks=common gone=12 look=6 pass=8 propose=3 crash=4 transfer=1 slow_disks", ""},
+    {"deep_hints_and_leases",
+     "clocks=common leases speeds=1,2,1 gone=8 look=6 pass=20 read=3 crash=3 shorten=1 timeouts=2,2,2", ""},
     {"deep_changes", "change=4 to=123 to=12 to=23 to=123>4 to=1+2 to=234 replace=1 wait=2 propose=2 crash=2 slow_disks",
      ""},
     {"deep_losses", "wipe=2 lose=2 propose=3 snapshot=1", ""},

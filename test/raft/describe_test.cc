@@ -26,7 +26,7 @@ TEST(Describe, NamesTheMemberAndItsAction) {
 
 TEST(Describe, EveryKindOfEventHasItsOwnText) {
   std::set<Bytes> words;
-  const auto last = static_cast<int>(Event::Kind::ignores);
+  const auto last = static_cast<int>(Event::Kind::finds_leader_gone);
   for (int kind = 0; kind <= last; ++kind) words.insert(describe({1}, Event{.kind = static_cast<Event::Kind>(kind)}));
   EXPECT_EQ(words.size(), static_cast<std::size_t>(last) + 1);
 }

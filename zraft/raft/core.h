@@ -150,6 +150,13 @@ struct Leader {
   Instant last_heartbeats = {};       // when the last regular ones were sent
 };
 
+// An election that does not wait for the timers (early_election.cc).
+struct EarlyElection {
+  NodeId gone;  // the former leader, whose vote is not awaited; 0: none
+  Instant end;
+  bool competes = true;  // false: this member leaves the election to another one
+};
+
 using Role = std::variant<Follower, Candidate, Leader>;
 
 class Laws;
@@ -232,6 +239,8 @@ class Core {
   void on(const Announce&);
   void on(const OldLog& input) { reads_old_log_ = input.is_readable; }
   void on(const OldEntries&);
+  void on(const Gone& input);
+  void on(const LookForLeader& input);
   void settle();
   void become(BecomeFollower);
   void become(BecomeCandidate);
@@ -274,15 +283,27 @@ class Core {
   };
   [[nodiscard]] Objection objection_to(const Message& message, Position last) const;
   [[nodiscard]] bool is_protecting_leader() const;
+  [[nodiscard]] bool refuses_candidates() const { return is_protecting_leader() && !is_in_early_election(); }
   [[nodiscard]] bool can_campaign() const;
   [[nodiscard]] bool disk_answers() const;
   [[nodiscard]] bool machine_hangs() const;
   [[nodiscard]] bool is_only_voter() const;
+  [[nodiscard]] std::optional<RequestPreVote> request_for_leader() const;
   void look_for_leader();
   void ask_voters(const Body& request);
   void answer_vote(const Message& message, const RequestVote& body);
   void count_vote(Candidate& role, NodeId voter, Vote vote);
   void arm_election();
+
+  // early_election.cc
+  [[nodiscard]] bool is_in_early_election() const;
+  [[nodiscard]] bool competes_early() const;
+  [[nodiscard]] bool begin_early_election(NodeId gone);
+  void note_leaderless(NodeId voter);
+  [[nodiscard]] bool is_better_than(NodeId rival, const RequestPreVote& request) const;
+  [[nodiscard]] bool compete_with(NodeId rival, const RequestPreVote& request);
+  void ask_again_early();
+  void end_early_election();
 
   // replication.cc: thesis 3.5, 3.6.2, 6.4, 10.2.1
   void on(Leader&, const Tick&);
@@ -412,6 +433,9 @@ class Core {
   bool is_quiesced_ = false;
   bool reads_old_log_ = false;
   Instant next_ignored_;  // no ignored message is reported before this time
+  std::optional<EarlyElection> early_election_;
+  // The voters that have asked for a leader since LookForLeader. Empty: this member does not count them.
+  std::optional<std::vector<NodeId>> leaderless_voters_;
 };
 
 template <class Value, class ValueOf>

@@ -103,6 +103,8 @@ Bytes words(const OldEntries& input) {
          describe(*input.previous);
 }
 Bytes words(const Wake&) { return "wake"; }
+Bytes words(const Gone& input) { return text(input.member) + " is gone"; }
+Bytes words(const LookForLeader&) { return "look for a leader"; }
 Bytes words(const Heard& input) { return "heard " + std::to_string(input.members.size()) + " members"; }
 
 Bytes because(const Event& event) { return event.why[0] == '\0' ? "" : Bytes(": ") + event.why; }
@@ -183,6 +185,7 @@ Bytes words(const Event& event) {
     case Event::Kind::ignores: return "ignores a message of " + text(event.peer) + because(event);
     case Event::Kind::quiesces: return "quiesces";
     case Event::Kind::wakes: return "wakes";
+    case Event::Kind::finds_leader_gone: return "finds that the process of its leader " + text(event.peer) + " is gone";
   }
   UNREACHABLE("an unknown kind of event");
 }

@@ -76,15 +76,19 @@ void Core::on(Follower& role, const Tick&) {
   look_for_leader();
 }
 
-// The leader may have quiesced while this member was away. A candidate would wake it, and so does this request.
-void Core::look_for_leader() {
-  if (is_removed_ || !disk_answers()) return;
+std::optional<RequestPreVote> Core::request_for_leader() const {
+  if (is_removed_ || !disk_answers()) return std::nullopt;
   // A member that has not received its own addition must not be told that it was removed. It may never be added, so it
   // does not keep the group awake for long.
   const bool is_joining = membership().find(config_.self) == nullptr && !was_removed(membership(), config_.self);
-  if (is_joining && config_.election_timeout * long_silence <= now_ - leader_heard_) return;
+  if (is_joining && config_.election_timeout * long_silence <= now_ - leader_heard_) return std::nullopt;
   const Index its_membership = is_joining ? Index{UINT64_MAX} : log_.membership_index();
-  ask_voters(RequestPreVote{.proposed = {}, .last = log_.last(), .membership = its_membership});
+  return RequestPreVote{.proposed = {}, .last = log_.last(), .membership = its_membership};
+}
+
+// The leader may have quiesced while this member was away. A candidate would wake it, and so does this request.
+void Core::look_for_leader() {
+  if (const auto request = request_for_leader()) ask_voters(*request);
 }
 
 void Core::ask_voters(const Body& request) {
@@ -133,12 +137,13 @@ bool Core::admit(const Message& message) {
   if (std::holds_alternative<RequestPreVote>(message.body)) return true;
   if (hard_.term < message.term) {
     const auto* request = std::get_if<RequestVote>(&message.body);
-    if (request != nullptr && !request->transfer && is_protecting_leader()) {
+    if (request != nullptr && !request->transfer && refuses_candidates()) {
       // Thesis 4.2.3: while this member hears a leader, it does not even adopt the term of a candidate.
       tell(Event::Kind::refuses_vote, message.from, request->last, "a leader is active");
       return false;
     }
     rise_to(message.term, message.from, is_of_leader(message) ? std::optional(message.from) : std::nullopt);
+    if (std::holds_alternative<PreVote>(message.body)) ask_again_early();  // it was refused for its term
     return true;
   }
   if (message.term < hard_.term) {
@@ -163,7 +168,7 @@ bool Core::is_protecting_leader() const {
 // The checks that votes and pre-votes share (P11).
 Core::Objection Core::objection_to(const Message& message, Position last) const {
   const auto* request = std::get_if<RequestVote>(&message.body);
-  if ((request == nullptr || !request->transfer) && is_protecting_leader()) return {.why = "a leader is active"};
+  if ((request == nullptr || !request->transfer) && refuses_candidates()) return {.why = "a leader is active"};
   // Of two voters, the other one takes `is_incomplete` for a vote. It may have lost entries too, and not know it.
   if (last < Position{*log_.term_at(commit_), commit_}) return {.why = "its log is out of date"};
   if (hard_.is_incomplete) return {.why = "own log has lost entries", .is_incomplete = true};
@@ -173,9 +178,14 @@ Core::Objection Core::objection_to(const Message& message, Position last) const 
 }
 
 void Core::on(const Message& message, const RequestPreVote& body) {
-  if (tell_removed(message.from, body.membership) || body.proposed == Term{} || body.proposed == message.term) return;
+  const bool shows_membership = body.proposed != Term{} && body.proposed == message.term;
+  if (tell_removed(message.from, body.membership) || shows_membership) return;
+  note_leaderless(message.from);
+  const bool takes_its_place = compete_with(message.from, body);
+  if (body.proposed == Term{}) return;
   auto [why, is_incomplete] = objection_to(message, body.last);
   if (why == nullptr && body.proposed <= hard_.term) why = "its term is out of date";
+  if (why == nullptr && takes_its_place) why = "this member campaigns first";
   tell(why == nullptr ? Event::Kind::grants_pre_vote : Event::Kind::refuses_pre_vote, message.from, body.last,
        why == nullptr ? "" : why);
   send(message.from, PreVote{.proposed = body.proposed, .granted = why == nullptr, .is_incomplete = is_incomplete});
@@ -202,6 +212,7 @@ void Core::answer_vote(const Message& message, const RequestVote& body) {
     save_hard_state();
   }
   arm_election();
+  if (early_election_) early_election_->competes = false;
   tell(Event::Kind::grants_vote, message.from, body.last);
   send(message.from, Vote{.granted = true});
 }
@@ -249,6 +260,7 @@ void Core::count_vote(Candidate& role, NodeId voter, Vote vote) {
   };
   if (in(role.granted)(voter) || in(role.refused)(voter) || in(role.incomplete)(voter)) return;
   if (may_have_third_voter()) vote.is_incomplete = false;
+  if (early_election_ && early_election_->gone == voter) early_election_->gone = {};  // the hint was false
   (vote.granted ? role.granted : vote.is_incomplete ? role.incomplete : role.refused).push_back(voter);
   const auto does_not_object = [&](NodeId id) { return in(role.granted)(id) || in(role.incomplete)(id); };
   if (is_quorum(membership(), does_not_object, in(role.incomplete))) {
@@ -259,9 +271,14 @@ void Core::count_vote(Candidate& role, NodeId voter, Vote vote) {
     }
     return;
   }
+  const bool is_early_vote = role.phase == Candidate::Phase::vote && is_in_early_election();
+  const auto may_grant = [&](NodeId id) {
+    return in(role.granted)(id) || (!in(role.refused)(id) && !(is_early_vote && id == early_election_->gone));
+  };
+  if (is_quorum(membership(), may_grant, in(role.incomplete))) return;
   // No quorum is possible any more. Wait for the next timeout as a follower, which can vote for others.
-  const bool can_win = is_quorum(membership(), [&](NodeId id) { return !in(role.refused)(id); }, in(role.incomplete));
-  if (!can_win) change_ = BecomeFollower{std::nullopt, "it cannot win this election"};
+  change_ = BecomeFollower{std::nullopt, "it cannot win this election"};
+  if (is_early_vote) ask_again_early();
 }
 
 // P06: an answer counts only for the phase and the term that it was given for. `admit` has compared the term of a vote.

@@ -129,7 +129,17 @@ struct Heard {
   std::vector<std::pair<NodeId, Instant>> members;
 };
 
-using Input = std::variant<Tick, Receive, Propose, ReadBarrier, Reconfigure, Transfer, Written, Applied, SnapshotSaved,
-                           SnapshotInstalled, FreeLog, Wake, Heard, Announce, OldLog, OldEntries>;
+// The process of this member seems to have ended. If it is the leader, the election begins now (early_election.cc).
+// This is a hint: it may be false, late or missing.
+struct Gone {
+  NodeId member;
+};
+// This member or another one has just started. If this member has had no leader since its start, it asks the voters for
+// one now. When all of them ask too, the election begins at once. The requests wake a quiesced group.
+struct LookForLeader {};
+
+using Input =
+    std::variant<Tick, Receive, Propose, ReadBarrier, Reconfigure, Transfer, Written, Applied, SnapshotSaved,
+                 SnapshotInstalled, FreeLog, Wake, Heard, Announce, OldLog, OldEntries, Gone, LookForLeader>;
 
 }  // namespace zraft::raft

@@ -79,6 +79,7 @@ struct Event {
     is_complete_again,  // has recovered the lost entries, and votes again
     sends_again,        // the entries after `position`, which `peer` has lost
     ignores,            // an invalid message of `peer`, for the reason `why`
+    finds_leader_gone,  // the process of `peer`
   };
   Kind kind = Kind::follows;
   Term term;

@@ -49,7 +49,7 @@ void Core::wake(const Input& input) {
   }
   arm_election();
   // The election timeout begins now. After the loss of a process, the time since the leader was last heard counts too.
-  if (std::holds_alternative<Wake>(input)) {
+  if (std::holds_alternative<Wake>(input) || std::holds_alternative<Gone>(input)) {
     const Duration waited = std::min(now_ - leader_heard_, config_.election_timeout);
     election_due_ = election_due_ - waited;
   }

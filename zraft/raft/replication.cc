@@ -57,6 +57,7 @@ void Core::become(BecomeLeader) {
                  .full_since = std::nullopt};
   Leader& role = std::get<Leader>(role_);
   has_had_leader_ = true;
+  end_early_election();
   role.progresses.follow(membership(), config_.self, last, now_);
   tell(Event::Kind::leads, {}, log_.last());
   // Thesis 3.6.2, 6.4: entries of earlier terms are committed only together with an entry of the leader's own term
@@ -294,6 +295,7 @@ void Core::follow(Follower& role, NodeId leader) {
   if (!role.leader) {
     role.leader = leader;
     has_had_leader_ = true;
+    end_early_election();
     tell(Event::Kind::follows, leader);
     show_membership(leader);
   }

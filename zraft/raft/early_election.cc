@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// An early election does not wait for the timers. A member begins one when it has reason to think that nobody leads:
+// its leader's process seems gone (Gone), or it has just started and all other voters look for a leader too
+// (LookForLeader). For one election timeout, or until it hears a leader, the member then no longer protects a leader.
+//
+// Both reasons may be false, and safety does not rest on them. The rules for votes stay the same, and a member that has
+// promised a lease keeps waiting. A leader that a majority still hears stays, because that majority refuses pre-votes.
+//
+// Random timeouts cannot keep the votes from splitting here, so the voters have a fixed order, with the longest log
+// first. All of them ask for pre-votes at once. A voter gives up when a better one asks, and refuses a worse one. So
+// only the best voter asks for votes. If a message is lost, the timers decide as usual.
+#include <algorithm>
+#include <tuple>
+
+#include "zraft/raft/core.h"
+
+namespace zraft::raft {
+
+bool Core::is_in_early_election() const { return early_election_ && now_ < early_election_->end; }
+
+bool Core::competes_early() const { return is_in_early_election() && early_election_->competes && can_campaign(); }
+
+// Returns false if this member has promised to wait (thesis 6.4.1).
+bool Core::begin_early_election(NodeId gone) {
+  if (now_ < config_.promised_until || (config_.lease_reads && is_protecting_leader())) return false;
+  early_election_ = {.gone = gone, .end = now_ + config_.election_timeout};
+  return true;
+}
+
+void Core::on(const Gone& input) {
+  auto* const role = std::get_if<Follower>(&role_);
+  if (role == nullptr || role->leader != input.member || !begin_early_election(input.member)) return;
+  tell(Event::Kind::finds_leader_gone, input.member);
+  on(*role, Tick{});
+}
+
+void Core::on(const LookForLeader& /*input*/) {
+  if (has_had_leader_) return;
+  if (!leaderless_voters_) leaderless_voters_.emplace();
+  look_for_leader();
+}
+
+// The voter may have started after this member's own request, so it gets that request once more.
+void Core::note_leaderless(NodeId voter) {
+  if (!leaderless_voters_ || !membership().is_voter(voter) || std::ranges::contains(*leaderless_voters_, voter)) return;
+  leaderless_voters_->push_back(voter);
+  if (const auto request = request_for_leader()) send(voter, *request);
+  const auto may_lead = [this](const Member& member) {
+    return member.id != config_.self && membership().is_voter(member.id) &&
+           !std::ranges::contains(*leaderless_voters_, member.id);
+  };
+  if (std::ranges::none_of(membership().members, may_lead) && begin_early_election({})) leaderless_voters_.reset();
+}
+
+// Two members with the same last entry have the same membership, so they agree on the order. Among equals, each group
+// prefers another member, which spreads the leaders of many groups.
+bool Core::is_better_than(NodeId rival, const RequestPreVote& request) const {
+  const auto rank = [this](NodeId id, Position last) {
+    const Member* const member = membership().find(id);
+    const std::uint64_t lot = Random(Random(config_.group.value).next() ^ id.value).next();
+    return std::tuple(last, member == nullptr ? 0 : member->priority, lot, id);
+  };
+  return request.proposed == Term{} || rank(rival, request.last) < rank(config_.self, log_.last());
+}
+
+// Called with each request for a pre-vote or for a leader. Returns true if this member takes the place of the rival.
+bool Core::compete_with(NodeId rival, const RequestPreVote& request) {
+  if (!competes_early()) return false;
+  const auto* const role = std::get_if<Candidate>(&role_);
+  const bool asks_for_pre_votes = role != nullptr && role->phase == Candidate::Phase::pre_vote;
+  if (!is_better_than(rival, request)) {
+    early_election_->competes = false;
+    if (asks_for_pre_votes) change_ = BecomeFollower{.leader = std::nullopt, .why = "a better voter campaigns"};
+    return false;
+  }
+  // A rival that has refused had not begun its early election yet.
+  if (role == nullptr || (asks_for_pre_votes && std::ranges::contains(role->refused, rival))) ask_again_early();
+  return true;
+}
+
+void Core::ask_again_early() {
+  if (competes_early()) change_ = BecomeCandidate{.phase = Candidate::Phase::pre_vote};
+}
+
+// Called when this member leads or follows.
+void Core::end_early_election() {
+  early_election_.reset();
+  leaderless_voters_.reset();
+}
+
+}  // namespace zraft::raft
