@@ -122,6 +122,8 @@ class CoreMember final : public Raft {
   Error install(const Offer& offer) override;
   [[nodiscard]] Status status() const override;
   [[nodiscard]] std::vector<Member> members() const override;
+  void member_is_gone(MemberId member, Time now) override;
+  void look_for_leader(Time now) override;
 
  private:
   struct Unstored {
@@ -181,6 +183,7 @@ class CoreMember final : public Raft {
   std::map<raft::NodeId, Sender> senders_;
   std::optional<Offer> offer_;
   Instant next_warning_;
+  bool looks_for_leader_ = false;  // as soon as it has started
 };
 
 // --- inputs ---
@@ -255,6 +258,16 @@ Error CoreMember::stored(std::uint64_t write) {
     while (written_ < unstored_.front().covers) step(raft::Written{written_ = next(written_)});
   }
   return {};
+}
+
+void CoreMember::member_is_gone(MemberId member, Time now) {
+  advance(now);
+  step(raft::Gone{{member}});
+}
+
+void CoreMember::look_for_leader(Time now) {
+  advance(now);
+  looks_for_leader_ = true;
 }
 
 // --- requests ---
@@ -349,6 +362,7 @@ Error CoreMember::install(const Offer& offer) {
 Output CoreMember::take(Time now) {
   append_gathered();
   advance(now);
+  if (has_started() && std::exchange(looks_for_leader_, false)) step(raft::LookForLeader{});
   if (has_started() && core_.deadline() <= now_) step(raft::Tick{});
   raft::Output out = core_.take_output();
   Output output;

@@ -249,6 +249,16 @@ class Raft {
   [[nodiscard]] virtual Status status() const = 0;
   // Returns the newest member list in this member's log, sorted by id. An uncommitted change may still be undone.
   [[nodiscard]] virtual std::vector<Member> members() const = 0;
+
+  // --- hints: they make elections faster. A wrong one does no harm to the data ---
+
+  // Reports that the process of this member seems to have ended, for example because its connections were closed and a
+  // new one is refused. If it is the leader, and a majority gets this hint, they elect another one at once. A member
+  // with Options::lease_reads waits for its election timeout all the same.
+  virtual void member_is_gone(MemberId member, Time now) { (void)member, (void)now; }
+  // Call after a start, and whenever a connection to another member has opened. If all voters have just started, they
+  // elect a leader at once. Does nothing once this member has had a leader.
+  virtual void look_for_leader(Time now) { (void)now; }
 };
 
 // Your storage, for check_storage().
