@@ -45,9 +45,11 @@ class PeerMeshTest : public ::testing::Test {
 
   void start(MeshSettings settings) {
     transport_.reset();
-    mesh_.emplace(loop_, network_, std::move(settings), Random(1), [this](const LinkEvent& event) {
+    const auto on_event = [this](const LinkEvent& event) {
       events_.push_back(event.address + (event.is_up ? " up" : " down: " + event.why.text));
-    });
+    };
+    mesh_.emplace(loop_, network_, std::move(settings), Random(1), on_event, nullptr,
+                  [this](PeerMesh::MemberKey) { ++told_gone_; });
     transport_ = mesh_->transport_for(group, self, nullptr);
   }
   void connect_to_b() { transport_->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}})); }
@@ -92,6 +94,7 @@ class PeerMeshTest : public ::testing::Test {
   FakeLoop loop_;
   FakeNetwork network_;
   std::vector<std::string> events_;
+  int told_gone_ = 0;
   std::optional<PeerMesh> mesh_;
   std::unique_ptr<node::Transport> transport_;
 };
@@ -746,6 +749,52 @@ TEST_F(PeerMeshTest, SendsOneBeatToEachHostForAllGroups) {
   ASSERT_TRUE(beat.has_value());
   EXPECT_EQ(beat->run, 5U);
   EXPECT_GE(beat->number, 2U);
+}
+
+TEST_F(PeerMeshTest, AProcessIsGoneWhenItRefusesANewConnectionAndHasClosedItsOwn) {
+  for (const bool hangs_up_first : {true, false}) {
+    start({.name = "me"});
+    told_gone_ = 0;
+    connect_to_b();
+    agree_as(b(), 7);
+    loop_.advance(Duration::seconds(1));
+    if (hangs_up_first) mesh_->set_connected(7, false);
+    const std::size_t before = attempts();
+    b().close("reset");
+    ASSERT_EQ(attempts(), before + 1) << "at once";
+    EXPECT_TRUE(mesh_->has_just_lost({group, self}, NodeId{2}));
+    EXPECT_FALSE(transport_->is_gone(NodeId{2}));
+    b().close("refused");
+    EXPECT_EQ(transport_->is_gone(NodeId{2}), hangs_up_first) << "behind a proxy that restarts, it is still heard";
+    mesh_->set_connected(7, false);
+    EXPECT_TRUE(transport_->is_gone(NodeId{2}));
+    pause_before_next("b:1");
+    b().close("refused");
+    EXPECT_EQ(told_gone_, 1);
+    transport_->hear(NodeId{2}, "b:1");
+    EXPECT_FALSE(transport_->is_gone(NodeId{2})) << "a new process has sent a message";
+  }
+}
+
+TEST_F(PeerMeshTest, AProcessWhoseConnectionsWereAllResetIsNotGone) {
+  connect_to_b();
+  agree_as(b(), 7);
+  loop_.advance(Duration::seconds(1));
+  mesh_->set_connected(7, false);
+  b().close("reset");
+  agree_as(b(), 7);
+  EXPECT_FALSE(mesh_->has_just_lost({group, self}, NodeId{2}));
+  EXPECT_EQ(told_gone_, 0);
+}
+
+TEST_F(PeerMeshTest, AProcessBeforeVersion12IsNeverGoneBecauseItMayHaveALease) {
+  connect_to_b();
+  greet(b(), {.version = 11, .role = Hello::Role::host, .name = "b", .run = 7});
+  loop_.advance(Duration::seconds(1));
+  mesh_->set_connected(7, false);
+  b().close("reset");
+  b().close("refused");
+  EXPECT_FALSE(transport_->is_gone(NodeId{2}));
 }
 
 TEST_F(PeerMeshTest, AMemberIsAliveWhileBeatsOfItsHostArrive) {

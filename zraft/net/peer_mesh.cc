@@ -119,13 +119,20 @@ class PeerMesh::HostLink {
   [[nodiscard]] std::optional<Instant> heard() const;
   // False if its beats are too rare to replace heartbeats, because its election timeout is much longer than this one.
   [[nodiscard]] bool beats_often() const { return often_from_ <= mesh_.loop_.now(); }
+  void set_connected(std::uint64_t run, bool is_connected);
+  void on_message() { last_.has_hung_up = false; }  // it may be of a later process, which this link cannot reach
+  // Leaders before version 12 take every answer to a heartbeat for the promise of a lease, so they never count as gone.
+  [[nodiscard]] bool is_gone() const { return last_.is_unreachable && last_.has_hung_up && version_ >= versions::v12; }
+  [[nodiscard]] bool is_just_lost() const {
+    return last_.lost_at && mesh_.loop_.now() - *last_.lost_at < mesh_.settings_.lost_after;
+  }
 
  private:
   struct Lane final : node::LinkHandler {
     explicit Lane(HostLink& its_owner) : owner(its_owner) {}
     void on_frame(node::FrameKind kind, const SharedBytes& body) override { owner.on_frame(*this, kind, body); }
     void on_sent() override { owner.forwarder_.release(); }
-    void on_closed(const Error& why) override { owner.pause(why); }
+    void on_closed(const Error& why) override { owner.on_closed(why); }
     void send_shared();
 
     HostLink& owner;
@@ -158,6 +165,8 @@ class PeerMesh::HostLink {
             .bulk_address = mesh_.settings_.bulk_address};
   }
   void connect();
+  void on_closed(const Error& why);
+  void tell_if_gone();
   void pause(const Error& why);
   [[nodiscard]] Result<Hello> check_hello(const Lane& lane, node::FrameKind kind, const SharedBytes& body) const;
   // Closes the link, and returns true, if the other side is not the node of any user.
@@ -179,6 +188,13 @@ class PeerMesh::HostLink {
   std::uint16_t version_ = 0;        // the latest that the other side supports, while the link is up
   std::uint64_t lives_as_ = 0;       // `run` of the process that was alive at the last review(); 0: none
   std::uint64_t reviewed_attempt_ = 0;  // the attempt whose connection was up at a review()
+  // The process that this link has reached last.
+  struct {
+    std::uint64_t run = 0;
+    std::optional<Instant> lost_at = {};  // empty: the link is up, or never was
+    bool is_unreachable = false;          // an attempt to connect has failed since then
+    bool has_hung_up = false;             // it has closed its connections to this host
+  } last_;
   Instant often_from_;
   std::optional<node::Room> room_;  // of that process, or of the last one that was alive
   node::RoomHistory room_history_;
@@ -240,8 +256,28 @@ void PeerMesh::HostLink::retry_now() {
   connect();
 }
 
+// A link that has worked is dialled again at once, which shows whether the process is gone. One that has broken right
+// after its handshake is not, or it could be dialled without end.
+void PeerMesh::HostLink::on_closed(const Error& why) {
+  const bool was_up = is_up();
+  const bool has_worked = was_up && mesh_.settings_.pause_min <= mesh_.loop_.now() - began_;
+  pause(why);
+  if (has_worked) return retry_now();
+  if (!was_up && last_.lost_at && !std::exchange(last_.is_unreachable, true)) tell_if_gone();
+}
+
+void PeerMesh::HostLink::set_connected(std::uint64_t run, bool is_connected) {
+  if (run == last_.run && std::exchange(last_.has_hung_up, !is_connected) == is_connected) tell_if_gone();
+}
+
+void PeerMesh::HostLink::tell_if_gone() {
+  if (!is_gone() || !mesh_.on_gone_) return;
+  for (const MemberKey& member : mesh_.users_of({this})) mesh_.on_gone_(member);
+}
+
 void PeerMesh::HostLink::pause(const Error& why) {
   if (is_paused()) return;
+  if (is_up()) last_.lost_at = mesh_.loop_.now();
   forwarder_.close("the connection to " + status_.address + " was lost before the answer: " + why.text);
   for (Lane* lane : lanes()) {
     lane->link.reset();
@@ -296,6 +332,7 @@ void PeerMesh::HostLink::on_frame(Lane& lane, node::FrameKind kind, const Shared
   status_.is_up = true;
   turned_away_.clear();
   run_ = theirs->run;
+  last_ = {.run = run_, .has_hung_up = last_.run == run_ && last_.has_hung_up};
   version_ = theirs->version;
   pause_ = mesh_.settings_.pause_min;
   told_.reset();
@@ -472,6 +509,7 @@ class PeerMesh::GroupTransport final : public node::Transport {
   // for `member`, answers are sent to `address`.
   void hear(raft::NodeId member, const std::string& address) override;
   [[nodiscard]] std::optional<Instant> heard(raft::NodeId member) const override;
+  [[nodiscard]] bool is_gone(raft::NodeId member) const override;
   [[nodiscard]] std::optional<Instant> reached_since(raft::NodeId member) const override;
   [[nodiscard]] std::string moved_to(raft::NodeId member) const override;
   [[nodiscard]] std::optional<node::Room> room_of(raft::NodeId member) const override;
@@ -553,6 +591,11 @@ std::optional<Instant> PeerMesh::GroupTransport::heard(raft::NodeId member) cons
   return link == nullptr ? std::nullopt : link->heard();
 }
 
+bool PeerMesh::GroupTransport::is_gone(raft::NodeId member) const {
+  const HostLink* link = is_here(member) ? nullptr : link_to(member);
+  return link != nullptr && link->is_gone();
+}
+
 std::optional<Instant> PeerMesh::GroupTransport::reached_since(raft::NodeId member) const {
   const Route* route = find(routes_, member);
   if (route == nullptr || !route->link->reaches(*route->name)) return std::nullopt;
@@ -583,13 +626,17 @@ bool PeerMesh::GroupTransport::uses(const std::vector<const HostLink*>& links) c
 void PeerMesh::GroupTransport::hear(raft::NodeId member, const std::string& address) {
   const Route* route = find(routes_, member);
   if (route != nullptr && route->link->reaches(*route->name)) return;
-  if (route != nullptr) route->link->retry_now();
+  if (route != nullptr) {
+    route->link->on_message();
+    route->link->retry_now();
+  }
   if (!address.empty() && (route == nullptr || route->link->address() != address)) {
     learn(member, {.name = route == nullptr ? "" : *route->name, .address = address});
   }
   const auto other = std::ranges::find(learned_, member, &Route::member);
   if (other == learned_.end()) return;
   other->is_heard = true;
+  other->link->on_message();
   other->link->retry_now();
 }
 
@@ -636,13 +683,14 @@ void PeerMesh::GroupTransport::connect(const std::vector<raft::Member>& members)
 
 PeerMesh::PeerMesh(node::Loop& loop, node::Network& network, MeshSettings settings, Random random,
                    std::function<void(const LinkEvent&)> on_event,
-                   std::function<void(const TurnedAwayEvent&)> on_turned_away)
+                   std::function<void(const TurnedAwayEvent&)> on_turned_away, std::function<void(MemberKey)> on_gone)
     : loop_(loop),
       network_(network),
       settings_(std::move(settings)),
       random_(random),
       on_event_(std::move(on_event)),
-      on_turned_away_(std::move(on_turned_away)) {}
+      on_turned_away_(std::move(on_turned_away)),
+      on_gone_(std::move(on_gone)) {}
 
 PeerMesh::~PeerMesh() { CHECK(transports_.empty(), "the mesh must outlive its transports"); }
 
@@ -698,11 +746,15 @@ std::vector<PeerMesh::MemberKey> PeerMesh::beat(std::optional<node::Room> room) 
     if (!was_late_ && link->review()) changed.push_back(link.get());
   }
   std::erase_if(heard_, [&](const auto& one) { return forget_after < now - one.second.when; });
+  return users_of(changed);
+}
+
+std::vector<PeerMesh::MemberKey> PeerMesh::users_of(const std::vector<const HostLink*>& links) const {
   std::vector<MemberKey> out;
-  if (changed.empty()) return out;
+  if (links.empty()) return out;
   for (const auto& [group, members] : transports_) {
     for (const GroupTransport* member : members) {
-      if (member->uses(changed)) out.emplace_back(group, member->id());
+      if (member->uses(links)) out.emplace_back(group, member->id());
     }
   }
   return out;
@@ -733,6 +785,15 @@ void PeerMesh::heard_beat(const Beat& beat) {
   const LastBeat last{loop_.now(), beat.number, beat.room, beat.program_version};
   const auto [known, is_new] = heard_.try_emplace(beat.run, last);
   if (!is_new && known->second.number < beat.number) known->second = last;
+}
+
+void PeerMesh::set_connected(std::uint64_t run, bool is_connected) {
+  for (const auto& [address, link] : links_) link->set_connected(run, is_connected);
+}
+
+bool PeerMesh::has_just_lost(MemberKey from, raft::NodeId other) const {
+  const HostLink* const link = find(from)->link_to(other);
+  return link != nullptr && link->is_just_lost();
 }
 
 PeerMesh::Route PeerMesh::use(raft::NodeId member, const PeerName& peer) {

@@ -13,6 +13,10 @@
 //
 // Each host sends a beat over all its lanes at regular intervals, independent of the number of groups.
 //
+// The kernel closes the connections of a process that ends, and refuses new ones. So a process is *gone* if the link to
+// it has broken, an attempt to connect again has failed, and it has closed all its connections to this host. A reset of
+// one connection, or a proxy that restarts in front of the process, meets only some of these conditions.
+//
 // A host can answer that a message was for a member that does not run there. This is reported only the second time,
 // because it is normal while a group is being created. The answer that a group was continued is reported at once.
 //
@@ -87,10 +91,13 @@ struct LinkStatus {
 class PeerMesh {
  public:
   using Deliver = std::function<void(raft::Message)>;
+  using MemberKey = std::pair<raft::GroupId, raft::NodeId>;
 
+  // `on_gone` is called with each member here that has a link to a process that is gone now.
   PeerMesh(node::Loop& loop, node::Network& network, MeshSettings settings, Random random,
            std::function<void(const LinkEvent&)> on_event = nullptr,
-           std::function<void(const TurnedAwayEvent&)> on_turned_away = nullptr);
+           std::function<void(const TurnedAwayEvent&)> on_turned_away = nullptr,
+           std::function<void(MemberKey)> on_gone = nullptr);
   ~PeerMesh();
   PeerMesh(const PeerMesh&) = delete;
   PeerMesh& operator=(const PeerMesh&) = delete;
@@ -108,11 +115,15 @@ class PeerMesh {
   // Call at regular intervals, several times in `lost_after`. Sends a beat to all other hosts and checks theirs.
   // Returns the members in this process (group and id) that have a link to a host that was lost, came back or was
   // restarted since the last call. They must be woken. `room`: see Beat.
-  using MemberKey = std::pair<raft::GroupId, raft::NodeId>;
   [[nodiscard]] std::vector<MemberKey> beat(std::optional<node::Room> room = {});
   // Call when a beat of another host has arrived.
   void heard_beat(const Beat& beat);
+  // Call when the process `run` has opened its first connection to this host, or has closed its last one.
+  void set_connected(std::uint64_t run, bool is_connected);
 
+  // True if the link to the host of `other` has broken less than `lost_after` ago, and is not up again. Requires:
+  // `from` has a transport.
+  [[nodiscard]] bool has_just_lost(MemberKey from, raft::NodeId other) const;
   // Whether the link to the host of `leader` is up. Requires: `from` has a transport.
   [[nodiscard]] bool can_forward(MemberKey from, raft::NodeId leader) const;
   // Sends a request to the host of `leader`. It ends with timeout_unknown_outcome if the link breaks, if the member
@@ -135,6 +146,7 @@ class PeerMesh {
   [[nodiscard]] Route use(raft::NodeId member, const PeerName& peer);
   void unuse(const Route& route);
   [[nodiscard]] std::size_t queued_bytes() const;
+  [[nodiscard]] std::vector<MemberKey> users_of(const std::vector<const HostLink*>& links) const;
   [[nodiscard]] bool may_campaign();
   [[nodiscard]] GroupTransport* find(MemberKey member) const;
   void deliver(MemberKey to, raft::Message message);
@@ -145,6 +157,7 @@ class PeerMesh {
   Random random_;
   const std::function<void(const LinkEvent&)> on_event_;
   const std::function<void(const TurnedAwayEvent&)> on_turned_away_;
+  const std::function<void(MemberKey)> on_gone_;
   struct LastBeat {
     Instant when;
     std::uint64_t number = 0;

@@ -82,6 +82,8 @@ void Node::receive(raft::Message message) {
   const auto only_if_watched = [&](bool& stops) { stops = stops && seams_.transport.heard(message.from).has_value(); };
   if (auto* heartbeat = std::get_if<raft::Heartbeat>(&message.body)) only_if_watched(heartbeat->may_quiesce);
   if (auto* reply = std::get_if<raft::HeartbeatReply>(&message.body)) only_if_watched(reply->quiesces);
+  // With many groups, a candidate may ask before this member is woken.
+  if (std::holds_alternative<raft::RequestPreVote>(message.body) && is_leader_gone()) wake();
   inputs_.emplace_back(raft::Receive{std::move(message)});
   want_turn();
 }
@@ -92,9 +94,20 @@ void Node::announce_end() {
 }
 
 void Node::wake() {
-  if (stopped_ || !core_.is_quiesced()) return;
-  inputs_.emplace_back(raft::Wake{});
+  const bool is_gone = is_leader_gone();
+  if (stopped_ || (!is_gone && !core_.is_quiesced())) return;
+  is_gone ? inputs_.emplace_back(raft::Gone{*core_.leader()}) : inputs_.emplace_back(raft::Wake{});
   want_turn();
+}
+
+void Node::look_for_leader() {
+  if (stopped_ || core_.has_had_leader()) return;
+  inputs_.emplace_back(raft::LookForLeader{});
+  want_turn();
+}
+
+bool Node::is_leader_gone() const {
+  return core_.leader() && !core_.is_leader() && seams_.transport.is_gone(*core_.leader());
 }
 
 void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command, Binding binding) {

@@ -123,8 +123,11 @@ class Node final : private MachineRunner::Owner {
   Node& operator=(const Node&) = delete;
 
   void receive(raft::Message message);
-  // The process of a member was lost, or has returned (see Transport::heard).
+  // The process of a member was lost, is gone or has returned (see Transport).
   void wake();
+  // This member or another one has just started (raft::LookForLeader).
+  void look_for_leader();
+  [[nodiscard]] bool is_leader_gone() const;
   // This member is about to stop. No leader hands over to it then; it may still win an election.
   void announce_end();
 

@@ -52,6 +52,12 @@ class Transport {
     return std::nullopt;
   }
 
+  // True if the process of this member seems to have ended. Node::wake() is called when that begins to hold.
+  [[nodiscard]] virtual bool is_gone(raft::NodeId member) const {
+    static_cast<void>(member);
+    return false;
+  }
+
   // Since when the node of this member answers at its address in the membership. Empty: it does not.
   [[nodiscard]] virtual std::optional<Instant> reached_since(raft::NodeId member) const {
     static_cast<void>(member);
