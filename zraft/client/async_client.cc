@@ -445,7 +445,8 @@ std::optional<Duration> AsyncClient::judge_refusal(const std::string& host, net:
       return Duration{};
     case Code::timeout_unknown_outcome:
       if (!reply.leader.empty()) hosts_.follow(host, reply.leader);
-      return pause_after(failures.refusals);
+      // The home has lost its leader, and keeps the next attempt until it has another one.
+      return host == home_ && failures.refusals == 1 ? Duration{} : pause_after(failures.refusals);
     case Code::busy:
     case Code::loading:
     case Code::timeout: return pause_after(failures.refusals);

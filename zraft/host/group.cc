@@ -28,6 +28,7 @@ LogLevel level_of(raft::Event::Kind kind) {
   switch (kind) {
     case Kind::leads:
     case Kind::follows:
+    case Kind::finds_leader_gone:
     case Kind::steps_down:
     case Kind::adopts_membership:
     case Kind::rolls_back_membership:
@@ -341,6 +342,7 @@ void Group::on_state_changed() {
 
 void Group::on_leader_changed() {
   condition_.on_leader_changed();
+  if (node_.core().leader() || node_.stopped()) shard_.leader_waits.release({entry_.group_id, entry_.self});
   status_changes_.on_changed();
   callbacks_.view_may_differ();
 }

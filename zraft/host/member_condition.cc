@@ -63,7 +63,7 @@ void MemberCondition::add_to(net::PeerStatus& status) const {
 
 MemberCondition::Finding MemberCondition::of_leadership() const {
   if (core().leader()) return {};
-  const Duration waited = now() - leaderless_since_.value_or(now());
+  const Duration waited = leaderless_for();
   const bool is_long = waited >= std::max(election_time_min, core().config().election_timeout * election_timeouts);
   return {.obstacle = is_long ? Obstacle::no_leader : Obstacle::electing,
           .why = "it knows no leader: a majority of the members must run and reach each other",

@@ -31,6 +31,8 @@ class MemberCondition {
   // the disk can hold. Requires: the other fields are set.
   void add_to(net::PeerStatus& status) const;
 
+  [[nodiscard]] Duration leaderless_for() const { return now() - leaderless_since_.value_or(now()); }
+
   void on_leader_changed();
   void on_leadership_applied() { leads_unapplied_since_.reset(); }  // the first entry of its own term
   void on_store_changed();

@@ -36,7 +36,9 @@ Shard::Shard(const HostContext& host, std::size_t number, Random random, ShardEv
                .events = std::move(events),
                .random = random,
                .directory_id = claimed.id},
-      members_(context_, std::move(claimed.catalogue)) {}
+      members_(context_, std::move(claimed.catalogue)) {
+  context_.on_member_started = [this](directories::PeerKey member) { wake_soon(member); };
+}
 
 Result<std::unique_ptr<Shard>> Shard::open(const HostContext& host, std::size_t number, Random random,
                                            ShardEvents events) {
@@ -55,10 +57,13 @@ Result<> Shard::note_leases() {
   const Duration promise = promise_of(options_);
   Result<Duration> before = directories::read_lease_file(context_.seams.files);
   if (!before && before.error().code != Code::corrupt) return fail(before);
-  if (!before)
+  if (!before) {
     context_.host.say(LogLevel::warning, before.error().text + "; assuming that the election timeout has not changed");
+    before = options_.election_timeout;
+    if (before == promise) return directories::write_lease_file(context_.seams.files, promise);
+  }
   if (before == promise) return {};
-  if (before.value_or(Duration{}) <= promise) return directories::write_lease_file(context_.seams.files, promise);
+  if (*before <= promise) return directories::write_lease_file(context_.seams.files, promise);
   context_.promised_until = loop_.now() + *before;
   return {};
 }
@@ -124,6 +129,15 @@ void Shard::begin(storage::Wal::Contents contents, const Loaded& loaded) {
     context_.host.say(event.is_up ? LogLevel::info : LogLevel::warning,
                       event.is_up ? "connected to " + event.address
                                   : "not connected to " + event.address + ", retrying: " + event.why.text);
+    if (!event.is_up) return;
+    for (const auto& [key, member] : peers()) {
+      if (member->node().core().leader()) context_.leader_waits.release(key);
+    }
+  };
+  // The other members are woken when the beats are missed. They would only delay the elections.
+  const auto on_gone = [this](directories::PeerKey key) {
+    const Group* const member = members_.running(key);
+    if (member != nullptr && member->node().is_leader_gone()) wake_soon(key);
   };
   const auto on_turned_away = [this](const net::TurnedAwayEvent& event) { take_rejection(event); };
   const net::MeshSettings settings{.name = options_.name,
@@ -136,7 +150,7 @@ void Shard::begin(storage::Wal::Contents contents, const Loaded& loaded) {
                                    .version = options_.version,
                                    .program_version = options_.program_version};
   context_.mesh = std::make_unique<net::PeerMesh>(loop_, context_.seams.network, settings, context_.random.fork(),
-                                                  on_link, on_turned_away);
+                                                  on_link, on_turned_away, on_gone);
   beat();
   const Result<> begun = load_members(context_, members_, std::move(log.groups), [this, loaded] {
     is_loading_ = false;

@@ -101,6 +101,7 @@ class Shard {
 
   // --- shard_messages.cc ---
   void beat();
+  void wake_soon(directories::PeerKey member);
   void wake_some();
   void after(Duration pause, node::Task task);
   void turn_away(const net::PeerFrame& frame, std::uint64_t link, std::string why = {});
@@ -116,6 +117,8 @@ class Shard {
   // --- shard_admission.cc ---
   using Step = void (Shard::*)(Admitted&&, const roles::Caller&);
   void pass_check(Result<MachineRules::Check> check, Step next, Admitted&& call, const roles::Caller& caller);
+  [[nodiscard]] MachineRules::Check wait_for_leader(Group* group);
+  void await_leader(Admitted&& call, const roles::Caller& caller);
   void dispatch(Admitted&& call, const roles::Caller& caller);
 
   // --- shard_requests.cc ---
@@ -157,9 +160,9 @@ class Shard {
   Creations creations_{context_, members_};
   LogReclaimer reclaimer_{context_, members_};
   bool is_loading_ = true;
-  // Members whose leader or followers were lost or came back. In the same order on all hosts.
+  // Members that have started, or whose leader or followers were lost or came back. In the same order on all hosts.
   std::set<directories::PeerKey> to_wake_;
-  bool is_waking_ = false;
+  std::size_t woken_ = 0;  // in the present batch
   // When the sender was last told that its messages are not accepted, by group, sender and receiver.
   std::map<std::tuple<raft::GroupId, raft::NodeId, raft::NodeId>, Instant> turned_away_;
 };

@@ -3,8 +3,9 @@
 // The steps of a request before it takes effect on a shard:
 //   1. The guard decides by the roles (roles/guard.h).
 //   2. If the roles cover only some keys, the store gets them, to decide about leases.
-//   3. A member that does not lead forwards the request of a client inside this node.
-//   4. Otherwise the rules of the state machine decide by etcd's users.
+//   3. If the member has just lost its leader, the request waits a moment for the next one (leader_waits.h).
+//   4. A member that does not lead forwards the request of a client inside this node.
+//   5. Otherwise the rules of the state machine decide by etcd's users.
 // After each wait, the guard confirms its verdict.
 #include <algorithm>
 #include <utility>
@@ -33,6 +34,13 @@ std::shared_ptr<const node::Principal> take_marks_of_forwarder(net::Request& req
 
 bool is_query(const net::RequestBody& request) {
   return std::holds_alternative<net::Query>(request) || std::holds_alternative<net::QueryChanges>(request);
+}
+
+// A bounded read usually does without a leader.
+bool needs_leader(const net::RequestBody& request) {
+  const auto* const query = std::get_if<net::Query>(&request);
+  if (query != nullptr && query->consistency == net::Consistency::bounded) return false;
+  return is_for_member(request) && !is_local_read(request);
 }
 
 }  // namespace
@@ -64,7 +72,7 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   const std::uint32_t timeout_ms = std::min(request.timeout_ms, call_timeout_ms_max);
   const Instant deadline = now + (timeout_ms == 0 ? options_.request_timeout : Duration::milliseconds(timeout_ms));
   Admitted call{std::move(request), std::move(*verdict), deadline, std::move(answer), link};
-  if (call.verdict.lease_keys.empty()) return dispatch(std::move(call), caller);
+  if (call.verdict.lease_keys.empty()) return await_leader(std::move(call), caller);
   call.answer = [guard = context_.host.guard, client = caller.requesters().front(), &loop = loop_,
                  is_write = roles::is_write(call.request.body),
                  answer = std::move(call.answer)](net::Reply reply) mutable {
@@ -75,7 +83,28 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   };
   auto check =
       group->rules().limit_leases(call.verdict.lease_keys, group->shared_machine()->version(), call.request.body);
-  pass_check(std::move(check), &Shard::dispatch, std::move(call), caller);
+  pass_check(std::move(check), &Shard::await_leader, std::move(call), caller);
+}
+
+// Returns null if a request need not wait. A member that has been without a leader for long refuses at once, so that
+// its clients try another node.
+MachineRules::Check Shard::wait_for_leader(Group* group) {
+  if (group == nullptr || group->node().stopped()) return nullptr;
+  const directories::PeerKey key{group->entry().group_id, group->entry().self};
+  const raft::Core& core = group->node().core();
+  const bool expects_leader = core.leader() ? !core.is_leader() && context_.mesh->has_just_lost(key, *core.leader())
+                                            : group->condition().leaderless_for() < options_.election_timeout;
+  if (!expects_leader && !context_.leader_waits.has(key)) return nullptr;
+  return [this, key, group](Instant deadline, MachineRules::Checked then) {
+    group->node().wake();
+    context_.leader_waits.add(key, deadline, [then = std::move(then)]() mutable { then({}); });
+  };
+}
+
+void Shard::await_leader(Admitted&& call, const roles::Caller& caller) {
+  const net::RequestBody& body = call.request.body;
+  auto wait = needs_leader(body) ? wait_for_leader(members_.running(roles::group_of(body))) : nullptr;
+  pass_check(std::move(wait), &Shard::dispatch, std::move(call), caller);
 }
 
 void Shard::dispatch(Admitted&& call, const roles::Caller& caller) {

@@ -9,6 +9,7 @@
 
 #include "zraft/directories/catalogue.h"
 #include "zraft/host/host_context.h"
+#include "zraft/host/leader_waits.h"
 #include "zraft/monitoring/measurements.h"
 #include "zraft/monitoring/slow_requests.h"
 #include "zraft/net/peer_mesh.h"
@@ -61,6 +62,8 @@ struct ShardContext {
   bool has_failed = false;                 // the log has failed
   std::unique_ptr<storage::Wal> wal = {};  // null: the log is not read yet; the same for the mesh
   std::unique_ptr<net::PeerMesh> mesh = {};
+  LeaderWaits leader_waits{loop};
+  std::function<void(directories::PeerKey)> on_member_started = {};
   node::RoomHistory own_room = {};
   node::Lifetime lifetime = {};
 

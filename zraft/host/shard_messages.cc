@@ -36,26 +36,36 @@ bool is_host_of(const Shard::Sender& sender, std::string_view peer) {
 void Shard::beat() {
   const auto room = context_.host.room == nullptr ? std::nullopt : std::optional(context_.host.room->now());
   if (room) context_.own_room.note(room->total, 0, loop_.now());
-  for (const directories::PeerKey& key : context_.mesh->beat(room)) to_wake_.insert(key);
-  if (!is_waking_) wake_some();
+  for (const directories::PeerKey& key : context_.mesh->beat(room)) wake_soon(key);
   relieve_memory();
   context_.wal->measure_disk(disk_measurement_age);
   after(options_.election_timeout / beats_per_timeout, [this] { beat(); });
+}
+
+void Shard::wake_soon(directories::PeerKey member) {
+  to_wake_.insert(member);
+  wake_some();
 }
 
 // Wakes the waiting members in batches. Woken groups send heartbeats and may elect a leader; thousands at once would
 // delay each other's heartbeats and cause more elections. A late timer means that the loop is busy, so the next batch
 // waits for a multiple of that delay.
 void Shard::wake_some() {
-  for (std::size_t n = 0; n < woken_at_once && !to_wake_.empty(); ++n) {
-    const auto key = to_wake_.extract(to_wake_.begin()).value();
-    if (Group* const member = members_.running(key)) member->node().wake();
+  const bool begins_batch = woken_ == 0 && !to_wake_.empty();
+  for (; woken_ < woken_at_once && !to_wake_.empty(); ++woken_) {
+    Group* const member = members_.running(to_wake_.extract(to_wake_.begin()).value());
+    if (member == nullptr) continue;
+    member->node().wake();
+    member->node().look_for_leader();
   }
-  is_waking_ = !to_wake_.empty();
-  if (!is_waking_) return;
-  after(wake_pause, [this, due = loop_.now() + wake_pause] {
+  if (!begins_batch) return;
+  const auto next_batch = [this] {
+    woken_ = 0;
+    wake_some();
+  };
+  after(wake_pause, [this, next_batch, due = loop_.now() + wake_pause] {
     const Duration late = loop_.now() - due;
-    late <= wake_pause ? wake_some() : after(late * rest_after_late, [this] { wake_some(); });
+    late <= wake_pause || woken_ < woken_at_once ? next_batch() : after(late * rest_after_late, next_batch);
   });
 }
 

@@ -211,9 +211,14 @@ void Shard::on(Group& group, net::Query&& body, Instant deadline, Answer answer)
 }
 
 void Shard::read_barrier(const std::string& name, Duration timeout, Answer answer) {
-  Group* group = members_.running(name);
-  if (group == nullptr) return answer(refusal(name));
-  group->node().read_barrier(loop_.now() + timeout, reply_later(*group, std::move(answer)));
+  const Instant deadline = loop_.now() + timeout;
+  auto read = [this, name, deadline, answer = std::move(answer)](const Result<>& /*waited*/) mutable {
+    Group* group = members_.running(name);
+    if (group == nullptr) return answer(refusal(name));
+    group->node().read_barrier(deadline, reply_later(*group, std::move(answer)));
+  };
+  MachineRules::Check wait = wait_for_leader(members_.running(name));
+  wait == nullptr ? read({}) : wait(deadline, std::move(read));
 }
 
 void Shard::on(Group& group, net::QueryChanges&& body, Instant deadline, Answer answer) {

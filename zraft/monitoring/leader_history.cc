@@ -20,8 +20,12 @@ std::optional<Measurements::Cause> LeaderHistory::on_event(const raft::Event& ev
   using Kind = raft::Event::Kind;
   using Cause = Measurements::Cause;
   switch (event.kind) {
+    case Kind::finds_leader_gone:
+      why_ = "the process of " + short_name(leader_) + " had ended";
+      is_leader_gone_ = true;
+      return std::nullopt;
     case Kind::asks_for_pre_votes:
-      if (!leader_.empty()) {
+      if (!leader_.empty() && !is_leader_gone_) {
         why_ = short_name(leader_) + " was silent for " + std::to_string((now - heard).to_milliseconds()) + " ms";
       } else if (why_.empty()) {
         why_ = "no leader was known";
@@ -36,10 +40,12 @@ std::optional<Measurements::Cause> LeaderHistory::on_event(const raft::Event& ev
     case Kind::leads:
       add({.at = now, .term = event.term, .leader = self, .why = std::exchange(why_, {})});
       leader_.clear();
+      is_leader_gone_ = false;
       return std::nullopt;
     case Kind::follows:
       add({.at = now, .term = event.term, .leader = peer, .why = {}});
       leader_ = peer;
+      is_leader_gone_ = false;
       why_.clear();
       return std::nullopt;
     case Kind::steps_down:

@@ -42,6 +42,7 @@ class LeaderHistory {
   std::string
       leader_;  // the last leader that this member followed, since its start and since it led itself; empty: none
   std::string why_;     // the reason to campaign
+  bool is_leader_gone_ = false;  // the process of `leader_` has ended
 };
 
 }  // namespace zraft::monitoring

@@ -44,9 +44,13 @@ void Links::accept(std::unique_ptr<node::Link> link) {
 Result<> Links::admit(std::uint64_t link, const net::Hello& theirs, bool has_tls) {
   greeting_.erase(link);
   if (theirs.role == net::Hello::Role::host) {
-    if (host_links() <= host_links_max) return {};
-    return fail(Code::busy,
-                "the limit of " + std::to_string(host_links_max) + " connections from other nodes is reached");
+    if (host_links() > host_links_max) {
+      return fail(Code::busy,
+                  "the limit of " + std::to_string(host_links_max) + " connections from other nodes is reached");
+    }
+    runs_.emplace(link, theirs.run);
+    count_link_of(theirs.run, /*is_open=*/true);
+    return {};
   }
   if (client_links_.size() >= options_.client_links_max) {
     return fail(Code::busy, "the limit of " + std::to_string(options_.client_links_max) +
@@ -60,6 +64,16 @@ Result<> Links::admit(std::uint64_t link, const net::Hello& theirs, bool has_tls
   }
   client_links_.emplace(link, std::move(memory));
   return {};
+}
+
+// The meshes learn of the first connection of a process, and of the end of its last one.
+void Links::count_link_of(std::uint64_t run, bool is_open) {
+  std::size_t& count = links_of_run_[run];
+  if (is_open ? count++ > 0 : --count > 0) return;
+  if (!is_open) links_of_run_.erase(run);
+  around_.shards.at_each([run, is_open](Shard& shard) {
+    if (shard.mesh() != nullptr) shard.mesh()->set_connected(run, is_open);
+  });
 }
 
 void Links::shed_clients_later() {
@@ -91,6 +105,7 @@ void Links::shed_clients() {
 void Links::drop(std::uint64_t link) {
   greeting_.erase(link);
   client_links_.erase(link);
+  if (const auto run = runs_.extract(link)) count_link_of(run.mapped(), /*is_open=*/false);
   loop_.post(while_alive(lifetime_, [this, link] { inbound_.erase(link); }));
 }
 

@@ -60,6 +60,7 @@ class Links {
 
   [[nodiscard]] LinkWatches* watches_at(std::size_t shard, std::uint64_t link) const;  // null: they are not there
   [[nodiscard]] std::size_t host_links() const { return inbound_.size() - client_links_.size() - greeting_.size(); }
+  void count_link_of(std::uint64_t run, bool is_open);
   void shed_clients_later();
   void shed_clients();
 
@@ -74,6 +75,8 @@ class Links {
   std::uint64_t last_id_ = 0;
   std::set<std::uint64_t> greeting_;                                   // links without a hello yet
   std::map<std::uint64_t, std::shared_ptr<const void>> client_links_;  // links of clients, with their memory
+  std::map<std::uint64_t, std::uint64_t> runs_;                        // of other hosts' processes, by link
+  std::map<std::uint64_t, std::size_t> links_of_run_;
   bool will_shed_clients_ = false;
   std::optional<CallOfEtcd> call_of_etcd_;  // the last one
   node::Lifetime lifetime_;

@@ -250,6 +250,7 @@ void MemberTable::run(MemberRow& member, PreparedPeer prepared) {
   by_key_.emplace(place, member.key(), member.group.get());
   by_name_[entry.group].push_back(member.group.get());
   starts_.on_changed();
+  shard_.on_member_started(member.key());
   tell_view(member);
   machines_.run(entry.group, member.group->shared_machine().get());
 }

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The requests that wait at the members of a shard for a leader. If a member refused them during an election, their
+// callers would have to guess when to try again. The requests of a member continue in their order, in a later task.
+//
+// Runs on the loop of the shard.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <vector>
+
+#include "zraft/directories/catalogue.h"
+#include "zraft/node/loop.h"
+
+namespace zraft::host {
+
+class LeaderWaits {
+ public:
+  // A client looks for the leader by itself when an answer takes longer (client::Settings::attempt_timeout).
+  static constexpr Duration wait_max = Duration::milliseconds(100);
+  static constexpr std::size_t requests_max = 10'000;  // of one member; a further one ends the wait of all
+
+  // Requires: the loop outlives this object.
+  explicit LeaderWaits(node::Loop& loop) : loop_(loop) {}
+  ~LeaderWaits();  // drops the requests
+  LeaderWaits(const LeaderWaits&) = delete;
+  LeaderWaits& operator=(const LeaderWaits&) = delete;
+
+  // Calls `resume` after release(), and at the latest after `wait_max`, or halfway to the deadline.
+  void add(directories::PeerKey member, Instant deadline, node::Task resume);
+  // True if requests wait. A later request must then wait too, or it would overtake them.
+  [[nodiscard]] bool has(directories::PeerKey member) const { return waits_.contains(member); }
+  void release(directories::PeerKey member);
+
+ private:
+  struct Wait {
+    std::vector<node::Task> requests = {};
+    Instant end = Instant::never();
+    node::TimerId timer = {};
+  };
+
+  void end_by(directories::PeerKey member, Wait& wait, Instant end);
+
+  node::Loop& loop_;
+  std::map<directories::PeerKey, Wait> waits_;
+};
+
+}  // namespace zraft::host
