@@ -96,8 +96,8 @@ def crash(arguments: argparse.Namespace) -> list[Row]:
     with Own(arguments) as cluster:
         for _ in range(arguments.rounds):
             leader = cluster.leaders("--group", "kv")[0]
-            writer = cluster.bench("kv", 0.6, "--clients", "1")
-            time.sleep(0.3)
+            writer = cluster.bench("kv", 3.5, "--clients", "1")  # a write that ends after this time does not count
+            time.sleep(0.5)
             leader.kill()
             pauses.append(figures_of(writer)["max_ms"])
             restart(leader)
