@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Implements destroy() of async_admin.h: finds all members, and tells each member's node to delete it. The address in
-// the membership may be outdated, so each request goes to the address that returned the member's status. A node that is
-// starting deletes nothing. The search then begins again, so that the decision rests on what that node has loaded.
+// the membership may be outdated, so each request goes to the address that returned the member's status. A node that
+// still loads its groups refuses a deletion. The search then begins again, because that node may report other members.
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -28,7 +28,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   Destroying(node::Loop& loop, AsyncClient& client, Destruction wanted, Instant deadline, Destroyed done)
       : loop_(loop), client_(client), wanted_(std::move(wanted)), deadline_(deadline), done_(std::move(done)) {}
 
-  // Gathering gets a third of the time, so that a silent node leaves time for the requests to the others.
+  // Waits for the statuses for a third of the remaining time, so that a silent node leaves time for the deletions.
   void look() {
     std::vector<std::string> hosts = given_;
     if (wanted_.peer) hosts.push_back(net::parse_peer(*wanted_.peer)->address);  // the members may not know it
@@ -99,6 +99,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   }
 
   void note(const MemberStatus& row, const Error& why) {
+    has_met_loading_node_ = has_met_loading_node_ || why.code == Code::loading;
     if (first_error_) return;
     first_error_ = why.code == Code::conflict ? why : Error{why.code, row.peer + ": " + why.text};
     if (why.code == Code::conflict || why.code == Code::denied) return;
@@ -114,7 +115,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   }
 
   void finish() {
-    if (first_error_ && first_error_->code == Code::loading && loop_.now() < last_look_) {
+    if (std::exchange(has_met_loading_node_, false) && loop_.now() < last_look_) {
       first_error_.reset();
       loop_.wake_at(loop_.now() + pause_for_start, [self = shared_from_this()] { self->look(); });
       return;
@@ -138,6 +139,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   const std::vector<std::string> given_ = client_.hosts();
   const Destruction wanted_;
   const Instant deadline_;
+  // No search begins after this time, so that the last one has time for its deletions.
   const Instant last_look_ = deadline_ - ((deadline_ - loop_.now()) / 3) - pause_for_start;
   Destroyed done_;
   Rows rows_;
@@ -145,6 +147,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   std::set<std::string> peers_;  // whose copies are gone
   std::size_t under_way_ = 0;
   bool was_destroyed_ = false;
+  bool has_met_loading_node_ = false;  // in the present search
   std::optional<Error> first_error_;
 };
 

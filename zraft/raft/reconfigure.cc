@@ -163,7 +163,7 @@ void Core::promote(Leader& role) {
 // --- removal ---
 
 // Informs a member that it was removed, if the newest committed membership does not contain it. `its_membership` is the
-// index of the membership that this member uses. Every member informs, because the removed one may not know the leader.
+// index of the membership that this member uses. Followers send this too: `who` may know none but them.
 bool Core::tell_removed(NodeId who, Index its_membership) {
   const auto* role = std::get_if<Leader>(&role_);
   const LogWindow::Placed& committed = log_.membership_at(commit_);
@@ -192,8 +192,8 @@ void Core::on(const Message& message, const Removed& body) {
   // one in force is from the time before this member joined.
   if (is_leader() || body.membership < log_.membership_index()) return;
   if (std::ranges::binary_search(membership().leaving, config_.self)) return be_removed(message.from);
-  // This member may not know the leader that removed it, so it cannot check who sent the message. It waits: the leader
-  // sends nothing else to a removed member.
+  // Any member may send this message, also one that this member does not know. So it waits: a leader sends nothing else
+  // to a removed member.
   told_removed_by_ = message.from;
 }
 
