@@ -57,5 +57,18 @@ TEST_F(LeaseFile, ADamagedOneIsReportedAndReplaced) {
   EXPECT_EQ(world_.content("lease"), intact);
 }
 
+TEST_F(LeaseFile, ADamagedOneCountsAsAPromiseAlsoWithoutLeaseReads) {
+  start(1, true);
+  world_.end();
+  world_.overwrite("lease", "x");
+  start(1, false);
+  EXPECT_EQ(world_.content("lease"), "x") << "a crash now must not forget the promise";
+  world_.run(Duration::seconds(2));
+  world_.end();
+  world_.said.clear();
+  start(1, false);
+  EXPECT_TRUE(world_.said.empty());
+}
+
 }  // namespace
 }  // namespace zraft::host::test
