@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The queue for all places where callers meet: the log, the wire, the state machine and the answers. Groups take turns
+// by bytes, and so do the callers within a group. The items of one caller keep their order. So a backlog delays only
+// the caller that has made it.
+//
+// This is self-clocked fair queuing (Golestani, 1994). Each item gets the virtual time at which it would be complete if
+// all callers were served side by side, and the earliest item is next:
+//
+//   a pushes 1,000 bytes three times, and b pushes 10     a: 1,000  2,000  3,000     b: 10, so it goes first
+//   the first item of a is popped too, and b pushes 10    a:        2,000  3,000     b: 1,010
+//
+// Uses no memory while it is empty. Not thread-safe.
+#pragma once
+
+#include <algorithm>
+#include <compare>
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <map>
+#include <ranges>
+#include <utility>
+#include <vector>
+
+namespace zraft {
+
+// Identifies a caller. The numbers mean nothing to the queue.
+struct Flow {
+  std::uint64_t group = 0;
+  std::uint64_t caller = 0;
+  std::uint32_t client = 0;  // if `caller` is a front end: one of its clients
+  friend auto operator<=>(const Flow&, const Flow&) = default;
+};
+
+template <class Item>
+class FairQueue {
+ public:
+  [[nodiscard]] bool empty() const { return entries_.empty(); }
+  [[nodiscard]] std::size_t size() const { return entries_.size(); }
+  [[nodiscard]] std::size_t bytes() const { return bytes_; }
+  // In the order of their turns.
+  [[nodiscard]] auto items() const { return entries_ | std::views::values | std::views::transform(&Entry::item); }
+
+  // An item of 0 bytes waits for no other flow that has bytes left.
+  void push(const Flow& flow, std::size_t bytes, Item item) { push_after(now_, flow, bytes, std::move(item)); }
+  // The item comes after all that wait now, of any flow.
+  void push_last(const Flow& flow, std::size_t bytes, Item item) {
+    push_after(empty() ? now_ : entries_.rbegin()->first, flow, bytes, std::move(item));
+  }
+
+  // The item whose turn it is. A push() may put another one before it. Requires, for these four: !empty().
+  [[nodiscard]] Item& front() { return entries_.begin()->second.item; }
+  Item pop_front() {
+    now_ = entries_.begin()->first;
+    return take(entries_.begin());
+  }
+  // The last item of the flow with the longest backlog. A full queue should drop this one.
+  [[nodiscard]] const Item& back() const { return entries_.rbegin()->second.item; }
+  Item pop_back() {
+    const auto last = std::prev(entries_.end());
+    flows_.at(last->second.flow).end -= last->second.cost;
+    return take(last);
+  }
+
+  // Removes the items for which `is_unwanted(item)` holds, and returns them. Later items of their flows move up.
+  std::vector<Item> take_if(auto is_unwanted) {
+    std::vector<Item> taken;
+    std::map<Flow, std::uint64_t> saved;
+    for (auto next = entries_.begin(); next != entries_.end();) {
+      const auto at = next++;
+      Entry& entry = at->second;
+      if (is_unwanted(entry.item)) {
+        saved[entry.flow] += entry.cost;
+        flows_.at(entry.flow).end -= entry.cost;
+        taken.push_back(take(at));
+      } else if (const auto gain = saved.find(entry.flow); gain != saved.end() && gain->second != 0) {
+        auto moved = entries_.extract(at);
+        moved.key() = std::max(moved.key() - gain->second, now_);
+        entries_.insert(std::move(moved));
+      }
+    }
+    return taken;
+  }
+  std::vector<Item> take_all() {
+    return take_if([](const Item& /*item*/) { return true; });
+  }
+
+ private:
+  struct Entry {
+    Flow flow;
+    std::size_t bytes = 0;
+    std::uint64_t cost = 0;  // in virtual time
+    Item item;
+  };
+  struct Backlog {
+    std::size_t items = 0;
+    std::uint64_t end = 0;  // the virtual time of its last item
+  };
+  using Entries = std::multimap<std::uint64_t, Entry>;  // by virtual time, and then by arrival
+
+  // The flows of a group share its part, so their time passes more quickly the more they are.
+  void push_after(std::uint64_t time, const Flow& flow, std::size_t bytes, Item&& item) {
+    Backlog& backlog = flows_[flow];
+    std::size_t& flows_of_group = groups_[flow.group];
+    if (backlog.items++ == 0) ++flows_of_group;
+    const std::uint64_t cost = std::uint64_t{bytes} * flows_of_group;
+    backlog.end = std::max(backlog.end, time) + cost;
+    bytes_ += bytes;
+    entries_.emplace(backlog.end, Entry{.flow = flow, .bytes = bytes, .cost = cost, .item = std::move(item)});
+  }
+
+  Item take(Entries::iterator at) {
+    Entry entry = std::move(entries_.extract(at).mapped());
+    bytes_ -= entry.bytes;
+    if (--flows_.at(entry.flow).items == 0) {
+      flows_.erase(entry.flow);
+      if (--groups_.at(entry.flow.group) == 0) groups_.erase(entry.flow.group);
+    }
+    if (empty()) now_ = 0;
+    return std::move(entry.item);
+  }
+
+  Entries entries_;
+  std::map<Flow, Backlog> flows_;                // those with items
+  std::map<std::uint64_t, std::size_t> groups_;  // the number of these flows
+  std::uint64_t now_ = 0;                        // the virtual time of the item that was popped last
+  std::size_t bytes_ = 0;
+};
+
+}  // namespace zraft
