@@ -62,6 +62,30 @@ TEST(Wal, CombinesWritesThatArriveDuringAWrite) {
   EXPECT_EQ(disk.writes, before + 2);
 }
 
+TEST(Wal, LetsAGroupPassTheBacklogOfAnother) {
+  MemoryDisk disk;
+  LogLife life(disk);
+  life.start(group_a);
+  life.start(group_b);
+  life.run();
+  std::string order;
+  const auto write = [&](raft::GroupId group, std::uint64_t index, std::size_t bytes, char letter) {
+    const auto record = raft::Record::make(group, {{1}, {index}}, raft::EntryType::command, {}, Bytes(bytes, letter));
+    life.logs.at(group)->write({.id = {}, .hard_state = raft::HardState{.term = {1}, .vote = {}}, .entries = {record}},
+                               node::Durability::durable, [&order, letter](const Result<>&) { order += letter; });
+  };
+  for (std::uint64_t index = 1; index <= 4; ++index) write(group_a, index, 300'000, 'A');
+  write(group_a, 5, 10, 'a');
+  write(group_b, 1, 10, 'b');
+  life.run();
+  EXPECT_EQ(order, "AbAAAa");
+  disk.crash();
+  const auto found = reopen(disk);
+  ASSERT_TRUE(found) << found.error().text;
+  EXPECT_EQ(found->at(group_a).entries.size(), 5U);
+  EXPECT_EQ(found->at(group_b).entries.size(), 1U);
+}
+
 TEST(Wal, P02_WritesTermVoteAndEntriesOfATurnTogether) {
   MemoryDisk disk;
   LogLife life(disk);

@@ -16,6 +16,7 @@ namespace {
 using Kind = LogWriter::Unit::Kind;
 
 constexpr std::uint64_t reserved_part = 4;  // a quarter of a segment
+constexpr std::size_t in_order_bytes_max = std::size_t{256} << 10;  // a shorter queue is not worth sorting
 constexpr std::uint64_t segments_for_deletions = 2;
 
 void must(const Result<>& result) { CHECK(result.has_value(), result.error().text); }
@@ -75,16 +76,23 @@ void LogWriter::submit(Unit unit) {
   if (unit.is_whole) rewritten_at_[unit.group] = fresh_bytes_;
   if (unit.kind == Kind::end) rewritten_at_.erase(unit.group);
   unit.since = loop_.turn_time();
+  const bool is_behind = !backlog_.empty() || queued_bytes_ > in_order_bytes_max;
   queued_bytes_ += unit.size;
-  queue_.push_back(std::move(unit));
+  // Terms and votes cost nothing, so they keep their order, and wait for no entries of other groups.
+  const Flow flow{.group = unit.group.value};
+  const std::size_t cost = unit.write.entries.empty() ? 0 : unit.size;
+  is_behind ? backlog_.push(flow, cost, std::move(unit)) : queue_.push_back(std::move(unit));
   pump_soon();
 }
 
 bool LogWriter::has(raft::GroupId group) const {
-  const auto queued = std::find_if(queue_.rbegin(), queue_.rend(), [group](const Unit& unit) {
-    return unit.group == group && unit.kind != Kind::write;
-  });
-  return queued == queue_.rend() ? log_index_.has(group) : queued->kind == Kind::start;
+  bool is_started = log_index_.has(group);
+  const auto follow = [&](const Unit& unit) {
+    if (unit.group == group && unit.kind != Kind::write) is_started = unit.kind == Kind::start;
+  };
+  std::ranges::for_each(queue_, follow);
+  std::ranges::for_each(backlog_.items(), follow);
+  return is_started;
 }
 
 bool LogWriter::has_room(std::size_t bytes) const { return has_free(bytes + current_.size / reserved_part); }
@@ -150,6 +158,7 @@ void LogWriter::fill(Batch& batch) {
     queued_bytes_ -= queue_.front().size;
     batch.whole.push_back(std::move(queue_.front()));
     queue_.pop_front();
+    if (queue_.empty() && !backlog_.empty()) queue_.push_back(backlog_.pop_front());
   }
 }
 
@@ -365,6 +374,7 @@ void LogWriter::poison(const Error& error) {
 
 void LogWriter::fail_all() {
   std::deque<Unit> failed = std::exchange(queue_, {});
+  std::ranges::move(backlog_.take_all(), std::back_inserter(failed));
   queued_bytes_ = 0;
   const auto watch = lifetime_.watch();
   const Error error = *error_;

@@ -3,7 +3,7 @@
 // The writer of the log. Requests are queued as units: a write, the start or the end of one group. Each batch contains
 // as many units as fit. Only one batch is written at a time: with two, puts gain at most 5 %, but recovery
 // would be more complex. Rules:
-// - Units are written and answered in the order of the calls.
+// - The units of one group are written and answered in the order of the calls. In a backlog, groups take turns.
 // - A segment is completely durable before the next one gets its first batch.
 // - `synced_upto` of a batch is at most the last batch that was durable when it was issued.
 // - After the first error nothing more is written, and all units fail with this error.
@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/fair_queue.h"
 #include "zraft/base/move_only_function.h"
 #include "zraft/node/histogram.h"
 #include "zraft/node/loop.h"
@@ -128,8 +129,9 @@ class LogWriter {
   Tail tail_;
   std::unique_ptr<SegmentPool> pool_;
   std::unique_ptr<SyncedMark> mark_;
-  std::deque<Unit> queue_;
-  std::size_t queued_bytes_ = 0;  // size of the queued units
+  std::deque<Unit> queue_;        // units whose order is final. It is empty only if `backlog_` is
+  FairQueue<Unit> backlog_;       // the later ones
+  std::size_t queued_bytes_ = 0;  // size of the units in both
   std::optional<Error> error_;
   struct {
     bool is_busy = false;  // a batch, a sync or a wait for a segment is in progress

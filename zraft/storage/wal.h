@@ -121,7 +121,7 @@ class Wal {
   Wal(const Wal&) = delete;
   Wal& operator=(const Wal&) = delete;
 
-  // --- all on the loop; each `done` is called in the order of the calls, never before the call returns ---
+  // --- all on the loop; the `done`s of a group are called in the order of the calls, never before the call returns ---
 
   // Starts a group, atomically. It is durable when `done` reports success. Requires: the log does not contain the
   // group.
