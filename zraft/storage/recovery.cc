@@ -26,6 +26,7 @@ struct Names {
 struct Stray {
   std::size_t segment;  // index in numbers_
   std::uint64_t offset;
+  BatchHeader header;
 };
 
 class Recovery {
@@ -59,7 +60,8 @@ class Recovery {
   Result<> read();
   Result<> read_all();
   Result<> search_behind_the_end();
-  Result<> look_for_strays(std::size_t which, std::uint64_t offset);
+  void look_for_strays(std::size_t which, std::uint64_t offset);
+  Result<> check_strays(std::size_t which);
   Result<> cut();
   Result<> drop_unused(RecoveredLog& log);
   Result<bool> find_lost_batches();
@@ -198,35 +200,44 @@ Result<> Recovery::read() {
                   path(0) + " at byte 4096: the oldest segment does not begin with a batch" + what_to_do);
     }
     looked_at_.push_back({numbers_[which], segments_[which].size, *end, reader_.sequence()});
-    if (which > 0 && *end == first_batch_offset) break;  // the log ends before this segment
+    const bool is_unused = which > 0 && *end == first_batch_offset;  // the log ends before this segment
+    if (!is_unused) strays_.clear();
+    look_for_strays(which, *end);
+    if (is_unused) break;
     last_ = which;
     offset_ = *end;
   }
   return {};
 }
 
-Result<> Recovery::look_for_strays(std::size_t which, std::uint64_t offset) {
-  if (auto loaded = load(which); !loaded) return loaded;
-  const std::uint64_t missing = reader_.sequence() + 1;
+// Requires: the segment is loaded.
+void Recovery::look_for_strays(std::size_t which, std::uint64_t offset) {
   for (; offset < loaded_.bytes.size(); offset += block_size) {
-    const auto header = reader_.header_at(loaded_, offset);
-    if (!header) continue;
-    if (header->synced_upto >= missing) {
-      damaged_ = numbers_[last_];
-      return fail(Code::corrupt, end_of_log(which) + ": batch " + std::to_string(missing) +
-                                     " is damaged, and it was durable: batch " + std::to_string(header->sequence) +
-                                     " in " + segment_name(loaded_.number) + " at byte " + std::to_string(offset) +
-                                     " confirms that" + what_to_do);
-    }
-    strays_.push_back({which, offset});
+    if (const auto header = reader_.header_at(loaded_, offset)) strays_.push_back({which, offset, *header});
+  }
+}
+
+Result<> Recovery::check_strays(std::size_t which) {
+  const std::uint64_t missing = reader_.sequence() + 1;
+  for (const auto& [segment, offset, header] : strays_) {
+    if (segment != which || header.synced_upto < missing) continue;
+    damaged_ = numbers_[last_];
+    return fail(Code::corrupt, end_of_log(which) + ": batch " + std::to_string(missing) +
+                                   " is damaged, and it was durable: batch " + std::to_string(header.sequence) +
+                                   " in " + segment_name(numbers_[which]) + " at byte " + std::to_string(offset) +
+                                   " confirms that" + what_to_do);
   }
   return {};
 }
 
+// read() has searched the segments that it has loaded, so that a start reads each one only once.
 Result<> Recovery::search_behind_the_end() {
   for (std::size_t which = last_; which < numbers_.size(); ++which) {
-    const std::uint64_t from = which == last_ ? offset_ : first_batch_offset;
-    if (auto searched = look_for_strays(which, from); !searched) return searched;
+    if (which >= looked_at_.size()) {
+      if (auto loaded = load(which); !loaded) return loaded;
+      look_for_strays(which, first_batch_offset);
+    }
+    if (auto checked = check_strays(which); !checked) return checked;
   }
   if (strays_.empty()) return {};
   story_.push_back((only_looks_ ? "the next start will cut the log at " : "cut the log at ") + path(last_) + ", byte " +
