@@ -223,20 +223,23 @@ class RealFile final : public File {
     auto present = this->size();
     if (!present) return fail(present);
     // If the file system cannot reserve space, writing the zeros below allocates it.
-    if (uninterrupted([&] { return ::fallocate(file_->get(), 0, 0, static_cast<off_t>(size)); }) != 0 &&
-        errno != EOPNOTSUPP) {
-      return failed(path_ + ": allocate");
-    }
+    const bool is_reserved =
+        uninterrupted([&] { return ::fallocate(file_->get(), 0, 0, static_cast<off_t>(size)); }) == 0;
+    if (!is_reserved && errno != EOPNOTSUPP) return failed(path_ + ": allocate");
     // Writes zeros, because the first write to a block that is only reserved needs a journal entry: a durable write of
     // 4 KiB took 5 ms there, and 0.2 ms on blocks with zeros (ext4). Each chunk is synced before the next, because the
     // log's writes wait behind it: their p99 is 1.5 ms beside the least chunks, 3 ms beside small ones, and 9 ms beside
     // large ones. So chunks are only as large as it takes to stay ahead of the log; large, if syncs are slow.
     // The zeros bypass the page cache, because nobody reads them, and its new pages cost processor time.
+    // A log that is faster than the zeros would have to wait for this file. Its writes are large then, and hardly
+    // notice the journal, so the rest of the file gets no zeros.
     const Descriptor direct(is_aligned(*present, size) ? open_direct() : -1);
     const int fd = direct.get() >= 0 ? direct.get() : file_->get();
     static Aligned<direct_chunk> zeros;  // never written, so it needs no memory
     bool has_quick_syncs = false;
+    const std::uint64_t written_at_start = written_;
     for (std::uint64_t at = *present, wanted = least_chunk; at < size;) {
+      if (is_reserved && written_ - written_at_start > at + direct_chunk) break;
       const auto chunk = static_cast<std::size_t>(std::min(wanted, size - at));
       const std::uint64_t written_before = written_;
       if (auto ok = write_all(fd, path_, at, {zeros.bytes, chunk}); !ok) return ok;
