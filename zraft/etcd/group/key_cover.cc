@@ -24,6 +24,10 @@ kv::KeyRange widened(const kv::KeyRange& keys) {
 
 }  // namespace
 
+std::size_t KeyCover::bytes_for(const kv::KeyRange& keys) {
+  return 2 * (sizeof(std::uint32_t) + std::min(std::max(keys.key.size() + 1, keys.end.size()), bound_bytes_max));
+}
+
 bool KeyCover::add(const kv::KeyRange& keys) {
   kv::KeyRange joined = widened(keys);
   if (!joined.contains(joined.key)) return false;  // the range is empty

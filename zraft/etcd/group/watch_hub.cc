@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <ranges>
 #include <tuple>
 #include <utility>
 #include <variant>
@@ -79,9 +80,23 @@ bool WatchHub::Order::operator()(const kv::KeyRange& left, const kv::KeyRange& r
 
 // --- ranges ---
 
-void WatchHub::Ranges::add(const kv::KeyRange& keys, std::uint64_t watch) {
+bool WatchHub::Ranges::add(const kv::KeyRange& keys, std::uint64_t watch) {
   const BytesView start = keys.common_start();
-  by_length_[start.size()][Bytes(start)][keys].insert(watch);
+  Numbers& watches = by_length_[start.size()][Bytes(start)][keys];
+  watches.insert(watch);
+  return watches.size() == 1;
+}
+
+// The ranges are sorted first, because a KeyCover is slow to insert in its middle.
+std::vector<kv::KeyRange> WatchHub::Ranges::cover() const {
+  std::vector<const kv::KeyRange*> all;
+  for (const auto& by_start : by_length_ | std::views::values) {
+    for (const auto& [keys, watches] : by_start | std::views::values | std::views::join) all.push_back(&keys);
+  }
+  std::ranges::sort(all, {}, &kv::KeyRange::key);
+  KeyCover cover(SIZE_MAX);
+  for (const kv::KeyRange* keys : all) cover.add(*keys);
+  return cover.ranges();
 }
 
 bool WatchHub::Ranges::remove(const kv::KeyRange& keys, std::uint64_t watch) {
@@ -293,7 +308,7 @@ void WatchHub::go_on(std::uint64_t number, Watch& watch) {
   const Subscription& wanted = watch.wanted;
   const std::int64_t behind = std::max(group_.reads().told().value - wanted.next.value, few_revisions);
   std::shared_ptr<Reader>& reader = open_[{std::bit_width(static_cast<std::uint64_t>(behind)), wanted.wants_previous}];
-  if (reader == nullptr || reader->cover.ranges().size() == Reader::ranges_max) {
+  if (reader == nullptr || reader->cover_bytes >= Reader::cover_bytes_max) {
     reader = new_reader({.next = wanted.next}, wanted.wants_previous);
   }
   reader->cursor.next = std::min(reader->cursor.next, wanted.next);
@@ -309,8 +324,10 @@ std::shared_ptr<WatchHub::Reader> WatchHub::new_reader(Cursor cursor, bool wants
 void WatchHub::join_reader(std::uint64_t number, Watch& watch, const std::shared_ptr<Reader>& reader) {
   leave_reader(number, watch);
   reader->watches.insert(number);
-  reader->ranges.add(watch.wanted.keys, number);
-  reader->cover.add(watch.wanted.keys);
+  if (reader->ranges.add(watch.wanted.keys, number)) {
+    reader->cover.clear();
+    reader->cover_bytes += KeyCover::bytes_for(watch.wanted.keys);
+  }
   watch.reader = reader;
 }
 
@@ -318,7 +335,7 @@ void WatchHub::leave_reader(std::uint64_t number, Watch& watch) {
   const std::shared_ptr<Reader> reader = std::exchange(watch.reader, nullptr);
   if (reader == nullptr) return;
   reader->watches.erase(number);
-  reader->may_cover_shrink |= reader->ranges.remove(watch.wanted.keys, number);
+  if (reader->ranges.remove(watch.wanted.keys, number)) reader->cover.clear();
 }
 
 // The watches that resume in the same turn of the loop get the same reader.
@@ -345,17 +362,14 @@ void WatchHub::start_reads() {
 }
 
 void WatchHub::read_history(const std::shared_ptr<Reader>& reader) {
-  if (std::exchange(reader->may_cover_shrink, false)) {
-    reader->cover = KeyCover(Reader::ranges_max);
-    for (const std::uint64_t number : reader->watches) reader->cover.add(watches_.at(number).wanted.keys);
-  }
+  if (reader->cover.empty()) reader->cover = reader->ranges.cover();
   ++reads_;
   group_.read_changes({.from = reader->cursor.next,
                        .keys = all_keys,
                        .wants_previous = reader->wants_previous,
                        .page_bytes = options_.page_bytes,
                        .passed = reader->cursor.passed,
-                       .among = reader->cover.ranges().empty() ? std::vector{all_keys} : reader->cover.ranges(),
+                       .among = reader->cover.empty() ? std::vector{all_keys} : reader->cover,
                        .wants_compacted = true},
                       accounts_.before([this, reader, life = lifetime_.watch()](Answer answer) {
                         if (life.is_over()) return;

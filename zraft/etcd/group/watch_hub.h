@@ -135,9 +135,11 @@ class WatchHub {
   // So a change is compared only with ranges that may contain its key.
   class Ranges {
    public:
-    void add(const kv::KeyRange& keys, std::uint64_t watch);
+    bool add(const kv::KeyRange& keys, std::uint64_t watch);     // returns true if the range is new
     bool remove(const kv::KeyRange& keys, std::uint64_t watch);  // returns true if the range has no watch left
     [[nodiscard]] bool is_empty() const { return by_length_.empty(); }
+    // The ranges of a KeyCover without a limit, so they have no keys that nobody watches.
+    [[nodiscard]] std::vector<kv::KeyRange> cover() const;
     // Removes the changes that concern no watch. Returns the audiences of the remaining changes.
     [[nodiscard]] std::vector<Audience> keep_wanted(std::vector<kv::ChangeOfKey>& changes) const;
 
@@ -146,14 +148,15 @@ class WatchHub {
   };
   // One pass over the history. Its watches stay until they pause, end or join the feed.
   struct Reader {
-    static constexpr std::size_t ranges_max = 1'024;  // so the cover has no keys that nobody watches
+    // Each read carries the cover. But each reader looks at all changes, so few large readers are faster.
+    static constexpr std::size_t cover_bytes_max = std::size_t{1} << 20;
 
     Cursor cursor;  // no watch needs an earlier revision; some may begin later
     bool wants_previous = false;
     Numbers watches = {};
     Ranges ranges = {};
-    KeyCover cover = KeyCover(ranges_max);
-    bool may_cover_shrink = false;
+    std::vector<kv::KeyRange> cover = {};  // of `ranges`; empty: they have changed since the last read
+    std::size_t cover_bytes = 0;           // at most, for all ranges that have ever joined
   };
   struct Watch {
     Subscription wanted;
