@@ -286,4 +286,9 @@ def build_drivers():
     cxx = ["g++", "-std=c++23", "-O2"]
     output_of([*cxx, "-o", BUILT / "floor", DRIVERS / "floor.cc"])
     output_of([*cxx, "-o", BUILT / "zookeeper_load", DRIVERS / "zookeeper_load.cc"])
-    output_of([*cxx, "-o", BUILT / "etcd_load", DRIVERS / "etcd_load.cc", "-lnghttp2"])
+    build_etcd_load()
+
+
+def build_etcd_load():
+    BUILT.mkdir(parents=True, exist_ok=True)
+    output_of(["g++", "-std=c++23", "-O2", "-o", BUILT / "etcd_load", DRIVERS / "etcd_load.cc", "-lnghttp2"])

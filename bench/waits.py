@@ -180,8 +180,36 @@ def flood(arguments: argparse.Namespace) -> list[Row]:
     return rows
 
 
+def flood_of_etcd_clients(arguments: argparse.Namespace) -> list[Row]:
+    row = ["32 clients of etcd write values of 1 MB. In brackets: their median"]
+    for name in ("zraft", "etcd"):
+        with WithEtcdFlags(arguments, name) as cluster:
+            large = clusters.Load(clients=32, connections=32, value_bytes=1_000_000)
+            command = [str(word) for word in cluster.load_command(large, 5)]
+            flooding = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+            time.sleep(1)
+            light = cluster.run(clusters.Load(clients=1, connections=1), 3)
+            row.append(f"{light['p50_ms']:.1f} ({figures_of(flooding)['p50_ms']:.0f})")
+    return [row]
+
+
+def resume(arguments: argparse.Namespace) -> list[Row]:
+    rows = []
+    for watches in (20_000, 200_000):
+        row = [f"{watches:,} watches resume, each for one missed change; until the last has it"]
+        for name in ("zraft", "etcd"):
+            times = []
+            for _ in range(max(arguments.rounds // 6, 1)):
+                with WithEtcdFlags(arguments, name) as cluster, Clients("resume", *cluster.nodes) as clients:
+                    times.append(clients.step("resume", watches) * 1000)
+            row.append(median_and_worst(times))
+        rows.append(row)
+    return rows
+
+
 PARTS: dict[str, Callable[[argparse.Namespace], list[Row]]] = {
-    "crash": crash, "go": crash_with_go_client, "groups": crash_of_many, "start": start, "flood": flood}
+    "crash": crash, "go": crash_with_go_client, "groups": crash_of_many, "start": start, "flood": flood,
+    "etcd_flood": flood_of_etcd_clients, "resume": resume}
 
 
 def main() -> None:
@@ -190,8 +218,9 @@ def main() -> None:
     parser.add_argument("--groups", type=flags.count, default=1000)
     parser.add_argument("--binaries", type=pathlib.Path, default=clusters.BIN, help="the directory of zraftd and zraft")
     arguments = parser.parse_args()
-    if {"go", "start"} & set(arguments.parts):
+    if {"go", "start", "etcd_flood", "resume"} & set(arguments.parts):
         clusters.build_go_load()
+        clusters.build_etcd_load()
     if arguments.write:
         results.prepare_to_write()
     rows = []
