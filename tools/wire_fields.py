@@ -50,10 +50,7 @@ WRITE_FLAGS = [
 IRREGULAR = {
     "one_of": (83768765, []),  # see rows_of()
     "list_flags_of_write": (3919952370, WRITE_FLAGS),
-    "list_end": (
-        1692281060,
-        [Row("client", "", "at the end, unless it is empty and `life` is 0"), Row("life", "", "at the end, unless 0")],
-    ),
+    "list_end": (3488440798, []),  # see rows_of()
     "Membership": (762868024, []),  # see TYPES
     "Commands": (2415659963, []),
     "SnapshotOffered": (4117072842, [Row("error"), Row("manifest")]),
@@ -164,6 +161,13 @@ class Wire:
             elif head == "one_of":
                 first, second = (row(argument).field for argument in arguments[:2])
                 yield Row(first, "u8", when(f"at the end, as 1 for `{first}` or 2 for `{second}`, if one is set"))
+            elif head == "list_end":
+                last = row(arguments[1], "at the end, unless 0")
+                yield Row("client", "", when(f"at the end, unless it is empty and `{last.field}` is 0"))
+                yield last
+            elif head == "fields.endings":
+                yield from (row(one.removesuffix(".value"), "at the end, unless it and the later ones are 0")
+                            for one in arguments)
             elif head in IRREGULAR:
                 yield from IRREGULAR[head][1]
             elif head in self.bodies:

@@ -650,7 +650,7 @@ TEST_F(PeerMeshTest, HoldsRequestsWhileTheLinkIsBehindAndLetsTheirSendersTakeTur
   };
   link.queued = 10'000'000;
   send(1, "a", 1'000);
-  send(1, "b", 1'000);
+  send(1, "b", 1'000, 10);
   for (const char* name : {"c", "d"}) send(1, name, 9'000);
   for (const char* name : {"X", "Y", "Z"}) send(2, name, 9'000, 10);
   loop_.advance(Duration::seconds(2));
@@ -664,10 +664,29 @@ TEST_F(PeerMeshTest, HoldsRequestsWhileTheLinkIsBehindAndLetsTheirSendersTakeTur
   link.queued = 0;
   forwarder.release();
   loop_.run_posted();
-  EXPECT_EQ(sent(), "acXYZd") << "a turn counts bytes";
+  EXPECT_EQ(sent(), "aXYZcd") << "a turn counts bytes";
   EXPECT_EQ(answers.back(), Code::busy);
   forwarder.close("the test is over");
   loop_.run_posted();
+}
+
+TEST_F(PeerMeshTest, WhileTheLaneIsBehindTheEntriesOfAGroupPassThoseOfAnother) {
+  connect_to_b();
+  const auto light = mesh_->transport_for(GroupId{10}, self, nullptr);
+  light->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}}));
+  agree(b());
+  FakeLink& link = entries_of(b());
+  link.sent.clear();
+  link.queued = 10'000'000;
+  for (int count = 0; count < 2; ++count) transport_->send(append(100'000));
+  light->send(append(0));
+  loop_.run_posted();
+  EXPECT_TRUE(link.sent.empty());
+  EXPECT_GT(mesh_->links().at(0).queued_bytes, 10'200'000U);
+  link.queued = 0;
+  link.handler->on_sent();
+  ASSERT_EQ(link.sent.size(), 3U);
+  EXPECT_LT(link.sent.front().body.size(), 1'000U);
 }
 
 TEST_F(PeerMeshTest, AnUrgentRequestDoesNotWaitBehindEntries) {

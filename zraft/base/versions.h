@@ -42,7 +42,8 @@ constexpr std::uint16_t v12 = 12;
 constexpr std::uint16_t v13 = 13;
 
 // A node with an empty directory gets a new member in the place of its lost one. The note of a member can keep the id
-// by which clients of etcd know it. The result of a write that the store refuses names the limit.
+// by which clients of etcd know it. The result of a write that the store refuses names the limit. A member
+// learns whether a client has chosen it as the leader, so the nodes may balance the others.
 constexpr std::uint16_t v14 = 14;
 
 constexpr std::uint16_t newest = v14;

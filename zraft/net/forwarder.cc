@@ -12,7 +12,6 @@ namespace zraft::net {
 namespace {
 
 std::uint64_t id_of(Forwarder::Sender sender, std::uint32_t number) { return (std::uint64_t{sender} << 32U) | number; }
-Forwarder::Sender sender_of(std::uint64_t id) { return static_cast<Forwarder::Sender>(id >> 32U); }
 
 }  // namespace
 
@@ -43,7 +42,7 @@ node::Link& Forwarder::link_for(const Request& request, Lane lane) {
 
 void Forwarder::send(Sender sender, Lane lane, Request&& request, Answer answer, Confirm confirm) {
   node::Link& link = link_for(request, lane);
-  if (link.queued_bytes() + (lane == Lane::control ? 0 : held_bytes_) > queue_bytes_max_) {
+  if (link.queued_bytes() + (lane == Lane::control ? 0 : held_.bytes()) > queue_bytes_max_) {
     return refuse(std::move(answer), {Code::busy, "the connection to " + address_ + " is too slow: send less"});
   }
   request.id = id_of(sender, ++last_number_);
@@ -52,14 +51,17 @@ void Forwarder::send(Sender sender, Lane lane, Request&& request, Answer answer,
   if (body.size() > frame_body_max) return refuse(std::move(answer), too_large_for_frame(body.size()));
   const Instant deadline =
       request.timeout_ms == 0 ? Instant::never() : loop_.now() + Duration::milliseconds(request.timeout_ms);
-  Held held{.answer = std::move(answer),
+  const std::size_t bytes = body.size();
+  Held held{.id = request.id,
+            .answer = std::move(answer),
             .body = std::move(body),
             .link = &link,
             .deadline = deadline,
             .confirm = std::move(confirm)};
-  if (lane == Lane::control || (held_.empty() && !is_behind(link))) return pass_on(request.id, std::move(held));
-  held_bytes_ += held.body.size();
-  held_.emplace(request.id, std::move(held));
+  if (lane == Lane::control || (held_.empty() && !is_behind(link))) return pass_on(std::move(held));
+  Flow flow = flow_of(request.body);
+  flow.group = sender;
+  held_.push(flow, bytes, std::move(held));
   release();
 }
 
@@ -68,35 +70,25 @@ bool Forwarder::is_behind(const node::Link& link) const {
   return sent_bytes_ > backlog_max && link.queued_bytes() > backlog_max;
 }
 
-void Forwarder::pass_on(std::uint64_t id, Held request) {
+void Forwarder::pass_on(Held request) {
   sent_bytes_ += request.body.size();
-  sent_.emplace(id, Sent{.answer = std::move(request.answer), .bytes = request.body.size()});
+  sent_.emplace(request.id, Sent{.answer = std::move(request.answer), .bytes = request.body.size()});
   request.link->send(node::FrameKind::request, {piece_of(std::move(request.body))});
 }
 
 void Forwarder::release() {
   loop_.cancel(std::exchange(timer_, {}));
   while (!held_.empty()) {
-    auto next = held_.lower_bound(id_of(turn_bytes_ < backlog_max ? turn_ : turn_ + 1, 0));
-    if (next == held_.end()) next = held_.begin();
-    const bool is_late = next->second.deadline <= loop_.now();
-    if (!is_late && is_behind(*next->second.link)) {
-      if (next->second.deadline != Instant::never())
-        timer_ = loop_.wake_at(next->second.deadline, [this] { release(); });
+    const Instant deadline = held_.front().deadline;
+    const bool is_late = deadline <= loop_.now();
+    if (!is_late && is_behind(*held_.front().link)) {
+      if (deadline != Instant::never()) timer_ = loop_.wake_at(deadline, [this] { release(); });
       return;
     }
-    auto request = held_.extract(next);
-    held_bytes_ -= request.mapped().body.size();
-    Result<> may = request.mapped().confirm ? request.mapped().confirm() : Result<>();
+    Held request = held_.pop_front();
+    Result<> may = request.confirm ? request.confirm() : Result<>();
     if (is_late) may = fail(Code::timeout, "the connection to " + address_ + " is too slow");
-    if (!may) {
-      refuse(std::move(request.mapped().answer), std::move(may.error()));
-      continue;
-    }
-    const Sender sender = sender_of(request.key());
-    if (std::exchange(turn_, sender) != sender) turn_bytes_ = 0;
-    turn_bytes_ += request.mapped().body.size();
-    pass_on(request.key(), std::move(request.mapped()));
+    may ? pass_on(std::move(request)) : refuse(std::move(request.answer), std::move(may.error()));
   }
 }
 
@@ -136,9 +128,8 @@ void Forwarder::end(std::uint64_t first, std::uint64_t last, const std::string& 
     sent_bytes_ -= at->second.bytes;
     refuse(std::move(at->second.answer), {Code::timeout_unknown_outcome, why});
   }
-  for (auto at = held_.lower_bound(first); at != held_.end() && at->first <= last; at = held_.erase(at)) {
-    held_bytes_ -= at->second.body.size();
-    refuse(std::move(at->second.answer), {Code::timeout_unknown_outcome, why});
+  for (Held& request : held_.take_if([=](const Held& one) { return first <= one.id && one.id <= last; })) {
+    refuse(std::move(request.answer), {Code::timeout_unknown_outcome, why});
   }
 }
 

@@ -5,8 +5,7 @@
 // of another leader. In the last two cases the owner calls give_up().
 //
 // What a link has taken cannot be withdrawn, and delays the entries of other groups. So while the link is behind,
-// requests are *held* here. Their senders take turns of `backlog_max` bytes, and a request whose deadline passes is
-// never sent.
+// requests are *held* here. Their groups and callers take turns, and a request whose deadline passes is never sent.
 //
 // Since version 12, they travel on the lanes of the link between the hosts. An older host takes requests only from a
 // client, so it gets a further link for each kind of client, when the first request needs it.
@@ -17,6 +16,7 @@
 #include <memory>
 #include <string>
 
+#include "zraft/base/fair_queue.h"
 #include "zraft/base/move_only_function.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/loop.h"
@@ -58,6 +58,7 @@ class Forwarder {
     std::size_t bytes = 0;
   };
   struct Held {
+    std::uint64_t id = 0;
     Answer answer;
     Bytes body;
     node::Link* link = nullptr;
@@ -78,7 +79,7 @@ class Forwarder {
 
   [[nodiscard]] node::Link& link_for(const Request& request, Lane lane);
   [[nodiscard]] bool is_behind(const node::Link& link) const;
-  void pass_on(std::uint64_t id, Held request);
+  void pass_on(Held request);
   void end(std::uint64_t first, std::uint64_t last, const std::string& why);
   void refuse(Answer answer, Error why);
 
@@ -92,12 +93,9 @@ class Forwarder {
   AsClient as_outsider_{*this};
   std::uint16_t version_ = 0;
   std::map<std::uint64_t, Sent> sent_;  // by id, which begins with the sender
-  std::map<std::uint64_t, Held> held_;
+  FairQueue<Held> held_;
   std::size_t sent_bytes_ = 0;
-  std::size_t held_bytes_ = 0;
-  Sender turn_ = 0;
-  std::size_t turn_bytes_ = 0;  // that this sender has passed in its turn
-  node::TimerId timer_;         // for the deadline of the request whose turn it is
+  node::TimerId timer_;  // for the deadline of the request whose turn it is
   std::uint32_t last_number_ = 0;
 };
 

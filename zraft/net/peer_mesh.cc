@@ -131,7 +131,7 @@ class PeerMesh::HostLink {
   struct Lane final : node::LinkHandler {
     explicit Lane(HostLink& its_owner) : owner(its_owner) {}
     void on_frame(node::FrameKind kind, const SharedBytes& body) override { owner.on_frame(*this, kind, body); }
-    void on_sent() override { owner.forwarder_.release(); }
+    void on_sent() override { owner.release(); }
     void on_closed(const Error& why) override { owner.on_closed(why); }
     void send_shared();
 
@@ -150,6 +150,9 @@ class PeerMesh::HostLink {
   void on_frame(Lane& lane, node::FrameKind kind, const SharedBytes& body);
   [[nodiscard]] Result<> take_turned_away(const SharedBytes& body);
   [[nodiscard]] bool has_room(const Lane& lane, std::size_t size) const;
+  [[nodiscard]] bool is_behind() const { return entries_.link->queued_bytes() > Forwarder::backlog_max; }
+  void release();
+  void pass_on(Lane& lane, const PeerFrame& frame, std::size_t size);
   void share(Lane& lane, const PeerFrame& frame, std::size_t size);
   void probe(Lane& lane);
 
@@ -201,6 +204,7 @@ class PeerMesh::HostLink {
   std::optional<std::string> told_;  // the last reported failure
   // Number of rejected messages since the link came up, by group, sender and receiver.
   std::map<std::tuple<raft::GroupId, raft::NodeId, raft::NodeId>, std::size_t> turned_away_;
+  FairQueue<PeerFrame> held_;     // wait for the lane of the entries
   std::vector<PeerFrame> early_;  // wait for the hello of the other side
   node::Lifetime lifetime_;
 };
@@ -284,6 +288,7 @@ void PeerMesh::HostLink::pause(const Error& why) {
     lane->shared.clear();
   }
   early_.clear();
+  held_ = {};
   status_.is_up = false;
   run_ = 0;
   ++mesh_.paused_;
@@ -358,7 +363,8 @@ Result<> PeerMesh::HostLink::take_turned_away(const SharedBytes& body) {
 }
 
 bool PeerMesh::HostLink::has_room(const Lane& lane, std::size_t size) const {
-  const std::size_t queued = lane.link->queued_bytes() + lane.shared.size() + size;
+  const std::size_t queued =
+      lane.link->queued_bytes() + lane.shared.size() + size + (&lane == &entries_ ? held_.bytes() : 0);
   if (mesh_.settings_.queue_bytes_max < queued) return false;
   return queued <= small_queue || mesh_.queued_bytes() + size <= mesh_.settings_.all_queues_bytes_max;
 }
@@ -376,6 +382,8 @@ void PeerMesh::HostLink::send(PeerFrame&& frame) {
       return;
     }
   }
+  auto* const handover = std::get_if<raft::TimeoutNow>(&frame.message.body);
+  if (handover != nullptr && (!is_up() || common_version() < versions::v14)) handover->is_chosen = false;
   const std::size_t size = encoded_size(frame);
   Lane& lane = goes_with_entries(frame.message.body) ? entries_ : control_;
   if (is_paused() || mesh_.settings_.frame_bytes_max < size || !has_room(lane, size)) {
@@ -385,6 +393,21 @@ void PeerMesh::HostLink::send(PeerFrame&& frame) {
   lane.silence.has_sent = true;
   ++status_.sent;
   status_.sent_bytes += size;
+  const bool must_wait = &lane == &entries_ && (!held_.empty() || (mesh_.transports_.size() > 1 && is_behind()));
+  const Flow flow{.group = frame.group.value};
+  must_wait ? held_.push(flow, size, std::move(frame)) : pass_on(lane, frame, size);
+}
+
+// The entries come first, because the forwarder has a share of the lane in any case.
+void PeerMesh::HostLink::release() {
+  while (!held_.empty() && !is_behind()) {
+    const PeerFrame frame = held_.pop_front();
+    pass_on(entries_, frame, encoded_size(frame));
+  }
+  forwarder_.release();
+}
+
+void PeerMesh::HostLink::pass_on(Lane& lane, const PeerFrame& frame, std::size_t size) {
   const bool may_share = is_up() && common_version() >= versions::v11;
   if (may_share && mesh_.transports_.size() > 1 && size <= shared_message_max) return share(lane, frame, size);
   lane.send_shared();
@@ -417,7 +440,9 @@ void PeerMesh::HostLink::beat(Beat beat) {
   if (common_version() < versions::v10) beat.room.reset();
   if (common_version() < versions::v11) beat.program_version = 0;
   if (common_version() < versions::v13 && beat.room) beat.room = {beat.room->total, beat.room->left};
-  if (beat.program_version != 0 && !beat.room) beat.room.emplace();
+  if (common_version() < versions::v14 && beat.room) beat.room->claimed = beat.room->reserved = 0;
+  if (common_version() < versions::v14) beat.leaders = 0;
+  if ((beat.program_version != 0 || beat.leaders != 0) && !beat.room) beat.room.emplace();
   const Piece body = piece_of(encode(beat));
   for (Lane* lane : lanes()) {
     if (has_room(*lane, body.bytes.size())) lane->link->send(node::FrameKind::beat, {body});
@@ -470,7 +495,7 @@ std::optional<Instant> PeerMesh::HostLink::heard() const {
 
 LinkStatus PeerMesh::HostLink::status() const {
   LinkStatus status = status_;
-  if (!is_paused()) status.queued_bytes = control_.link->queued_bytes() + entries_.link->queued_bytes();
+  if (!is_paused()) status.queued_bytes = control_.link->queued_bytes() + entries_.link->queued_bytes() + held_.bytes();
   return status;
 }
 
@@ -719,6 +744,15 @@ std::optional<std::uint32_t> PeerMesh::program_version_at(const std::string& add
   return beat == heard_.end() ? std::nullopt : std::optional(beat->second.program_version);
 }
 
+std::map<std::string, std::uint32_t> PeerMesh::leader_counts() const {
+  std::map<std::string, std::uint32_t> counts;
+  for (const auto& [address, link] : links_) {
+    const auto beat = link->is_up() && link->heard() ? heard_.find(link->run()) : heard_.end();
+    if (beat != heard_.end() && beat->second.leaders != 0) counts.emplace(address, beat->second.leaders - 1);
+  }
+  return counts;
+}
+
 void PeerMesh::heard_at(const std::string& address, const std::string& name) {
   if (const auto found = links_.find(address); found != links_.end()) return found->second->retry_now();
   for (const auto& [dialled, link] : links_) {
@@ -726,7 +760,7 @@ void PeerMesh::heard_at(const std::string& address, const std::string& name) {
   }
 }
 
-std::vector<PeerMesh::MemberKey> PeerMesh::beat(std::optional<node::Room> room) {
+std::vector<PeerMesh::MemberKey> PeerMesh::beat(std::optional<node::Room> room, std::optional<std::uint32_t> leaders) {
   // Each shard of a process sends its own beats. Basing the numbers on the shared clock puts them in one order.
   beats_ = std::max(beats_ + 1, static_cast<std::uint64_t>(loop_.now().ns));
   const Instant now = loop_.now();
@@ -742,7 +776,11 @@ std::vector<PeerMesh::MemberKey> PeerMesh::beat(std::optional<node::Room> room) 
   }
   std::vector<const HostLink*> changed;
   for (const auto& [address, link] : links_) {
-    link->beat({.run = settings_.run, .number = beats_, .room = room, .program_version = settings_.program_version});
+    link->beat({.run = settings_.run,
+                .number = beats_,
+                .room = room,
+                .program_version = settings_.program_version,
+                .leaders = leaders ? *leaders + 1 : 0});
     if (!was_late_ && link->review()) changed.push_back(link.get());
   }
   std::erase_if(heard_, [&](const auto& one) { return forget_after < now - one.second.when; });
@@ -782,7 +820,7 @@ bool PeerMesh::may_campaign() {
 
 // Ignores late and repeated beats, because they do not show that the host is alive now.
 void PeerMesh::heard_beat(const Beat& beat) {
-  const LastBeat last{loop_.now(), beat.number, beat.room, beat.program_version};
+  const LastBeat last{loop_.now(), beat.number, beat.room, beat.program_version, beat.leaders};
   const auto [known, is_new] = heard_.try_emplace(beat.run, last);
   if (!is_new && known->second.number < beat.number) known->second = last;
 }

@@ -6,7 +6,8 @@
 //
 // A link has two connections, its *lanes*, which are dialled together, and closed together if one fails. One carries
 // entries and most requests that members forward to their leaders (forwarder.h). The other carries all other messages,
-// so that nothing large delays a heartbeat, a vote, an acknowledgement or the renewal of a lease.
+// so that nothing large delays a heartbeat, a vote, an acknowledgement or the renewal of a lease. While the lane for
+// entries is behind, further entries wait before it, and their groups take turns.
 //
 // A link that reaches another node than that of its members counts as broken. So its address is resolved again, until
 // DNS has followed a node that got another IP address.
@@ -114,8 +115,9 @@ class PeerMesh {
 
   // Call at regular intervals, several times in `lost_after`. Sends a beat to all other hosts and checks theirs.
   // Returns the members in this process (group and id) that have a link to a host that was lost, came back or was
-  // restarted since the last call. They must be woken. `room`: see Beat.
-  [[nodiscard]] std::vector<MemberKey> beat(std::optional<node::Room> room = {});
+  // restarted since the last call. They must be woken. `room`, `leaders`: see Beat.
+  [[nodiscard]] std::vector<MemberKey> beat(std::optional<node::Room> room = {},
+                                            std::optional<std::uint32_t> leaders = {});
   // Call when a beat of another host has arrived.
   void heard_beat(const Beat& beat);
   // Call when the process `run` has opened its first connection to this host, or has closed its last one.
@@ -135,6 +137,8 @@ class PeerMesh {
   [[nodiscard]] std::optional<std::uint16_t> version_at(const std::string& address) const;
   // The same of its program. Also empty before its first beat.
   [[nodiscard]] std::optional<std::uint32_t> program_version_at(const std::string& address) const;
+  // How many groups the other hosts lead, by their addresses. Only of those that are alive, and balance their leaders.
+  [[nodiscard]] std::map<std::string, std::uint32_t> leader_counts() const;
 
   [[nodiscard]] std::vector<LinkStatus> links() const;
 
@@ -163,6 +167,7 @@ class PeerMesh {
     std::uint64_t number = 0;
     std::optional<node::Room> room;
     std::uint32_t program_version = 0;
+    std::uint32_t leaders = 0;
   };
   std::uint64_t beats_ = 0;
   Forwarder::Sender last_sender_ = 0;

@@ -138,6 +138,7 @@ struct PeerStatus {
   bool has_different_data = false;  // than its leader; `problem` says more
   // Before version 14, it is inferred from the other fields, and lacks the levels of disk and memory.
   node::Condition condition = {};
+  bool lacks_reserve = false;  // its node cannot keep memory free for all of the chosen quota (docs/capacity.md)
 
   // Sets `state` and `role`.
   void set_state(MemberRole value) {

@@ -30,7 +30,8 @@ struct PeerFields : raft::MessageFields {
     fields(self.run, self.number);
     fields.ending(self.room, [](const auto& room) { return room.has_value(); });
     if (!self.room) return;
-    fields.endings(self.program_version, self.room->unaccounted, self.room->lost);
+    fields.endings(self.program_version, self.room->unaccounted, self.room->lost, self.leaders, self.room->claimed,
+                   self.room->reserved);
   }
 };
 

@@ -15,6 +15,7 @@
 #include <variant>
 #include <vector>
 
+#include "zraft/base/fair_queue.h"
 #include "zraft/base/piece.h"
 #include "zraft/base/versions.h"
 #include "zraft/net/read_choice.h"
@@ -62,6 +63,7 @@ struct Beat {
   std::uint64_t number = 0;
   std::optional<node::Room> room = {};  // since version 10
   std::uint32_t program_version = 0;    // the latest that the program of the host supports; since version 11
+  std::uint32_t leaders = 0;  // since version 14: one more than the groups that it leads. 0: it does not balance them
 };
 
 // TurnedAway::why begins with these words if a recovery or a forced new cluster has replaced the sender's group.
@@ -232,6 +234,12 @@ struct OpenSession {
   std::uint32_t session_timeout_ms = 0;
   std::string client = {};
 };
+// Of the writes that nodes send for their clients, since version 14. An older host does not get them.
+struct WriteMarks {
+  std::uint32_t client = 0;    // tells the clients of a front end apart, which share one session, but not their turns
+  bool omits_results = false;  // the sender applies the writes too, and needs no large result (host/own_results.h)
+  friend bool operator==(const WriteMarks&, const WriteMarks&) = default;
+};
 // Applied once, however often it is sent. Answered by Data. After an error such as session_expired or busy, it was
 // not applied.
 struct SessionWrite {
@@ -246,6 +254,7 @@ struct SessionWrite {
   std::uint16_t skipped = 0;
   std::optional<node::Opening> opening = {};  // only for groups of version 12 and later
   bool is_admitted = false;  // since version 13: the member that forwards it has checked it against its own limits
+  WriteMarks marks = {};
 };
 // Writes with consecutive sequence numbers, from `sequence` on. Each is an entry of its own, as if it had come alone.
 // Answered by Results, or by an error for all. With `unsupported`, the host wants single writes of this client. Only
@@ -262,6 +271,7 @@ struct SessionWrites {
   std::string client = {};
   std::uint16_t skipped = 0;  // before the first write
   std::optional<node::Opening> opening = {};
+  WriteMarks marks = {};
 };
 // Answered when a committed entry has confirmed the session. Error: session_expired.
 struct KeepAlive {
@@ -322,6 +332,12 @@ struct Request {
   // Of a host that forwards, since version 12: the client there does not speak as a node, like that of the HTTP API.
   bool is_of_outsider = false;
 };
+
+// The caller of a request, without its group. All requests without a session have the same one.
+[[nodiscard]] Flow flow_of(const RequestBody& request);
+[[nodiscard]] inline Flow flow_of(const SessionWrite& write) { return {0, write.session.value, write.marks.client}; }
+[[nodiscard]] inline Flow flow_of(const SessionWrites& writes) { return {0, writes.session.value, 0}; }
+[[nodiscard]] inline Flow flow_of(const CloseSession& close) { return {0, close.session.value, 0}; }
 
 // What a node tells of itself, since version 14.
 struct NodeStatus {

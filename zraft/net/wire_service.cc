@@ -179,16 +179,17 @@ struct ServiceFields {
     fields(self.group, self.session, self.sequence, self.acknowledged);
     node::list_flags_of_write(self, fields);
   }
+  static void list(Is<WriteMarks> auto& self, auto& fields) { fields(self.client, self.omits_results); }
   static void list(Is<SessionWrite> auto& self, auto& fields) {
     list_write(self, fields);
     fields(self.data.bytes);
-    list_client(self, fields);
+    list_end(self, self.marks, fields);
   }
   static void list(Is<SessionWrites> auto& self, auto& fields) {
     list_write(self, fields);
     fields(self.commands);
     fields.check(!self.commands.empty() && self.commands.size() <= SessionWrites::count_max);
-    list_client(self, fields);
+    list_end(self, self.marks, fields);
     fields.check(self.client.size() <= shared_client_max);
   }
   static void list(Is<KeepAlive> auto& self, auto& fields) {
@@ -208,18 +209,21 @@ struct ServiceFields {
     } else {
       fields(self.query);
     }
-    list_end(self, fields);
+    list_end(self, self.life, fields);
     fields.check(self.life == raft::GroupId{} || self.after);
   }
-  // The client may be empty only if the life follows.
-  static void list_end(const Watch& self, auto& fields) {
-    self.life == raft::GroupId{} ? list_client(self, fields) : fields(self.client, self.life);
+  // The client, and the optional field `last`. The client may be empty only if that field follows.
+  template <class Last>
+  static void list_end(const auto& self, const Last& last, auto& fields) {
+    last == Last{} ? list_client(self, fields) : fields(self.client, last);
   }
-  static void list_end(Watch& self, auto& fields) {
+  template <class Last>
+    requires(!std::is_const_v<Last>)
+  static void list_end(auto& self, Last& last, auto& fields) {
     bool has_client = false;
     fields.ending(self.client, [&has_client](const std::string& /*client*/) { return has_client = true; });
-    fields.ending(self.life, [](raft::GroupId life) { return life != raft::GroupId{}; });
-    fields.check(!has_client || !self.client.empty() || self.life != raft::GroupId{});
+    fields.ending(last, [](const Last& read) { return read != Last{}; });
+    fields.check(!has_client || !self.client.empty() || last != Last{});
   }
 
   // --- replies ---
@@ -277,7 +281,7 @@ struct ServiceFields {
         fields(peer.last_term, peer.serves_only_peers, peer.is_being_destroyed, peer.has_alarm);
         fields(peer.memory_needed, peer.too_small);
       }
-      if (version >= versions::v14) fields(peer.has_had_leader, peer.addition, peer.condition);
+      if (version >= versions::v14) fields(peer.has_had_leader, peer.addition, peer.condition, peer.lacks_reserve);
       if constexpr (requires { peer.state.reset(); }) translate_older(peer, version);
     }
     if (version >= versions::v14) fields(status.node);
@@ -318,9 +322,28 @@ std::optional<RequestBody> before_version_13(const RequestBody& request) {
   return std::nullopt;
 }
 
+// Null: the request is no write of a session.
+auto* marks_of(Is<RequestBody> auto& request) {
+  auto* const one = std::get_if<SessionWrite>(&request);
+  auto* const several = std::get_if<SessionWrites>(&request);
+  return one != nullptr ? &one->marks : several != nullptr ? &several->marks : nullptr;
+}
+
 }  // namespace
 
+Flow flow_of(const RequestBody& request) {
+  if (const auto* one = std::get_if<SessionWrite>(&request)) return flow_of(*one);
+  if (const auto* several = std::get_if<SessionWrites>(&request)) return flow_of(*several);
+  const auto* close = std::get_if<CloseSession>(&request);
+  return close == nullptr ? Flow{} : flow_of(*close);
+}
+
 Bytes encode(const Request& request, std::uint16_t version) {
+  if (const WriteMarks* marks = marks_of(request.body); version < versions::v14 && marks && *marks != WriteMarks{}) {
+    Request instead = request;
+    *marks_of(instead.body) = {};
+    return encode(instead, version);
+  }
   const auto* query = std::get_if<Query>(&request.body);
   if (version < versions::v5 && query != nullptr && query->consistency == Consistency::after) {
     // An earlier host does not know it. A read that sees every acknowledged write sees this entry too.

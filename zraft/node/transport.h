@@ -25,6 +25,9 @@ struct Room {
   // How long `total` has held. The receiver of the report sets this (room_history.h).
   enum class Age : std::uint8_t { recent, reduced, lasting };
   Age age = Age::recent;
+  // What the stores with a chosen quota claim together, and the part of `left` that is kept for them.
+  std::uint64_t claimed = 0;
+  std::uint64_t reserved = 0;
 };
 
 class Transport {

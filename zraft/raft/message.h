@@ -77,6 +77,7 @@ struct StaleTerm {};
 // Asks the receiver to campaign at once, because the leader hands over to it (thesis 3.10).
 struct TimeoutNow {
   Index applied = {};  // what the receiver has reported; if it has applied less now, it has restarted since
+  bool is_chosen = false;  // a client has asked for this transfer; the node sets and reads this (Node::choice)
 };
 // Informs the receiver that it was removed from the group. `membership` is the index of the committed membership that
 // does not contain it. Ids are never reused, so this message is also valid in later terms.

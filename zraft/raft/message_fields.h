@@ -50,9 +50,7 @@ struct MessageFields {
     if (self.applied) fields.ending(self.promise, [](Duration promise) { return promise != Duration{}; });
   }
   static void list(Is<StaleTerm> auto&, auto&) {}
-  static void list(Is<TimeoutNow> auto& self, auto& fields) {
-    fields.ending(self.applied, [](Index applied) { return applied != Index{}; });
-  }
+  static void list(Is<TimeoutNow> auto& self, auto& fields) { fields.endings(self.applied.value, self.is_chosen); }
   static void list(Is<Removed> auto& self, auto& fields) { fields(self.membership); }
   static void list(Is<RequestReadIndex> auto& self, auto& fields) { fields(self.attempt); }
   static void list(Is<ReadIndex> auto& self, auto& fields) { fields(self.attempt, self.index); }
