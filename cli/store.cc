@@ -4,6 +4,7 @@
 #include "cli/store.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <map>
@@ -12,8 +13,10 @@
 #include <vector>
 
 #include "cli/output.h"
+#include "zraft/admin/advice.h"
 #include "zraft/admin/json.h"
 #include "zraft/base/sizes.h"
+#include "zraft/net/peer_name.h"
 
 namespace zraft::cli {
 namespace {
@@ -181,6 +184,8 @@ Outcome run_store(const Command& command, const ConfigureStore& store, client::C
              size_text(led.quota_bytes) + " of data, before the quota is reached\n";
     }
   }
+  const auto lacking = std::ranges::find_if(rows, [](const auto& row) { return row.status.lacks_reserve; });
+  if (lacking != rows.end()) note += "zraft: " + client::problem_of_reserve(net::name_in(lacking->peer)) + "\n";
   return {Exit::done, command.format == Format::json ? store_json(*status, quota) : store_text(*status, quota), note};
 }
 

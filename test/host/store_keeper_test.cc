@@ -343,6 +343,37 @@ TEST_F(StoresOfHosts, TheHistoryOfAGroupWithALargeQuotaLeavesMemoryToTheOthers) 
   EXPECT_GT(fill(), 50);
 }
 
+TEST_F(StoresOfHosts, AChosenQuotaIsRoomThatNoNeighbourTakes) {
+  create("other", 2);
+  first_.propose("other", kv::encode(kv::RevisionCommand(kv::Configure{.chosen_quota = small_memory / 2})));
+  first_.run(Duration::seconds(1));
+  EXPECT_NEAR(fill(), 46, 10);
+  EXPECT_NEAR(fill("other"), 48, 2);
+  EXPECT_FALSE(status(1, "other").lacks_reserve);
+}
+
+TEST_F(StoresOfHosts, ANeighbourWithAHugeQuotaDoesNotTakeItEither) {
+  create("other", 2);
+  first_.propose("other", kv::encode(kv::RevisionCommand(kv::Configure{.chosen_quota = small_memory / 2})));
+  first_.propose("kv", kv::encode(kv::RevisionCommand(kv::Configure{.chosen_quota = std::uint64_t{8} << 30})));
+  first_.run(Duration::seconds(1));
+  EXPECT_NEAR(fill(), 46, 10);
+  EXPECT_NEAR(fill("other"), 48, 2);
+  EXPECT_TRUE(status(3).lacks_reserve);
+}
+
+TEST_F(StoresOfHosts, QuotasThatExceedAHostAreReportedAndLeaveItsOtherGroupsSomeRoom) {
+  for (const std::string group : {"a", "bb"}) {
+    create(group, 10 + group.size());
+    first_.propose(group, kv::encode(kv::RevisionCommand(kv::Configure{.chosen_quota = small_memory * 3 / 4})));
+  }
+  first_.run(Duration::seconds(1));
+  EXPECT_TRUE(status(3, "a").lacks_reserve);
+  EXPECT_FALSE(status(1, "a").lacks_reserve);
+  EXPECT_TRUE(std::ranges::any_of(host(3).said, [](const auto& line) { return has(line, "the quotas at node n3"); }));
+  EXPECT_NEAR(fill(), 12, 4);
+}
+
 TEST_F(StoresOfHosts, ASmallStoreGetsNoEntry) {
   const raft::Index before = status(1).last;
   write(kv::Put{"a", "b"});

@@ -66,6 +66,12 @@ std::string problem_of_lost(const std::string& group, const std::string& peer, b
          (has_leader ? "run: " + shell_line(renewal_of({}, group, peer)) : "see zraft health");
 }
 
+std::string problem_of_reserve(const std::string& node) {
+  return "the quotas at node " + node +
+         " exceed its memory, so other groups may take the room of this one: lower the quotas, or give the node more "
+         "memory";
+}
+
 std::string problem_of_small(const std::string& peer, std::uint64_t needed) {
   return peer + " has too little memory for the store, and may be killed: give its node " +
          (needed == 0 ? "more" : "at least " + std::to_string(needed >> 20) + " MiB") + ", or remove the member";

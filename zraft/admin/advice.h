@@ -34,6 +34,8 @@ using CommandWords = std::vector<std::string>;
 [[nodiscard]] std::string problem_of_lost(const std::string& group, const std::string& peer, bool has_leader);
 // For a member whose node cannot hold the store. `needed`: net::PeerStatus::memory_needed.
 [[nodiscard]] std::string problem_of_small(const std::string& peer, std::uint64_t needed);
+// For a node with net::PeerStatus::lacks_reserve.
+[[nodiscard]] std::string problem_of_reserve(const std::string& node);
 
 // --- how far the transfer of a snapshot is ---
 

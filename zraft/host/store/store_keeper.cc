@@ -34,12 +34,20 @@ SharedRoom::SharedRoom(std::uint64_t quota_bytes, std::shared_ptr<const node::Me
       first_limit(account == nullptr ? 0 : account->limit()),
       first_total(static_cast<std::int64_t>(std::min<std::uint64_t>(quota_bytes, room_max)) / share * (share + 1)) {}
 
+std::int64_t SharedRoom::total() const {
+  if (account == nullptr) return first_total;
+  const double growth = static_cast<double>(account->limit()) / static_cast<double>(first_limit);
+  return static_cast<std::int64_t>(static_cast<double>(first_total) * growth);
+}
+
 // A store with a chosen quota takes twice the sum of its size and the room that it is told.
 node::Room SharedRoom::now() const {
   const std::int64_t taken = used.load(std::memory_order_relaxed);
-  if (account == nullptr) return {.total = first_total, .left = first_total - taken};
-  const double growth = static_cast<double>(account->limit()) / static_cast<double>(first_limit);
-  const auto total = static_cast<std::int64_t>(static_cast<double>(first_total) * growth);
+  const std::int64_t total = this->total();
+  const auto claims = static_cast<std::uint64_t>(claimed.load());
+  const std::int64_t cut = std::max<std::int64_t>(claimed - reservable(), 0);
+  const auto reserved = static_cast<std::uint64_t>(std::max<std::int64_t>(unfilled - cut, 0));
+  if (account == nullptr) return {.total = total, .left = total - taken, .claimed = claims, .reserved = reserved};
   const std::int64_t twice = doubled.load(std::memory_order_relaxed);
   const auto left_of = [&](std::int64_t free) {
     return std::min(total - taken, twice == 0 ? free : (free - twice) / 2);
@@ -49,7 +57,9 @@ node::Room SharedRoom::now() const {
   return {.total = total,
           .left = left_of(free),
           .unaccounted = static_cast<std::uint64_t>(unaccounted),
-          .lost = static_cast<std::uint64_t>(left_of(free + unaccounted) - left_of(free))};
+          .lost = static_cast<std::uint64_t>(left_of(free + unaccounted) - left_of(free)),
+          .claimed = claims,
+          .reserved = reserved};
 }
 
 std::uint64_t SharedRoom::memory_needed() const {
@@ -61,12 +71,14 @@ std::uint64_t SharedRoom::memory_needed() const {
 
 StoreKeeper::StoreKeeper(const MachineRules::Member& member, const kv::StoreUsage& usage)
     : member_(member), usage_(usage) {
+  if (room_ != nullptr && member_.entry.group != roles::roles_group) ++room_->stores;
   on_applied();
 }
 
 StoreKeeper::~StoreKeeper() {
   loop_.cancel(timer_);
-  count(0, false);
+  count(0, false, 0);
+  if (room_ != nullptr && member_.entry.group != roles::roles_group) --room_->stores;
 }
 
 void StoreKeeper::on_applied() {
@@ -77,8 +89,9 @@ void StoreKeeper::on_applied() {
     peak_bytes_ = bytes_;
     peak_until_ = loop_.now() + time_to_hear_of_shrinking;
   }
-  count(bytes, usage.has_chosen_quota);
+  count(bytes, usage.has_chosen_quota, usage.chosen_quota);
   warn(usage);
+  warn_of_reserve();
   tend();
 }
 
@@ -99,13 +112,43 @@ void StoreKeeper::note_reports(bool shrinks) {
   }
 }
 
-void StoreKeeper::count(std::uint64_t bytes, bool is_doubled) {
+void StoreKeeper::count(std::uint64_t bytes, bool is_doubled, std::uint64_t chosen_quota) {
   const auto set = [](std::uint64_t& own, std::uint64_t now, std::atomic<std::int64_t>* all) {
     const auto added = static_cast<std::int64_t>(now - std::exchange(own, now));
     if (all != nullptr && added != 0) all->fetch_add(added, std::memory_order_relaxed);
   };
   set(bytes_, bytes, room_ == nullptr ? nullptr : &room_->used);
   set(doubled_, is_doubled ? bytes : 0, room_ == nullptr ? nullptr : &room_->doubled);
+  if (room_ == nullptr || (chosen_quota == 0 && claimed_ == 0)) return;
+  const std::uint64_t with_history = chosen_quota + (chosen_quota / kv::history_share);
+  const std::uint64_t claim = std::cmp_less_equal(with_history, room_->reservable()) ? with_history : 0;
+  set(claimed_, claim, &room_->claimed);
+  set(unfilled_, claim - std::min(claim, bytes), &room_->unfilled);
+}
+
+// The reservation also fails if other stores have taken the memory before the quota was chosen.
+bool StoreKeeper::lacks_reserve() const {
+  if (room_ == nullptr || usage_.chosen_quota == 0 || room_->stores < 2) return false;
+  return claimed_ == 0 || room_->claimed > room_->reservable() || room_->unfilled > room_->total() - room_->used;
+}
+
+void StoreKeeper::warn_of_reserve() {
+  if (has_warned_of_reserve_ && usage_.chosen_quota == 0) has_warned_of_reserve_ = false;
+  if (has_warned_of_reserve_ || !lacks_reserve()) return;
+  has_warned_of_reserve_ = true;
+  say(LogLevel::warning, client::problem_of_reserve(member_.shard.options.name));
+}
+
+// A store with a chosen quota may take twice the room that it is told, but not of what the others have reserved.
+std::optional<node::Room> StoreKeeper::without_reserve_of_others(std::optional<node::Room> room) const {
+  if (!room || room->claimed <= claimed_) return room;
+  const std::uint64_t reserved = std::min<std::uint64_t>(room->reserved, room_max);
+  const auto of_others = static_cast<std::int64_t>(reserved - std::min(reserved, unfilled_));
+  const std::int64_t left = std::clamp(room->left, -room_max, room_max);
+  // If the reservations do not all fit, this store keeps its own one.
+  room->left = std::max(left - of_others, std::min(left, static_cast<std::int64_t>(unfilled_)));
+  if (usage_.has_chosen_quota) room->left = (room->left - static_cast<std::int64_t>(recent_bytes())) / 2;
+  return room;
 }
 
 // Returns the report of a member as if this store had recent_bytes() there.
@@ -130,7 +173,8 @@ DefaultQuota StoreKeeper::default_quota() const {
   const StoreSize size{.bytes = static_cast<std::int64_t>(recent_bytes()),
                        .needed = static_cast<std::int64_t>(bytes_ - (doubled_ / 2)),
                        .quota = *usage_.default_quota};
-  return default_quota_for(size, node_.core().membership(), [this](raft::NodeId member) { return room_of(member); });
+  return default_quota_for(size, node_.core().membership(),
+                           [this](raft::NodeId member) { return without_reserve_of_others(room_of(member)); });
 }
 
 std::uint64_t StoreKeeper::quota() const {

@@ -6,6 +6,10 @@
 // hosts how much room it has left. The leader writes the resulting default quota (default_quota.h) to the log, so that
 // all members refuse the same writes. It writes no quota for a small store that has no history.
 //
+// A chosen quota is *reserved*: the other stores of the host cannot take the memory that it may still need, if all its
+// data were in memory. Reservations leave an eighth of the room to the others. Beyond that they are cut, and a quota
+// that is too large by itself, as for large values on the disk, reserves nothing. Each member logs these two cases.
+//
 // A store drops old history only when it applies a command. So the leader of an idle group proposes a command when a
 // compaction is due. Every member logs a warning when its store is nearly full.
 #pragma once
@@ -32,12 +36,17 @@ struct SharedRoom {
   [[nodiscard]] node::Room now() const;
   // The limit of memory with which a node holds these stores well. 0 without an account.
   [[nodiscard]] std::uint64_t memory_needed() const;
+  [[nodiscard]] std::int64_t total() const;
+  [[nodiscard]] std::int64_t reservable() const { return total() / 8 * 7; }
 
   const std::shared_ptr<const node::MemoryAccount> account;
   const std::int64_t first_limit;  // of the account
   const std::int64_t first_total;
   std::atomic<std::int64_t> used = 0;
-  std::atomic<std::int64_t> doubled = 0;  // the part of it in stores with a chosen quota
+  std::atomic<std::int64_t> doubled = 0;   // the part of it in stores with a chosen quota
+  std::atomic<std::int64_t> claimed = 0;   // by the stores that reserve memory
+  std::atomic<std::int64_t> unfilled = 0;  // the part of that which they do not use yet
+  std::atomic<int> stores = 0;             // without that of the roles
 };
 
 // Returns a command that the node itself proposes to its store: signed, if the store checks users.
@@ -55,6 +64,8 @@ class StoreKeeper {
   [[nodiscard]] std::uint64_t quota() const;
   // The same for the memory that the store may take.
   [[nodiscard]] std::uint64_t memory_limit() const;
+  // True if the store has a chosen quota, and neighbours that may take the memory for it.
+  [[nodiscard]] bool lacks_reserve() const;
   [[nodiscard]] std::vector<raft::NodeId> too_small() const { return default_quota().too_small; }
   [[nodiscard]] std::uint64_t memory_needed() const { return room_ == nullptr ? 0 : room_->memory_needed(); }
 
@@ -66,10 +77,12 @@ class StoreKeeper {
 
   [[nodiscard]] DefaultQuota default_quota() const;
   [[nodiscard]] std::optional<node::Room> room_of(raft::NodeId member) const;
+  [[nodiscard]] std::optional<node::Room> without_reserve_of_others(std::optional<node::Room> room) const;
   [[nodiscard]] std::uint64_t recent_bytes() const;
   void note_reports(bool shrinks);
-  void count(std::uint64_t bytes, bool is_doubled);
+  void count(std::uint64_t bytes, bool is_doubled, std::uint64_t chosen_quota);
   void warn(const kv::StoreUsage& usage);
+  void warn_of_reserve();
   void warn_of(std::vector<raft::NodeId> too_small);
   void say(LogLevel level, const std::string& text) const { member_.shard.say(level, member_.entry, ": " + text); }
   void tend();
@@ -80,14 +93,17 @@ class StoreKeeper {
   node::Loop& loop_ = member_.shard.loop;
   node::Node& node_ = member_.node;
   SharedRoom* const room_ = member_.shard.host.room.get();
-  std::uint64_t bytes_ = 0;       // the bytes that this store has taken from `room_`
-  std::uint64_t doubled_ = 0;     // the same, if it has a chosen quota
+  std::uint64_t bytes_ = 0;    // the bytes that this store has taken from `room_`
+  std::uint64_t doubled_ = 0;  // the same, if it has a chosen quota
+  std::uint64_t claimed_ = 0;  // its parts of SharedRoom::claimed and SharedRoom::unfilled
+  std::uint64_t unfilled_ = 0;
   std::uint64_t peak_bytes_ = 0;  // the size before the store shrank; counts until `peak_until_`
   Instant peak_until_;
   std::map<raft::NodeId, Report> reports_;  // those that have not changed since the store shrank
   std::vector<raft::NodeId> told_small_;
   const Instant began_ = loop_.now();
   bool has_warned_ = false;
+  bool has_warned_of_reserve_ = false;
   bool is_proposing_ = false;
   node::TimerId timer_;
   Instant timer_due_;

@@ -57,6 +57,7 @@ class StoreRules final : public MachineRules {
     status.quota_bytes = keeper_.quota();
     status.has_revisions = usage_.has_revisions;
     status.has_alarm = usage_.has_alarm;
+    status.lacks_reserve = keeper_.lacks_reserve();
     if (member_.node.core().is_leader()) status.too_small = keeper_.too_small();
   }
 
