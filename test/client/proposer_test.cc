@@ -316,6 +316,25 @@ TEST_F(ProposerTest, RetriesAWriteWithoutAnAnswer) {
   EXPECT_EQ(told(0), "x: done");
 }
 
+TEST_F(ProposerTest, EndsAnUnwantedWriteOnlyIfItIsCertainlyNotApplied) {
+  const std::uint64_t unsent = put("unsent");
+  const std::uint64_t refused = put("refused");
+  writes_->cancel_unless_applied(unsent);
+  opened(9);
+  EXPECT_EQ(told(0), "unsent: cancelled");
+  const Ask first = only();
+  writes_->cancel_unless_applied(refused);
+  reply(first, Error{Code::busy, "later"});
+  wait_ms(100);
+  EXPECT_EQ(told(1), "refused: cancelled");
+  const std::uint64_t lost = put("lost");
+  const Ask second = only();
+  writes_->cancel_unless_applied(lost);
+  second.link->close("gone");
+  reply(next_within(1500), net::Data{"done"});
+  EXPECT_EQ(told(2), "lost: done");
+}
+
 // The process was paused for longer than its session timeout.
 TEST_F(ProposerTest, WritesInANewSessionIfTheOldOneHadExpired) {
   put("x");

@@ -72,6 +72,7 @@ void PortMemory::set_in(ServedGroupOptions& group) const {
   group.sorted_bytes = {account_, {.kind = answers, .eighths = 5}};
   group.has_room_for_bulk = limit_ >= memory_for_bulk;
   group.transaction_bytes = {account_, {.kind = requests, .eighths = 2, .most = gibibyte}};
+  group.group.patient_bytes = {account_, {.kind = requests, .eighths = 2, .least = 3 * mebibyte, .most = gibibyte}};
   group.operations_in_memory = operations_for(limit_);
   group.whole_lists = std::clamp<std::size_t>(limit_ / memory_for_list, 1, group.whole_lists);
 }

@@ -72,6 +72,8 @@ void Proposer::send_waiting(Instant now, Ended& ended) {
     if (write.attempt != 0 || write.is_reserved() || (!write.was_sent && !session_->may_write())) continue;
     if (write.was_sent && write.deadline <= now) {
       end_with(sequence, error_at_deadline(write), ended);
+    } else if (write.is_unwanted && !write.may_be_applied) {
+      end_with(sequence, {Code::cancelled, "it was cancelled; nothing was changed"}, ended);
     } else if (now < write.not_before) {
       send_at(write.not_before);
     } else {
@@ -85,7 +87,7 @@ void Proposer::send_waiting(Instant now, Ended& ended) {
 
 bool Proposer::may_share(const Write& write) const {
   return write.shared == nullptr && write.command.size() <= batched_command_max && !write.goes_alone &&
-         !write.traits.is_single && !writes_singly_ && client_.group_version() >= versions::v11;
+         !write.is_unwanted && !write.traits.is_single && !writes_singly_ && client_.group_version() >= versions::v11;
 }
 
 // Whether writes with these deadlines may share a request, which lasts until the later one. A leader with a busy state
@@ -176,7 +178,7 @@ net::RequestBody Proposer::request_for(const Attempt& attempt, std::size_t bytes
   };
   if (attempt.count == 1) {
     if (first.shared == nullptr) first.shared = std::make_shared<const Bytes>(std::move(first.command));
-    return complete(net::SessionWrite{.data = {first.shared, *first.shared}});
+    return complete(net::SessionWrite{.data = {first.shared, *first.shared}, .marks = {first.traits.client}});
   }
   if (attempt.count == first.count()) return complete(net::SessionWrites{.commands = first.run->commands});
   auto buffer = std::make_shared_for_overwrite<char[]>(bytes);

@@ -156,6 +156,14 @@ void Proposer::cancel(std::uint64_t sequence) {
                                                        : "it was cancelled before it was sent"});
 }
 
+void Proposer::cancel_unless_applied(std::uint64_t sequence) {
+  unpack(sequence);
+  Write* const write = writes_.find(sequence);
+  if (write == nullptr) return;
+  write->is_unwanted = true;
+  if (write->attempt == 0 && !write->may_be_applied) cancel(sequence);
+}
+
 void Proposer::abandon(const std::string& why) {
   const Error unknown{Code::timeout_unknown_outcome, why + " before the answer: the write may have been applied"};
   const Error unchanged{Code::stopped, why + "; nothing was changed"};

@@ -41,6 +41,7 @@ struct WriteTraits {
   bool is_vital = false;   // it is not refused in an overload
   bool is_single = false;  // it shares no request with other writes
   net::Requesters requesters = {};
+  std::uint32_t client = 0;  // see net::WriteMarks; it counts only for a write that is sent alone
 };
 
 class Proposer final : private SessionLease::Owner {
@@ -85,6 +86,8 @@ class Proposer final : private SessionLease::Owner {
   // Ends a write soon: with timeout_unknown_outcome if it may be applied, otherwise with `cancelled`. Does nothing if
   // it has ended.
   void cancel(std::uint64_t sequence);
+  // Ends a write with `cancelled` as soon as it is certainly not applied. Otherwise it goes on to its outcome.
+  void cancel_unless_applied(std::uint64_t sequence);
   // Ends all writes now: with timeout_unknown_outcome if they may be applied, otherwise with `stopped`.
   void abandon(const std::string& why);
 
@@ -117,6 +120,7 @@ class Proposer final : private SessionLease::Owner {
     std::shared_ptr<const Failures> failures = nullptr;  // null: there was none
     // Instead of `command` and `done`: it stands for all writes of write_all(), until unpack().
     std::unique_ptr<Run> run = nullptr;
+    bool is_unwanted = false;  // see cancel_unless_applied()
 
     [[nodiscard]] BytesView bytes() const { return shared == nullptr ? command : *shared; }
     [[nodiscard]] std::size_t count() const { return run == nullptr ? 1 : run->commands.size(); }

@@ -94,7 +94,7 @@ Candidate::~Candidate() {
 
 kv::PutOperation Candidate::put() const { return {.key = place_.key, .value = wanted_.value, .lease = place_.lease}; }
 
-// The write continues after the call has ended, because only its outcome tells whether there is a key to delete.
+// A write that was sent goes on after the call has ended, because only its outcome tells whether to delete the key.
 void Candidate::join() {
   place_.key = wanted_.name + "/" + in_hexadecimal(place_.lease);
   const auto is_answered = std::make_shared<bool>(false);
@@ -104,8 +104,8 @@ void Candidate::join() {
                         });
   kv::Txn joining = if_created(place_.key, 0, put());
   joining.otherwise.emplace_back().what.emplace<kv::RangeOperation>().keys.key = place_.key;
-  group_.write_patiently(
-      caller_.get(), std::move(joining),
+  group_.write_to_the_end(
+      *caller_, std::move(joining),
       [this, life = lifetime_.watch(), &group = group_, place = place_, is_answered](const auto& outcome) mutable {
         *is_answered = true;
         const auto* joined = outcome ? std::get_if<kv::TxnResult>(&*outcome) : nullptr;

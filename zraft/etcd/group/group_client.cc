@@ -7,6 +7,7 @@
 #include <utility>
 #include <variant>
 
+#include "zraft/base/checksum.h"
 #include "zraft/base/versions.h"
 #include "zraft/etcd/group/statuses.h"
 
@@ -14,6 +15,7 @@ namespace zraft::etcd {
 namespace {
 
 constexpr Duration patient_time = Duration::seconds(600);
+constexpr std::size_t write_bytes = 1'024;  // the memory of a write without its command
 constexpr Duration time_for_change = Duration::seconds(4);
 constexpr Duration pause_until_ready = Duration::milliseconds(100);
 
@@ -151,7 +153,28 @@ void GroupClient::write_as(Sender sender, const kv::RevisionCommand& command, Th
 
 void GroupClient::write_patiently(const Answers* caller, const kv::RevisionCommand& command,
                                   Then<kv::RevisionOutcome> then) {
-  send(nullptr, callers_.identify(caller), encode(command), loop_.now() + patient_time, std::move(then));
+  Bytes data = encode(command);
+  then = charged(data.size(), std::move(then));
+  send(nullptr, callers_.identify(caller), std::move(data), loop_.now() + patient_time, std::move(then));
+}
+
+void GroupClient::write_to_the_end(const Answers& caller, const kv::RevisionCommand& command,
+                                   Then<kv::RevisionOutcome> then) {
+  if (!options_.patient_bytes.has_room(1)) {
+    return loop_.post([life = lifetime_.watch(), then = std::move(then)]() mutable {
+      if (!life.is_over()) then(std::unexpected(statuses::too_many_requests));
+    });
+  }
+  Bytes data = encode(command);
+  then = charged(data.size(), std::move(then));
+  send(&caller, callers_.identify(&caller), std::move(data), loop_.now() + patient_time, std::move(then),
+       /*outlives_call=*/true);
+}
+
+// The command is kept for a retry, and so are its signed form and the key of a candidate.
+Then<kv::RevisionOutcome> GroupClient::charged(std::size_t bytes, Then<kv::RevisionOutcome> then) const {
+  return [charge = std::make_unique<node::Allowance::Charge>(options_.patient_bytes, (2 * bytes) + write_bytes),
+          then = std::move(then)](auto outcome) mutable { then(std::move(outcome)); };
 }
 
 void GroupClient::write_at_least_once(const Sender& sender, const kv::RevisionCommand& command,
@@ -175,19 +198,23 @@ void GroupClient::write_at_least_once(const Sender& sender, const kv::RevisionCo
 }
 
 void GroupClient::send(const Answers* caller, Sender&& who, Bytes&& command, Instant deadline,
-                       Then<kv::RevisionOutcome>&& then) {
+                       Then<kv::RevisionOutcome>&& then, bool outlives_call) {
   Result<Audited> audited = nullptr;
   if (callers_.may_refuse_early(who)) audited = callers_.refuse_early(who, net::Propose{options_.name, command});
   if (!audited) return callers_.refuse_later(audited.error(), std::move(then));
   const bool has_left = caller != nullptr && caller->has_call_ended();
-  const auto write =
-      std::make_shared<WriteInProgress>(deadline, std::move(who), std::move(*audited), has_left, caller == nullptr);
+  const auto write = std::make_shared<WriteInProgress>(deadline, std::move(who), std::move(*audited), has_left,
+                                                       caller == nullptr || outlives_call);
   if (caller != nullptr) {
-    caller->set_cancel([this, write, life = lifetime_.watch()] {
+    // Small writes share their requests, and so take their turns together.
+    if (command.size() > client::Proposer::batched_command_max) write->client = crc32c(caller->remote());
+    caller->set_cancel([this, write, outlives_call, life = lifetime_.watch()] {
       write->has_left = true;
-      if (!life.is_over()) writes_.cancel(write->number);
+      if (life.is_over()) return;
+      outlives_call ? writes_.cancel_unless_applied(write->number) : writes_.cancel(write->number);
     });
   }
+  if (outlives_call) deadline = options_.deadline_of(caller, loop_.now());  // for the start of the history
   if (history_ == History::begun && !has_left) return send_now(write, std::move(command), std::move(then));
   begin(deadline, [this, write, command = std::move(command), then = std::move(then)](auto begun) mutable {
     if (write->has_left) begun = std::unexpected(status_of(caller_has_left()));
@@ -212,9 +239,11 @@ void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, Bytes&
       if (write->audited) write->audited(error_in(outcome));
       take_outcome(outcome, write->deadline, done);
     };
-    write->number = writes_.write(
-        std::move(message), write->deadline, std::move(take),
-        {.is_vital = write->is_own, .is_single = write->sender.is_limited, .requesters = write->sender.requesters});
+    write->number = writes_.write(std::move(message), write->deadline, std::move(take),
+                                  {.is_vital = write->is_own,
+                                   .is_single = write->sender.is_limited,
+                                   .requesters = write->sender.requesters,
+                                   .client = write->client});
   };
   callers_.send_as<kv::RevisionOutcome>(write->sender.user, std::move(command), attempt, std::move(then));
 }

@@ -31,6 +31,9 @@ class GroupClient {
   void write_as(Sender sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
   // Like write(), but retries after the call has ended and through a loss of quorum. `caller` only names the writer.
   void write_patiently(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
+  // For a write whose outcome this node needs if it takes effect. When the call ends, the write is cancelled if that is
+  // still possible. Otherwise it goes on as with write_patiently(). It is refused while too many such writes go on.
+  void write_to_the_end(const Answers& caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
   // For a command that may be applied twice, and whose outcome has no keys. It needs no session, and so does not wait
   // behind this node's other writes.
   void write_at_least_once(const Sender& sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
@@ -94,6 +97,7 @@ class GroupClient {
     bool has_left = false;     // the caller has gone
     bool is_own = false;       // of this node, like the renewals of leases, and so not refused in an overload
     std::uint64_t number = 0;  // identifies the write in `writes_`
+    std::uint32_t client = 0;  // see net::WriteMarks
   };
 
   // Calls `then` once the history has begun and the member is known.
@@ -101,8 +105,10 @@ class GroupClient {
   void begin_history(Instant deadline, Then<void> then);
   void probe(MoveOnlyFunction<void(bool is_current)> then);
 
-  // `caller`: null if the write does not end with its call.
-  void send(const Answers* caller, Sender&& who, Bytes&& command, Instant deadline, Then<kv::RevisionOutcome>&& then);
+  // `caller`: null if the write does not end with its call. `outlives_call`: see write_to_the_end().
+  void send(const Answers* caller, Sender&& who, Bytes&& command, Instant deadline, Then<kv::RevisionOutcome>&& then,
+            bool outlives_call = false);
+  [[nodiscard]] Then<kv::RevisionOutcome> charged(std::size_t bytes, Then<kv::RevisionOutcome> then) const;
   void send_now(const std::shared_ptr<WriteInProgress>& write, Bytes&& command, Then<kv::RevisionOutcome>&& then);
   [[nodiscard]] std::expected<kv::RevisionOutcome, Status> decode(const client::Outcome& outcome);
   void take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome>& then);

@@ -13,6 +13,7 @@
 #include "zraft/etcd/group/answers.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/net/wire.h"
+#include "zraft/node/allowance.h"
 #include "zraft/roles/guard.h"
 
 namespace zraft::etcd {
@@ -43,6 +44,7 @@ struct GroupOptions {
   bool needs_own_member = false;
   std::shared_ptr<roles::Guard> guard = {};                 // of the node. Null: there are no roles
   std::function<kv::Caller(const Answers&)> identify = {};  // null: every client is nobody
+  node::Allowance patient_bytes = {};                       // for the writes that may go on after their calls
 
   // For a step that needs no election, and no disk.
   [[nodiscard]] Duration patience() const { return client::patience_for(election_timeout); }
