@@ -45,6 +45,7 @@ class Cluster {
       options.data_dir = directory + "/n" + std::to_string(number);
       options.host.name = "n" + std::to_string(number);
       options.host.listen = "127.0.0.1:0";
+      options.host.balance_leaders = false;  // the clients do not follow a leader that moves
       options.shards = shards;
       options.host.on_leadership = [this, number](const std::string& group, bool leads) {
         if (leads) leaders_[std::stoul(group)] = hosts_[number].get();

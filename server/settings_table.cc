@@ -94,6 +94,9 @@ std::vector<Setting> timeouts_and_log() {
       milliseconds({"spare_after", "MS", "Silence of a voter after which a spare replaces it, in milliseconds.",
                     "Choose more than a restart or the maintenance of a node takes. At most 3600000."},
                    40, [](Settings& s) -> auto& { return s.host.host.spare_after; }),
+      boolean({"balance_leaders", "", "Spread the leaders of many groups over the nodes.",
+               "A leader that you choose with zraft transfer stays. false: this node neither gives nor takes any."},
+              [](Settings& s) -> auto& { return s.host.host.balance_leaders; }),
       milliseconds({"election_timeout", "MS", "Minimum election timeout, in milliseconds.",
                     "Each timeout is chosen at random between this value and twice this value. Use at least ten\n"
                     "times the latency to the farthest member, and more than the time of a slow disk write.\n"

@@ -165,12 +165,16 @@ class Steps {
 
   // --- load ---
 
-  // The machines can apply only about half of the writes before their timeout.
+  // The machines can apply only about half of the writes before their timeout. Another client does not wait for them.
   bool burst() {
     const std::unique_ptr<Caller> caller = begin_load();
+    const std::unique_ptr<Caller> light = cluster_.make_caller();
     if (caller == nullptr) return false;
+    if (!cluster_.demand_service(*light, cluster_.patience(), "I68: a new client is not served")) return false;
     const Duration timeout = draw_between(random_, Duration::seconds(1), Duration::seconds(4));
     caller->write(static_cast<std::uint64_t>(timeout.ns * 2 / command_time_.ns), timeout, answer_limit);
+    cluster_.pass(answer_limit / 2);
+    cluster_.demand_service(*light, answer_limit * 2, "I71: a client waits behind the backlog of another one");
     await_idle(*caller);
     set_command_time({});
     return true;

@@ -42,6 +42,7 @@ class NodeOptions(TlsOptions, total=False):
       program_version        of your commands and snapshots; see `command` and `Member.upgrade`
       spares                 nodes, each "name@host:port", that take the place of a silent voter
       spare_after            how long that voter must have been silent; 600
+      balance_leaders        a node that leads many more groups than another one hands some over; True
       lease_reads            lets clients in C++ read by lease, which relies on clocks
 
     Disk
@@ -90,6 +91,7 @@ class NodeOptions(TlsOptions, total=False):
     program_version: int
     spares: Iterable[str]
     spare_after: float
+    balance_leaders: bool
     lease_reads: bool
     sync_mode: Literal["durable", "leader_dirty", "dirty"]
     log_dir: Path

@@ -65,7 +65,16 @@ class Forwarding : public testing::Test {
     return (ended_ - began).ns / round_trip.ns;
   }
   static Bytes put() { return kv::encode(kv::Command(kv::Put{"key", "value"})); }
+  // Stores a large value, and returns a small write whose result has that value.
+  Bytes write_with_large_result() {
+    round_trips_of(encode(kv::RevisionCommand(kv::KeepHistory{})));
+    round_trips_of(kv::encode(kv::Command(kv::Put{"large", large_value_})));
+    world_.run(Duration::seconds(1));
+    const kv::Txn reading{.then = {{kv::PutOperation{.key = "key"}}, {kv::RangeOperation{.keys = {.key = "large"}}}}};
+    return encode(kv::RevisionCommand(reading));
+  }
 
+  const Bytes large_value_ = Bytes(100'000, 'v');
   test::SnapshotWorld world_{3};
   std::uint64_t leader_ = 0;
   std::uint64_t home_ = 0;
@@ -89,6 +98,38 @@ TEST_F(Forwarding, WithAHistoryTheWriterFindsItsWriteAtItsOwnMember) {
   world_.run(Duration::seconds(1));
   EXPECT_EQ(round_trips_of(put()), 2);
   EXPECT_EQ(applied_at_end_, world_.status(leader_).last);
+}
+
+TEST_F(Forwarding, LargeResultsComeFromTheOwnMemberAndNotOverTheLink) {
+  const Bytes command = write_with_large_result();
+  world_.host(home_).fabric.set_settings(
+      {.distance = round_trip / 2, .uplink_bytes_per_second = 100'000, .peer_frames_in_order = true});
+  int complete = 0;
+  for (int count = 0; count < 10; ++count) {
+    writes_->write(Bytes(command), now() + Duration::seconds(60),
+                   [&](const client::Outcome& outcome) { complete += outcome.data.contains(large_value_) ? 1 : 0; });
+  }
+  EXPECT_EQ(round_trips_of(put()), 2);
+  EXPECT_EQ(complete, 10);
+  EXPECT_EQ(round_trips_of(command), 2);
+  EXPECT_TRUE(outcome_->data.contains(large_value_));
+}
+
+TEST_F(Forwarding, ARepeatedWriteGetsItsLargeResultToo) {
+  begin(write_with_large_result());
+  world_.run(round_trip * 5 / 4);  // the followers have the entry
+  for (int reset = 0; reset < 100; ++reset) world_.host(home_).fabric.reset_one();
+  ASSERT_EQ(end(), Code::ok);
+  EXPECT_TRUE(outcome_->data.contains(large_value_));
+}
+
+TEST_F(Forwarding, AMemberThatLagsGetsALargeResultFromTheLeader) {
+  const Bytes command = write_with_large_result();
+  world_.host(home_).disk.gate().close();
+  begin(command);
+  ASSERT_EQ(end(), Code::ok);
+  EXPECT_TRUE(outcome_->data.contains(large_value_));
+  EXPECT_LT(applied_at_end_.value, outcome_->index);
 }
 
 TEST_F(Forwarding, AWriteWhoseLeaderDiesIsAppliedOnce) {

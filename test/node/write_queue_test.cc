@@ -20,9 +20,9 @@ class QueuedWrites : public NodeBench {
   // The log then takes five entries.
   void slow_down() { queue_->on_applied(1, unapplied_time_max / 5); }
   // Each letter is a write.
-  void write_each(std::string_view letters, Duration timeout = Duration::seconds(60)) {
+  void write_each(std::string_view letters, Duration timeout = Duration::seconds(60), const Flow& flow = {}) {
     for (const char letter : letters) {
-      queue_->propose(raft::EntryType::command, {letter}, loop.now() + timeout,
+      queue_->propose(flow, raft::EntryType::command, {letter}, loop.now() + timeout,
                       [this, letter](Reply reply) { note({letter}, std::move(reply)); });
     }
     loop.run();
@@ -30,8 +30,16 @@ class QueuedWrites : public NodeBench {
   void write_all(const Bytes& letters, Duration timeout = Duration::seconds(60)) {
     Bytes packed;
     for (const char& letter : letters) Encoder(packed).bytes({&letter, 1});
-    queue_->propose_all(raft::EntryType::command, {.commands = {piece_of(std::move(packed)), letters.size()}},
+    queue_->propose_all({}, raft::EntryType::command, {.commands = {piece_of(std::move(packed)), letters.size()}},
                         loop.now() + timeout, [this](Reply reply) { note("all", std::move(reply)); });
+    loop.run();
+  }
+  // Each has a caller of its own.
+  void write_large(std::size_t count) {
+    for (; count > 0; --count) {
+      queue_->propose({.caller = ++last_caller_}, raft::EntryType::command, Bytes(ByteWindow::bytes_min / 2, 'L'),
+                      Instant::never(), [this](Reply reply) { note("large", std::move(reply)); });
+    }
     loop.run();
   }
   void apply() {
@@ -60,7 +68,9 @@ class QueuedWrites : public NodeBench {
     return text;
   }
 
+  const Allowance memory_{ByteWindow::bytes_min * 2};
   std::unique_ptr<WriteQueue> queue_;
+  std::uint64_t last_caller_ = 100;
 };
 
 TEST_F(QueuedWrites, EnterTheLogAsFastAsTheMachineAppliesThem) {
@@ -83,6 +93,64 @@ TEST_F(QueuedWrites, DoNotWaitOnceTheMachineHasShownItsSpeed) {
   loop.run();
   write_all(Bytes(1'000, 'x'));
   EXPECT_EQ(node->unapplied(), 2'000U);
+}
+
+TEST_F(QueuedWrites, OfALightCallerPassTheBacklogOfAnother) {
+  slow_down();
+  write_all(Bytes(15, 'b'));
+  write_each("cc");
+  write_each("x", Duration::seconds(60), {.caller = 1});
+  write_each("z", Duration::seconds(60), WriteQueue::after_all);
+  for (int round = 0; round < 4; ++round) apply();
+  EXPECT_EQ(machine.all, "bbbbbxbbbbbbbbbbccz");
+}
+
+TEST_F(QueuedWrites, ThatAreLargeFillOnlyAWindowOfTheLog) {
+  write_large(10);
+  EXPECT_EQ(node->unapplied(), 2U);
+  write_each("x");
+  EXPECT_EQ(node->unapplied(), 3U) << "a small one does not even wait for room";
+  apply();
+  EXPECT_EQ(node->unapplied(), 2U);
+}
+
+TEST_F(QueuedWrites, GetALargerWindowIfTheMajorityIsFarAway) {
+  write_large(60);
+  for (int round = 0; round < 4; ++round) {
+    loop.advance(Duration::milliseconds(100));
+    confirm_round(2);
+    acknowledge(2);
+    queue_->on_applied(10, Duration::milliseconds(1));
+    loop.run();
+  }
+  EXPECT_GT(node->unapplied(), 10U);
+}
+
+TEST_F(QueuedWrites, GetNoLargerWindowIfOnlyTheirOwnBytesAreSlow) {
+  write_large(60);
+  for (int round = 0; round < 8; ++round) {
+    confirm_round(2);
+    loop.advance(Duration::milliseconds(100));
+    acknowledge(2);
+    queue_->on_applied(10, Duration::milliseconds(1));
+    loop.run();
+  }
+  EXPECT_LE(node->unapplied(), 3U);
+}
+
+TEST_F(QueuedWrites, OfTheLongestBacklogAreRefusedWhenTheMemoryIsFull) {
+  queue_ = std::make_unique<WriteQueue>(loop, *node, &memory_);
+  slow_down();
+  write_each("abcde");
+  write_large(10);
+  EXPECT_EQ(std::ranges::count(told, Code::busy, [](const Told& one) { return one.reply.error.code; }), 7);
+  write_each("x");
+  EXPECT_LE(memory_.used(), memory_.size());
+  apply();
+  apply();
+  EXPECT_EQ(answer_to("x").error, Error{});
+  apply();
+  EXPECT_EQ(memory_.used(), 0U);
 }
 
 TEST_F(QueuedWrites, FormLargerBatchesForASlowCommit) {

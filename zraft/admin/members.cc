@@ -467,6 +467,11 @@ class Transferring final : public Looking {
     const raft::Member* target = member_at(leader.status.membership, peer_);
     if (!peer_.empty() && target == nullptr) return end({Code::bad_request, peer_ + " is not a member of " + group_});
     const bool is_done = peer_.empty() ? is_asked_ && leader.peer != first_leader_ : leader.peer == peer_;
+    if (is_done && !is_asked_ && leader.status.version >= versions::v14) {
+      // The leader must learn that it was chosen, or it may hand over for the balance of the nodes.
+      return ask(leader.address, net::TransferLeadership{group_, target->id},
+                 [this](const net::Reply& /*reply*/) { std::exchange(done_, nullptr)(peer_); });
+    }
     if (is_done) return std::exchange(done_, nullptr)(leader.peer);
     const raft::Membership& members = leader.status.membership;
     if (target != nullptr && is_among(members.promoting, target->id))

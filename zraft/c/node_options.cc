@@ -131,6 +131,7 @@ Result<host::EmbedOptions> node_options_of(const char* const* options) {
       {"request_timeout", host.request_timeout}, {"hello_timeout", host.hello_timeout},
       {"quiesce_after", host.quiesce_after}, {"slow_request", host.slow_request}, {"busy_patience", all.busy_patience},
       {"spares", host.spares}, {"spare_after", host.spare_after}, {"machine_patience", host.machine_patience},
+      {"balance_leaders", host.balance_leaders},
       {"snapshot_entries", host.snapshots.entries}, {"snapshot_bytes", host.snapshots.bytes},
       {"snapshot_backups", host.snapshot_backups}, {"snapshot_backup_age", host.snapshot_backup_age},
       {"snapshot_rate", host.snapshot_rate}, {"scrub_rate", host.scrub_rate},

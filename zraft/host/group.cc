@@ -155,6 +155,15 @@ void Group::end() {
   node_.write_rest();
 }
 
+void Group::transfer(std::optional<raft::NodeId> target, bool is_chosen, Instant deadline, node::Done done) {
+  counted_leader_.on_request();
+  auto then = [this, life = lifetime_.watch(), done = std::move(done)](node::Reply reply) mutable {
+    if (!life.is_over()) counted_leader_.on_answer();
+    done(std::move(reply));
+  };
+  node_.transfer(target, deadline, std::move(then), is_chosen);
+}
+
 // The reason does not matter: no majority, a state machine that hangs, snapshots that fail, or a stuck follower.
 bool Group::free_log(raft::Index index) {
   if (node_.stopped() || !node_.saver().has_snapshots()) return false;
@@ -342,6 +351,7 @@ void Group::on_state_changed() {
 
 void Group::on_leader_changed() {
   condition_.on_leader_changed();
+  counted_leader_.update();
   if (node_.core().leader() || node_.stopped()) shard_.leader_waits.release({entry_.group_id, entry_.self});
   status_changes_.on_changed();
   callbacks_.view_may_differ();
@@ -429,6 +439,7 @@ void Group::on_event(const raft::Event& event) {
   }
   if (!leads_ || told_term_ != node_.core().term()) end_leadership();
   if (!is_of_traces(event.kind)) on_members_may_differ();
+  if (event.kind == raft::Event::Kind::hands_over) counted_leader_.on_handover(event.peer);
   if (leads_ && event.kind == raft::Event::Kind::quiesces) on_tick();
   if (event.kind == raft::Event::Kind::saves_snapshot) {
     snapshot_fault_.clear();
@@ -459,6 +470,7 @@ void Group::on_applied(const node::AppliedEntries& entries) {
   if (role_reader_ != nullptr) role_reader_->on_changed();
   end_watches_of_former_rights();
   keeper_.on_applied(record);
+  own_results_.on_applied(entries);
   const bool is_of_sessions = record.type() == raft::EntryType::session;
   const bool has_writes = is_of_sessions && (record.count() > 1 || session::is_write(record.payload()));
   if (has_writes || record.type() == raft::EntryType::command) commands_ += entries.results.size();
@@ -570,11 +582,6 @@ void Group::on_stopped(const Error& why) {
 bool Group::needs_leader_for(raft::Index number) const {
   const std::optional<std::uint64_t> revision = rules_->usage().revision;
   return revision && std::min(*revision, node_.runner().applied().value) < number.value;
-}
-
-bool Group::should_await(raft::Index index) const {
-  const raft::Index applied = node_.core().applied();
-  return rules_->usage().has_history && applied < index && overdue_ <= applied;
 }
 
 void Group::await(raft::Index index, Instant deadline, MoveOnlyFunction<void()> then) {

@@ -16,6 +16,7 @@
 #include "zraft/host/machine_rules.h"
 #include "zraft/host/member_condition.h"
 #include "zraft/host/members/removal_probe.h"
+#include "zraft/host/own_results.h"
 #include "zraft/host/shard_context.h"
 #include "zraft/host/status_changes.h"
 #include "zraft/monitoring/leader_history.h"
@@ -69,6 +70,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void receive(raft::Message message) { probe_ ? probe_->receive(message) : node_.receive(std::move(message)); }
   // Answers all requests and completes the log, because this object is about to be destroyed while its host lives.
   void end();
+  // See Node::transfer().
+  void transfer(std::optional<raft::NodeId> target, bool is_chosen, Instant deadline, node::Done done);
   // Asks the member to drop its log up to `index`. Returns false if it is unlikely to do that soon.
   [[nodiscard]] bool free_log(raft::Index index);
 
@@ -86,6 +89,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
   [[nodiscard]] MachineRules& rules() const { return *rules_; }
   [[nodiscard]] session::SessionKeeper& keeper() { return keeper_; }
   [[nodiscard]] MemberMemory* memory() { return memory_.get(); }  // null: the host has no limit
+  [[nodiscard]] const CountedLeader& counted_leader() const { return counted_leader_; }
+  [[nodiscard]] OwnResults& own_results() { return own_results_; }
   [[nodiscard]] StatusChanges& status_changes() { return status_changes_; }
   // Returns the client to which an entry of the session layer is limited (session::Sent). It is empty before version 4
   // of the group: sessions then have no owners. Errors: loading (a new leader does not know the version yet).
@@ -98,7 +103,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
   [[nodiscard]] bool needs_leader_for(raft::Index number) const;
   // Whether the reply to a forwarded write at `index` should wait until this member has applied it. As in etcd, the
   // writer can then read it here, also without a majority. A member that is known to lag delays nobody.
-  [[nodiscard]] bool should_await(raft::Index index) const;
+  [[nodiscard]] bool should_await(raft::Index index) const { return awaits_writes() && node_.core().applied() < index; }
+  [[nodiscard]] bool awaits_writes() const { return rules_->usage().has_history && overdue_ <= node_.core().applied(); }
   // Calls `then` when the entry is applied here, or after an election timeout, and well before the deadline.
   void await(raft::Index index, Instant deadline, MoveOnlyFunction<void()> then);
   // See net::QueryChanges.
@@ -182,7 +188,9 @@ class Group final : private node::Observer, private session::Watches::Sink {
   Parts parts_;
   session::Watches watches_;
   node::Node node_;
-  node::WriteQueue writes_{loop_, node_};
+  node::WriteQueue writes_{loop_, node_, shard_.options.memory ? &shard_.options.memory->waiting_writes : nullptr};
+  CountedLeader counted_leader_{shard_, *this};
+  OwnResults own_results_;
   std::size_t commands_ = 0;  // that the present batch has passed to the state machine
   session::SessionKeeper keeper_;
   session::StateComparison comparison_;

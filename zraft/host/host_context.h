@@ -12,6 +12,7 @@
 #include "zraft/base/log_sink.h"
 #include "zraft/base/random.h"
 #include "zraft/host/group_view.h"
+#include "zraft/host/leader_balancer.h"
 #include "zraft/host/options.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/network.h"
@@ -56,6 +57,7 @@ struct HostContext {
                                                             .logs_changes = log_sink && options.audit != Audit::none,
                                                             .logs_writes = log_sink && options.audit == Audit::writes,
                                                             .log = log_sink});
+  const std::unique_ptr<LeaderCount> leaders = std::make_unique<LeaderCount>();
   Random random{options.seed};                  // only for the loop of the host
   const std::uint64_t run = random.next() | 1;  // identifies this run of the process
 

@@ -35,6 +35,7 @@ std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAcc
   memory->sessions = {account, {.kind = node::MemoryKind::stores, .eighths = 2}};
   memory->watches = {account, {.kind = node::MemoryKind::watches, .eighths = 6}};
   memory->requests = {account, {.kind = node::MemoryKind::requests, .eighths = 2}};
+  memory->waiting_writes = {account, {.kind = node::MemoryKind::requests, .least_part = logs_least_part}};
   return memory;
 }
 

@@ -31,6 +31,7 @@ struct HostMemory {
   node::Allowance sessions = {};
   node::Allowance watches = {};
   node::Allowance requests = {};
+  node::Allowance waiting_writes = {};  // at leaders, also those that other nodes have forwarded
   std::atomic<std::size_t> members = 0;
   std::atomic<int> vacancies = 0;  // a few members that have ended, and may be replaced in a node that is full
   // A node with the same settings and more memory may send a command of this size, which this one would not admit.

@@ -217,6 +217,10 @@ struct Options {
   // The "host:port" of the other nodes with which this one is about to form or join groups. If it starts empty, and has
   // TLS, it refuses clients until a majority of these nodes and itself has told whether there are roles.
   std::vector<std::string> initial_nodes = {};
+
+  // A node that leads clearly more groups than another one slowly hands some over to members with the same priority.
+  // A leader that was chosen with a transfer stays. false: this node neither gives nor takes leaders in this way.
+  bool balance_leaders = true;
 };
 
 // Returns all problems of the options. A host with any of them does not start.

@@ -113,6 +113,8 @@ class Shard {
   [[nodiscard]] bool may_forward(const net::Request& request, const node::Principal* sender) const;
   [[nodiscard]] Result<> check_carriage(std::size_t command_bytes) const;
   void forward(Group& group, Admitted&& call, const net::Requesters& clients);
+  using Forwarded = std::function<void(net::Reply&&)>;
+  [[nodiscard]] Forwarded with_own_results(Group& group, net::RequestBody& request, Instant deadline, Forwarded then);
 
   // --- shard_admission.cc ---
   using Step = void (Shard::*)(Admitted&&, const roles::Caller&);
@@ -125,7 +127,7 @@ class Shard {
   void execute(Admitted&& call, const roles::Caller& caller);
   void open_allowed(const net::FetchSnapshot& asked, const node::Principal* sender,
                     snapshots::SnapshotSender::Found found);
-  void on(Group& group, net::Propose&& body, Instant deadline, Answer answer);
+  void propose(Group& group, net::Propose&& body, std::uint64_t link, Instant deadline, Answer answer);
   void on(Group& group, net::Query&& body, Instant deadline, Answer answer);
   void on(net::AwaitStatus&& body, Instant deadline, Answer answer);
   void on(net::GetStatus&& body, Instant deadline, Answer answer);
@@ -142,8 +144,8 @@ class Shard {
   void on(Group& group, net::KeepAlive&& body, Instant deadline, Answer answer);
   void on(Group& group, net::CloseSession&& body, Instant deadline, Answer answer);
   void watch(Group& group, net::Watch&& body, session::WatchId id, Instant deadline, Answer answer);
-  void propose(Group& group, const session::Entry& entry, const std::string& client, Instant deadline, Answer answer,
-               Piece command = {}, bool is_admitted = false);
+  void propose(Group& group, const Flow& flow, const session::Entry& entry, const std::string& client, Instant deadline,
+               Answer answer, Piece command = {}, bool is_admitted = false);
   [[nodiscard]] Group* member_for(const net::RequestBody& request);
   [[nodiscard]] node::Done reply_later(const Group& group, Answer answer);
   [[nodiscard]] Error not_here(const std::string& group);
@@ -159,6 +161,7 @@ class Shard {
   MemberTable members_;
   Creations creations_{context_, members_};
   LogReclaimer reclaimer_{context_, members_};
+  LeaderBalancer balancer_{context_, members_.running()};
   bool is_loading_ = true;
   // Members that have started, or whose leader or followers were lost or came back. In the same order on all hosts.
   std::set<directories::PeerKey> to_wake_;

@@ -16,6 +16,7 @@ namespace zraft::host {
 namespace {
 
 constexpr std::size_t link_reserve_bytes = std::size_t{64} << 10;
+constexpr const char* result_is_missing = "this member lags, and does not have the result of the write yet";
 
 // The last entry of the writes that a reply reports.
 raft::Index last_written(const net::Reply& reply) {
@@ -68,6 +69,30 @@ bool Shard::may_forward(const net::Request& request, const node::Principal* send
   return request.is_for_leader && is_inside && !std::holds_alternative<net::Watch>(request.body);
 }
 
+// Asks the leader to omit large results, if the reply waits for this member anyway. Returns a function that puts them
+// in again, and then calls `then`.
+Shard::Forwarded Shard::with_own_results(Group& group, net::RequestBody& request, Instant deadline, Forwarded then) {
+  auto* const one = std::get_if<net::SessionWrite>(&request);
+  auto* const several = std::get_if<net::SessionWrites>(&request);
+  if ((one == nullptr && several == nullptr) || !group.awaits_writes()) return then;
+  (one != nullptr ? one->marks : several->marks).omits_results = true;
+  auto own = one != nullptr ? group.own_results().expect(one->session, one->sequence, 1)
+                            : group.own_results().expect(several->session, several->sequence, several->commands.size());
+  const directories::PeerKey key{group.entry().group_id, group.entry().self};
+  return [this, life = watch(), key, deadline, own = std::move(own), then = std::move(then)](net::Reply&& reply) {
+    if (own->complete(reply)) return then(std::move(reply));
+    if (reply.is_early()) return;
+    const auto end = [own, then](net::Reply& late) {
+      then(own->complete(late) ? std::move(late) : reply_of({Code::timeout_unknown_outcome, result_is_missing}));
+    };
+    // The member lags. Or the write was a repetition, whose reply has the index of its first entry.
+    Group* const member = life.is_over() ? nullptr : members_.running(key);
+    if (member == nullptr) return end(reply);
+    member->node().read_barrier(loop_.now() + (deadline - loop_.now()) / 2,
+                                [end, reply = std::move(reply)](const node::Reply& /*read*/) mutable { end(reply); });
+  };
+}
+
 void Shard::forward(Group& group, Admitted&& call, const net::Requesters& clients) {
   net::Request& request = call.request;
   Answer& answer = call.answer;
@@ -85,11 +110,12 @@ void Shard::forward(Group& group, Admitted&& call, const net::Requesters& client
                         std::holds_alternative<net::SessionWrites>(request.body);
   const bool restricts = group.rules().may_restrict(request.body);
   // Null after the last reply, which may overtake an early one that waits for this member.
-  auto pass_on = [answer = std::make_shared<Answer>(std::move(answer))](net::Reply&& reply) {
+  Forwarded pass_on = [answer = std::make_shared<Answer>(std::move(answer))](net::Reply&& reply) {
     if (*answer == nullptr) return;
     reply.is_early() ? (*answer)(std::move(reply)) : std::exchange(*answer, nullptr)(std::move(reply));
   };
-  auto on_reply = [this, life = watch(), key, is_write, restricts, deadline, pass_on,
+  pass_on = with_own_results(group, request.body, deadline, std::move(pass_on));
+  auto on_reply = [this, life = watch(), key, is_write, restricts, deadline, pass_on = std::move(pass_on),
                    sent = loop_.now()](net::Reply reply) {
     if (life.is_over()) return;
     if (!reply.is_early()) {

@@ -36,7 +36,9 @@ bool is_host_of(const Shard::Sender& sender, std::string_view peer) {
 void Shard::beat() {
   const auto room = context_.host.room == nullptr ? std::nullopt : std::optional(context_.host.room->now());
   if (room) context_.own_room.note(room->total, 0, loop_.now());
-  for (const directories::PeerKey& key : context_.mesh->beat(room)) wake_soon(key);
+  const auto leaders = is_loading_ ? std::nullopt : balancer_.count();
+  for (const directories::PeerKey& key : context_.mesh->beat(room, leaders)) wake_soon(key);
+  if (leaders) balancer_.on_beat();
   relieve_memory();
   context_.wal->measure_disk(disk_measurement_age);
   after(options_.election_timeout / beats_per_timeout, [this] { beat(); });

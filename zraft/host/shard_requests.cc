@@ -79,6 +79,16 @@ Answer with_window(Answer answer) {
   };
 }
 
+Answer without_large_results(Answer answer) {
+  return [answer = std::move(answer)](net::Reply&& reply) mutable {
+    OwnResults::omit_large(reply);
+    answer(std::move(reply));
+  };
+}
+
+// For the writes without a session. The link 0 stands for this process.
+Flow flow_of_link(std::uint64_t link) { return {.caller = link, .client = UINT32_MAX}; }
+
 // The entry of a SessionWrite, or the first one of a SessionWrites, without its command.
 session::Write write_of(const auto& request) {
   return {.session = request.session,
@@ -109,11 +119,15 @@ void Shard::execute(Admitted&& call, const roles::Caller& /*caller*/) {
   std::visit(
       [&](auto& body) {
         constexpr bool is_watch = std::is_same_v<std::decay_t<decltype(body)>, net::Watch>;
-        if constexpr (is_watch || requires(Group& group) { on(group, std::move(body), deadline, nullptr); }) {
+        constexpr bool is_plain_write = std::is_same_v<std::decay_t<decltype(body)>, net::Propose>;
+        if constexpr (is_watch || is_plain_write ||
+                      requires(Group& group) { on(group, std::move(body), deadline, nullptr); }) {
           Group* const group = members_.running(body.group);
           if (group == nullptr) return answer(refusal(body.group));
           if constexpr (is_watch) {
             watch(*group, std::move(body), {call.link, call.request.id}, deadline, std::move(answer));
+          } else if constexpr (is_plain_write) {
+            propose(*group, std::move(body), call.link, deadline, std::move(answer));
           } else {
             on(*group, std::move(body), deadline, std::move(answer));
           }
@@ -181,8 +195,8 @@ node::Done Shard::reply_later(const Group& group, Answer answer) {
   };
 }
 
-void Shard::on(Group& group, net::Propose&& body, Instant deadline, Answer answer) {
-  group.writes().propose(raft::EntryType::command, std::move(body.data), deadline,
+void Shard::propose(Group& group, net::Propose&& body, std::uint64_t link, Instant deadline, Answer answer) {
+  group.writes().propose(flow_of_link(link), raft::EntryType::command, std::move(body.data), deadline,
                          reply_later(group, std::move(answer)));
 }
 
@@ -194,7 +208,7 @@ void Shard::propose_in_term(const std::string& name, Bytes command, node::Bindin
     return answer(reply_of({Code::not_leader, "this member does not lead in term " +
                                                   std::to_string(binding.term.value) + "; nothing was changed"}));
   }
-  group->writes().propose(raft::EntryType::command, std::move(command), loop_.now() + timeout,
+  group->writes().propose(flow_of_link(0), raft::EntryType::command, std::move(command), loop_.now() + timeout,
                           reply_later(*group, std::move(answer)), {}, std::move(binding));
 }
 
@@ -261,7 +275,7 @@ void Shard::on(Group& group, net::ChangeMembers&& body, Instant deadline, Answer
 
 void Shard::on(Group& group, net::TransferLeadership&& body, Instant deadline, Answer answer) {
   const auto target = body.target.value == 0 ? std::nullopt : std::optional(body.target);
-  group.node().transfer(target, deadline, reply_later(group, std::move(answer)));
+  group.transfer(target, /*is_chosen=*/true, deadline, reply_later(group, std::move(answer)));
 }
 
 // After a restart, a member without a snapshot has no state until a leader tells it what is committed. A new group has
@@ -424,8 +438,8 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
 // --- sessions and watches ---
 
 // Proposes an entry that is limited to the sessions of this client. `command`: of a Write.
-void Shard::propose(Group& group, const session::Entry& entry, const std::string& client, Instant deadline,
-                    Answer answer, Piece command, bool is_admitted) {
+void Shard::propose(Group& group, const Flow& flow, const session::Entry& entry, const std::string& client,
+                    Instant deadline, Answer answer, Piece command, bool is_admitted) {
   const auto limit = group.limit_of(client);
   if (!limit) return answer(reply_of(limit.error()));
   node::Done done = reply_later(group, std::move(answer));
@@ -433,8 +447,8 @@ void Shard::propose(Group& group, const session::Entry& entry, const std::string
   if (std::holds_alternative<session::Open>(entry)) {
     return group.node().propose(raft::EntryType::session, encode(entry, *limit), deadline, std::move(done));
   }
-  group.writes().propose(raft::EntryType::session, encode(entry, *limit), deadline, std::move(done), std::move(command),
-                         {.is_admitted = is_admitted});
+  group.writes().propose(flow, raft::EntryType::session, encode(entry, *limit), deadline, std::move(done),
+                         std::move(command), {.is_admitted = is_admitted});
 }
 
 void Shard::on(Group& group, net::OpenSession&& body, Instant deadline, Answer answer) {
@@ -450,7 +464,7 @@ void Shard::on(Group& group, net::OpenSession&& body, Instant deadline, Answer a
     }
     answer(std::move(reply));
   };
-  propose(group, open, body.client, deadline, std::move(opened));
+  propose(group, {}, open, body.client, deadline, std::move(opened));
 }
 
 void Shard::on(Group& group, net::SessionWrite&& body, Instant deadline, Answer answer) {
@@ -458,7 +472,9 @@ void Shard::on(Group& group, net::SessionWrite&& body, Instant deadline, Answer 
   if (const Result<> fits = is_admitted ? check_carriage(body.data.bytes.size()) : Result<>(); !fits) {
     return answer(reply_of(fits.error()));
   }
-  propose(group, write_of(body), body.client, deadline, std::move(answer), std::move(body.data), is_admitted);
+  if (body.marks.omits_results) answer = without_large_results(std::move(answer));
+  propose(group, net::flow_of(body), write_of(body), body.client, deadline, std::move(answer), std::move(body.data),
+          is_admitted);
 }
 
 void Shard::on(Group& group, net::SessionWrites&& body, Instant deadline, Answer answer) {
@@ -466,11 +482,12 @@ void Shard::on(Group& group, net::SessionWrites&& body, Instant deadline, Answer
   if (!limit) return answer(reply_of(limit.error()));
   raft::Batch batch = session::batch_of(write_of(body), std::move(body.commands), *limit);
   batch.shares_records = group.shared_machine()->version() >= versions::v13;
+  if (body.marks.omits_results) answer = without_large_results(std::move(answer));
   // A machine that syncs stores the newest unacknowledged answers with each batch.
   if (group.shared_machine()->version() >= versions::v11 && !group.node().saver().can_sync()) {
     answer = with_window(std::move(answer));
   }
-  group.writes().propose_all(raft::EntryType::session, std::move(batch), deadline,
+  group.writes().propose_all(net::flow_of(body), raft::EntryType::session, std::move(batch), deadline,
                              reply_later(group, std::move(answer)));
 }
 
@@ -484,7 +501,8 @@ void Shard::on(Group& group, net::KeepAlive&& body, Instant deadline, Answer ans
 }
 
 void Shard::on(Group& group, net::CloseSession&& body, Instant deadline, Answer answer) {
-  propose(group, session::Close{body.session}, body.client, deadline, without_data(std::move(answer)));
+  propose(group, net::flow_of(body), session::Close{body.session}, body.client, deadline,
+          without_data(std::move(answer)));
 }
 
 void Shard::watch(Group& group, net::Watch&& body, session::WatchId id, Instant deadline, Answer answer) {

@@ -77,7 +77,12 @@ Node::~Node() {
 void Node::receive(raft::Message message) {
   if (stopped_) return;
   // The leader may not have heard yet that this member ends. It chooses another one when it has.
-  if (ends_soon_ && std::holds_alternative<raft::TimeoutNow>(message.body)) return;
+  if (const auto* handover = std::get_if<raft::TimeoutNow>(&message.body)) {
+    if (ends_soon_) return;
+    if (handover->is_chosen && message.term == core_.term()) {
+      choice_ = {.term = next(message.term), .leader = Choice::this_member};
+    }
+  }
   // Heartbeats may stop only if the process of the other side is monitored from then on.
   const auto only_if_watched = [&](bool& stops) { stops = stops && seams_.transport.heard(message.from).has_value(); };
   if (auto* heartbeat = std::get_if<raft::Heartbeat>(&message.body)) only_if_watched(heartbeat->may_quiesce);
@@ -125,6 +130,7 @@ void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done
   const raft::RequestId id =
       ask({.done = std::move(done), .deadline = deadline, .arrived = now, .context = std::move(binding.context)});
   if (id.value == 0) return;
+  proposed_bytes_ += data.size() + command.bytes.size();
   inputs_.emplace_back(
       raft::Propose{id, std::move(data), type, std::move(command), {}, binding.term, binding.is_admitted});
   ++proposed_;
@@ -147,6 +153,7 @@ void Node::propose_all(raft::EntryType type, raft::Batch batch, Instant deadline
       ask({.done = std::move(done), .deadline = deadline, .arrived = seams_.loop.turn_time(), .count = count});
   if (id.value == 0) return;
   if (count < batch.size()) batch = batch.take(count);
+  proposed_bytes_ += batch.bytes();
   inputs_.emplace_back(raft::Propose{id, {}, type, {}, std::move(batch)});
   proposed_ += count;
 }
@@ -155,6 +162,11 @@ void Node::propose_all(raft::EntryType type, raft::Batch batch, Instant deadline
 std::size_t Node::unapplied() const {
   const raft::Index last = core_.log().last().index;
   return proposed_ + (last - std::min(last, runner_.applied()));
+}
+
+std::size_t Node::unapplied_bytes() const {
+  const raft::LogWindow& log = core_.log();
+  return proposed_bytes_ + log.bytes_after(std::clamp(runner_.applied(), log.base().last.index, log.last().index));
 }
 
 void Node::query(Bytes data, ReadMode mode, Instant deadline, Done done, Duration staleness_max,
@@ -202,6 +214,11 @@ void Node::read_barrier(Instant deadline, Done done) {
   if (id.value != 0) inputs_.emplace_back(raft::ReadBarrier{id, raft::ReadFrom::anywhere});
 }
 
+void Node::ping(Instant deadline, Done done) {
+  const raft::RequestId id = ask({.done = std::move(done), .deadline = deadline, .is_read = true, .is_ping = true});
+  if (id.value != 0) inputs_.emplace_back(raft::ReadBarrier{id, raft::ReadFrom::leader});
+}
+
 void Node::await(raft::Index index, Instant deadline, Done done) {
   Request request{.done = std::move(done), .deadline = deadline, .is_read = true, .is_barrier = true};
   if (admits(request)) keep({Stage::read, index, next_id()}, std::move(request));
@@ -219,8 +236,13 @@ void Node::reconfigure(raft::Reconfigure change, Instant deadline, Done done) {
   if (change.id.value != 0) inputs_.emplace_back(std::move(change));
 }
 
-void Node::transfer(std::optional<raft::NodeId> target, Instant deadline, Done done) {
+void Node::transfer(std::optional<raft::NodeId> target, Instant deadline, Done done, bool is_chosen) {
+  if (is_chosen && target == core_.config().self && core_.is_leader() && !stopped_) {
+    choice_ = {.term = core_.term(), .leader = Choice::this_member};
+    return seams_.loop.post([done = std::move(done)]() mutable { done({}); });
+  }
   const raft::RequestId id = ask({.done = std::move(done), .deadline = deadline, .bypasses_requests_max = true});
+  if (is_chosen && !requests_.contains({Stage::core, {}, choice_.request})) choice_.request = id;
   if (id.value != 0) inputs_.emplace_back(raft::Transfer{id, target});
 }
 
@@ -348,6 +370,7 @@ void Node::turn() {
   const Instant now = turn_began_ = seams_.loop.now();
   std::size_t taken = 0;
   const bool has_proposals = std::exchange(proposed_, 0) > 0;
+  proposed_bytes_ = 0;
   std::vector<raft::Input> inputs = std::exchange(inputs_, {});
   for (raft::Input& input : inputs) {
     if (!finds_no_room(input, taken)) give(now, std::move(input));
@@ -387,6 +410,7 @@ void Node::perform(raft::Output output) {
   if (output.membership_changed) connect();
   for (raft::Message& message : output.send) {
     if (ends_soon_) decline_lead(message);
+    mark_choice(message);
     seams_.transport.send(std::move(message));
   }
   if (output.write) start(std::move(*output.write));
@@ -413,6 +437,14 @@ void Node::perform(raft::Output output) {
   };
   if (has(raft::Event::Kind::quiesces)) runner_.saver().on_idle();
   if (has(raft::Event::Kind::is_removed) && !stopped_) seams_.observer.on_removed();
+}
+
+void Node::mark_choice(raft::Message& message) {
+  auto* const handover = std::get_if<raft::TimeoutNow>(&message.body);
+  if (handover == nullptr || !requests_.contains({Stage::core, {}, choice_.request})) return;
+  handover->is_chosen = true;
+  choice_.term = next(message.term);
+  choice_.leader = Choice::other_member;
 }
 
 void Node::connect() {
@@ -446,9 +478,11 @@ void Node::start(raft::Write write) {
   const bool is_buffered = may_be_buffered && !write.hard_state;
   const raft::WriteId id = write.id;
   seams_.log.write(std::move(write), is_buffered ? Durability::buffered : Durability::durable,
-                   [this, id, life = lifetime_.watch()](const Result<>& written) {
+                   [this, id, life = lifetime_.watch(), began = turn_began_](const Result<>& written) {
                      if (life.is_over() || stopped_) return;
                      if (!written) return stop(written.error());
+                     const Duration took = std::max(seams_.loop.turn_time() - began, Duration::nanoseconds(1));
+                     if (shortest_write_ == Duration{} || took < shortest_write_) shortest_write_ = took;
                      inputs_.emplace_back(raft::Written{id});
                      want_turn();
                    });
@@ -689,6 +723,7 @@ void Node::take(const raft::Answer& answer) {
     if (request.context != nullptr) runner_.attach(accepted->position, std::move(request.context));
     move_to({Stage::accepted, accepted->position.index, id}, std::move(found));
   } else if (const auto* ready = std::get_if<raft::ReadReady>(&answer)) {
+    if (request.is_ping) return request.done({});
     request.by_lease = ready->by_lease;
     // A lease relies on clocks, so later bounded reads do not use its index.
     if (!request.by_lease && (!seen_ || seen_->since < request.since)) {

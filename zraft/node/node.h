@@ -154,6 +154,8 @@ class Node final : private MachineRunner::Owner {
              raft::Index after = {}, Abandoned is_abandoned = nullptr);
   // A read with ReadMode::follower, without a query: Reply::index is applied here.
   void read_barrier(Instant deadline, Done done);
+  // Answers after a round trip to a majority, like read_barrier() before it waits for the state machine.
+  void ping(Instant deadline, Done done);
   // Answers when this member has applied the entry, which the caller knows to be committed.
   void await(raft::Index index, Instant deadline, Done done);
   // Ends all requests, because the node is about to be destroyed.
@@ -172,8 +174,12 @@ class Node final : private MachineRunner::Owner {
     reconfigure({.id = {}, .expected = expected, .wanted = std::move(wanted)}, deadline, std::move(done));
   }
 
-  // Hands over leadership (errors: see raft::Transfer).
-  void transfer(std::optional<raft::NodeId> target, Instant deadline, Done done);
+  // Hands over leadership (errors: see raft::Transfer). `is_chosen`: a client asks for it. Such a client may also name
+  // the member that leads already.
+  void transfer(std::optional<raft::NodeId> target, Instant deadline, Done done, bool is_chosen = false);
+  // Whether a client has chosen the leader of this term. Only the two members of the transfer know that.
+  enum class Choice : std::uint8_t { none, this_member, other_member };
+  [[nodiscard]] Choice choice() const { return core_.term() == choice_.term ? choice_.leader : Choice::none; }
 
   // Writes a snapshot, now or after more entries. ok: it is durable.
   void save_snapshot(SnapshotSaver::Saved done, bool tidies = false);
@@ -213,6 +219,9 @@ class Node final : private MachineRunner::Owner {
   [[nodiscard]] Duration commit_wait() const;
   // The entries that are proposed or in the log, and not applied yet.
   [[nodiscard]] std::size_t unapplied() const;
+  [[nodiscard]] std::size_t unapplied_bytes() const;
+  // The time of the fastest write to the log. 0: there was none.
+  [[nodiscard]] Duration shortest_write() const { return shortest_write_; }
   [[nodiscard]] std::size_t requests_max() const { return requests_max_; }
   // True if a proposal has a position in the log but no answer yet.
   [[nodiscard]] bool has_accepted() const { return first_up_to(Stage::accepted, {UINT64_MAX}) != requests_.end(); }
@@ -250,6 +259,7 @@ class Node final : private MachineRunner::Owner {
     std::shared_ptr<void> context = nullptr;
     // A transfer or a change of members may be what ends the other requests. The core limits how many of them wait.
     bool bypasses_requests_max = false;
+    bool is_ping = false;
   };
   using Requests = std::map<Place, Request>;
   // The last read that other members have confirmed: `index` covers everything that was committed at `since`.
@@ -269,6 +279,7 @@ class Node final : private MachineRunner::Owner {
   void want_turn();
   void turn();
   void perform(raft::Output output);
+  void mark_choice(raft::Message& message);
   void connect();
   void forget_removed_later();
   [[nodiscard]] bool may_apply_later() const;
@@ -328,6 +339,13 @@ class Node final : private MachineRunner::Owner {
   std::unique_ptr<OldLogReads> old_reads_;  // null: there was none yet
   std::vector<raft::Input> inputs_;
   std::size_t proposed_ = 0;  // entries in `inputs_`
+  std::size_t proposed_bytes_ = 0;
+  Duration shortest_write_;
+  struct {
+    raft::RequestId request;  // the last transfer that a client has asked for
+    raft::Term term;
+    Choice leader = Choice::none;  // in this term
+  } choice_;
   std::size_t log_bytes_ = 0;  // as the observer knows it
   bool turn_is_wanted_ = false;
   Instant turn_began_;

@@ -13,6 +13,8 @@ namespace {
 
 constexpr std::size_t allowance_min = 4;
 constexpr std::size_t allowance_growth = 4;  // for each applied command
+// A command takes the time of the state machine however short it is. So it counts as this much larger in the turns.
+constexpr std::size_t command_overhead_bytes = 64;
 constexpr Duration waiting_sweep_interval = Duration::milliseconds(20);
 constexpr const char* too_late =
     "the leader cannot apply the earlier writes in time, and nothing was written: send less";
@@ -64,37 +66,39 @@ class WriteQueue::Parts {
 
 WriteQueue::~WriteQueue() {
   loop_.cancel(timer_);
-  for (Waiting& write : waiting_) refuse(std::move(write), has_ended);
+  for (Waiting& write : waiting_.take_all()) refuse(std::move(write), has_ended);
 }
 
-void WriteQueue::propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command,
+void WriteQueue::propose(const Flow& flow, raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command,
                          Binding binding) {
-  if (waiting_.empty() && room() > 0 && !is_slow(lasting_cost_)) {
-    note_next_entries(1);
+  const std::size_t bytes = data.size() + command.bytes.size();
+  if (waiting_.empty() && room_for(bytes) > 0 && !is_slow(lasting_cost_)) {
+    note_next_entries(1, bytes);
     node_.propose(type, std::move(data), deadline, std::move(done), std::move(command), std::move(binding));
     return;
   }
-  keep({.type = type,
-        .data = std::move(data),
-        .deadline = deadline,
-        .done = std::move(done),
-        .command = std::move(command),
-        .binding = std::move(binding)});
+  keep(flow, {.type = type,
+              .data = std::move(data),
+              .deadline = deadline,
+              .done = std::move(done),
+              .command = std::move(command),
+              .binding = std::move(binding)});
 }
 
-void WriteQueue::propose_all(raft::EntryType type, raft::Batch batch, Instant deadline, Done done) {
-  if (batch.size() == 0 || (waiting_.empty() && room() >= batch.size() && !is_slow(lasting_cost_))) {
-    note_next_entries(batch.size());
+void WriteQueue::propose_all(const Flow& flow, raft::EntryType type, raft::Batch batch, Instant deadline, Done done) {
+  if (batch.size() == 0 || (waiting_.empty() && room_for(batch.bytes()) >= batch.size() && !is_slow(lasting_cost_))) {
+    note_next_entries(batch.size(), batch.bytes());
     node_.propose_all(type, std::move(batch), deadline, std::move(done));
     return;
   }
-  keep({.type = type, .deadline = deadline, .done = std::move(done), .batch = std::move(batch)});
+  keep(flow, {.type = type, .deadline = deadline, .done = std::move(done), .batch = std::move(batch)});
 }
 
 // Two batches are always allowed. Otherwise a machine with a slow commit() would never get larger ones.
 void WriteQueue::on_applied(std::size_t commands, Duration took) {
   forget_applied();
   if (commands > 0) {
+    window_.on_applied();
     const Duration before = std::exchange(cost_, took / static_cast<std::int64_t>(commands));
     lasting_cost_ = std::min(before, cost_);
     const auto in_time = static_cast<std::size_t>(unapplied_time_max.ns / std::max<std::int64_t>(cost_.ns, 1));
@@ -109,7 +113,8 @@ void WriteQueue::on_applied(std::size_t commands, Duration took) {
 }
 
 // If the node refuses the entries, the next ones count in their place.
-void WriteQueue::note_next_entries(std::size_t count) {
+void WriteQueue::note_next_entries(std::size_t count, std::size_t bytes) {
+  window_.on_proposed(bytes);
   const raft::Index end = node_.runner().applied() + node_.unapplied();
   if (runs_.empty() || runs_.back().last < end) runs_.push_back({.after = end, .last = end});
   raft::Index& last = runs_.back().last;
@@ -129,9 +134,10 @@ void WriteQueue::forget_applied() {
 }
 
 // A member that does not lead refuses all writes itself.
-std::size_t WriteQueue::room() const {
+std::size_t WriteQueue::room_for(std::size_t bytes) const {
   if (!node_.core().is_leader() || node_.stopped()) return SIZE_MAX;
-  if (node_.saver().is_ahead_of_snapshot()) return 0;
+  const bool is_large = bytes > ByteWindow::small_write_bytes;
+  if ((is_large && node_.saver().is_ahead_of_snapshot()) || !window_.has_room_for(bytes)) return 0;
   return allowance_ - std::min(allowance_, unapplied());
 }
 
@@ -156,17 +162,26 @@ bool WriteQueue::is_too_late(Waiting& write, Instant earliest) const {
   return !write.is_vital;
 }
 
-void WriteQueue::keep(Waiting write) {
-  const bool is_full =
-      waiting_.size() >= node_.requests_max() || waiting_bytes_ >= node_.core().config().uncommitted_bytes_max;
-  if (is_full || is_too_late(write, earliest_answer())) {
-    refuse(std::move(write), is_full ? too_many : too_late);
-    return;
-  }
-  waiting_bytes_ += write.bytes;
-  waiting_.push_back(std::move(write));
-  release();
+// One write may always wait, whatever its size, and whatever other groups have left of the memory.
+bool WriteQueue::is_overfull() const {
+  if (waiting_.size() < 2) return false;
+  const std::size_t bytes = waiting_.bytes() - waiting_.back().bytes;
+  return waiting_.size() > node_.requests_max() || bytes >= node_.core().config().uncommitted_bytes_max ||
+         (memory_ != nullptr && memory_->used() > memory_->size());
+}
+
+void WriteQueue::keep(const Flow& flow, Waiting write) {
+  if (is_too_late(write, earliest_answer())) return refuse(std::move(write), too_late);
+  const std::size_t bytes = write.bytes += command_overhead_bytes * std::max<std::size_t>(write.batch.size(), 1);
+  flow == after_all ? waiting_.push_last(flow, bytes, std::move(write)) : waiting_.push(flow, bytes, std::move(write));
+  for (release(); is_overfull(); count_memory()) refuse(waiting_.pop_back(), too_many);
   arm();
+}
+
+void WriteQueue::count_memory() {
+  if (memory_ == nullptr || waiting_.empty()) return charge_.reset();
+  if (charge_ == nullptr) charge_ = std::make_unique<Allowance::Charge>(*memory_);
+  charge_->set(waiting_.bytes());
 }
 
 void WriteQueue::refuse(Waiting write, const char* why) {
@@ -179,24 +194,30 @@ void WriteQueue::refuse(Waiting write, const char* why) {
   });
 }
 
+// A request that has entered the log in part keeps its place, so other flows may come between its parts.
 void WriteQueue::release() {
-  while (!waiting_.empty() && room() > 0) {
+  while (!waiting_.empty()) {
     Waiting& first = waiting_.front();
-    const std::size_t bytes = first.bytes;
-    if (is_too_late(first, earliest_answer())) {
-      refuse(std::move(first), too_late);
-    } else if (!pass_on(first, room())) {
-      return;
+    const std::size_t room = room_for(first.bytes);
+    if (room == 0) {
+      if (!window_.has_room_for(first.bytes)) window_.on_full();
+      break;
     }
-    waiting_bytes_ -= bytes;
-    waiting_.pop_front();
+    if (is_too_late(first, earliest_answer())) {
+      refuse(waiting_.pop_front(), too_late);
+    } else if (pass_on(first, room)) {
+      waiting_.pop_front();
+    } else {
+      break;
+    }
   }
+  count_memory();
 }
 
 bool WriteQueue::pass_on(Waiting& write, std::size_t count_max) {
   const std::size_t count = std::clamp<std::size_t>(write.batch.size(), 1, count_max);
-  note_next_entries(count);
   if (write.batch.size() == 0) {
+    note_next_entries(1, write.bytes);
     node_.propose(write.type, std::move(write.data), write.deadline, std::move(write.done), std::move(write.command),
                   std::move(write.binding));
     return true;
@@ -210,7 +231,9 @@ bool WriteQueue::pass_on(Waiting& write, std::size_t count_max) {
     };
   }
   write.proposed += count;
-  node_.propose_all(write.type, write.batch.take(count), write.deadline, std::move(write.done));
+  raft::Batch part = write.batch.take(count);
+  note_next_entries(count, part.bytes());
+  node_.propose_all(write.type, std::move(part), write.deadline, std::move(write.done));
   return write.batch.size() == 0;
 }
 
@@ -227,15 +250,7 @@ void WriteQueue::arm() {
 void WriteQueue::sweep() {
   const Instant earliest = earliest_answer();
   const auto is_late = [&](Waiting& write) { return is_too_late(write, earliest); };
-  if (std::ranges::none_of(waiting_, is_late)) return;
-  for (Waiting& write : std::exchange(waiting_, {})) {
-    if (is_late(write)) {
-      waiting_bytes_ -= write.bytes;
-      refuse(std::move(write), too_late);
-    } else {
-      waiting_.push_back(std::move(write));
-    }
-  }
+  for (Waiting& write : waiting_.take_if(is_late)) refuse(std::move(write), too_late);
 }
 
 }  // namespace zraft::node

@@ -2,11 +2,12 @@
 //
 // The writes of clients on their way into the log of a leader. An entry in the log is applied even if nobody waits for
 // it any more, and delays all later reads and writes. So the log gets only as many unapplied entries as the state
-// machine applies in `unapplied_time_max`. Further writes wait here in their order, where they can still be refused.
+// machine applies in `unapplied_time_max`, and only as many bytes as disks and links need (byte_window.h). Further
+// writes wait here, where they can still be refused, and where their callers take turns (base/fair_queue.h).
 //
 // The allowance follows the speed of the last batch. It falls at once, and rises with the number of commands that were
 // applied, because a few quick ones say little about the next thousand. A fast machine never reaches it.
-// Writes also pause here while large values arrive faster than a snapshot takes them.
+// Large writes also pause here while they arrive faster than a snapshot takes them.
 // Entries that do not come through this queue, such as keep-alives, do not count.
 //
 // Everything runs on the loop. No callback runs before the function that received it returns.
@@ -18,7 +19,10 @@
 #include <memory>
 #include <vector>
 
+#include "zraft/base/fair_queue.h"
 #include "zraft/base/queue.h"
+#include "zraft/node/allowance.h"
+#include "zraft/node/byte_window.h"
 #include "zraft/node/node.h"
 
 namespace zraft::node {
@@ -29,8 +33,9 @@ class WriteQueue {
  public:
   static constexpr std::size_t allowance_first = 32;
 
-  // Requires: the loop and the node outlive this object.
-  WriteQueue(Loop& loop, Node& node) : loop_(loop), node_(node) {}
+  // `memory`: for the waiting writes of all groups; null: there is no limit. Requires: the arguments outlive this
+  // object.
+  WriteQueue(Loop& loop, Node& node, const Allowance* memory = nullptr) : loop_(loop), node_(node), memory_(memory) {}
   ~WriteQueue();  // refuses the writes that wait
   WriteQueue(const WriteQueue&) = delete;
   WriteQueue& operator=(const WriteQueue&) = delete;
@@ -38,9 +43,12 @@ class WriteQueue {
   WriteQueue& operator=(WriteQueue&&) = delete;
 
   // See Node. A write that has to wait gets `busy` as soon as it is too late for its deadline, unless it is vital
-  // (Machine::is_vital).
-  void propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {}, Binding binding = {});
-  void propose_all(raft::EntryType type, raft::Batch batch, Instant deadline, Done done);
+  // (Machine::is_vital). If too many wait, the newest write of the flow with the longest backlog gets `busy`.
+  void propose(const Flow& flow, raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {},
+               Binding binding = {});
+  void propose_all(const Flow& flow, raft::EntryType type, raft::Batch batch, Instant deadline, Done done);
+  // The writes of this flow enter the log after all that wait now.
+  static constexpr Flow after_all{.caller = UINT64_MAX, .client = UINT32_MAX - 1};
 
   // The state machine has applied a batch with so many commands. May be called inside a callback of the node.
   void on_applied(std::size_t commands, Duration took);
@@ -71,12 +79,14 @@ class WriteQueue {
   };
 
   [[nodiscard]] std::size_t unapplied() const { return std::min(in_runs_, node_.unapplied()); }
-  [[nodiscard]] std::size_t room() const;
+  [[nodiscard]] std::size_t room_for(std::size_t bytes) const;  // in entries
+  [[nodiscard]] bool is_overfull() const;
   [[nodiscard]] Instant earliest_answer() const;
   [[nodiscard]] bool is_too_late(Waiting& write, Instant earliest) const;
-  void note_next_entries(std::size_t count);
+  void note_next_entries(std::size_t count, std::size_t bytes);
   void forget_applied();
-  void keep(Waiting write);
+  void keep(const Flow& flow, Waiting write);
+  void count_memory();
   void refuse(Waiting write, const char* why);
   void release();
   // Returns false if some of its entries go on waiting.
@@ -86,13 +96,15 @@ class WriteQueue {
 
   Loop& loop_;
   Node& node_;
+  const Allowance* const memory_;
+  std::unique_ptr<Allowance::Charge> charge_;  // null: no write waits
+  ByteWindow window_{loop_, node_};
   std::size_t allowance_ = allowance_first;  // of unapplied entries
   Duration cost_;                            // of a command of the last batch
   Duration lasting_cost_;                    // the lower one of the last two batches
   Queue<Run> runs_;                          // the unapplied entries that came through here
   std::size_t in_runs_ = 0;
-  Queue<Waiting> waiting_;
-  std::size_t waiting_bytes_ = 0;
+  FairQueue<Waiting> waiting_;
   bool is_release_posted_ = false;
   TimerId timer_;
   Lifetime lifetime_;

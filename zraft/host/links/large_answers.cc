@@ -6,8 +6,10 @@
 #include <utility>
 #include <variant>
 
+#include "zraft/base/checksum.h"
 #include "zraft/host/links/link_rules.h"
 #include "zraft/net/forwarder.h"
+#include "zraft/roles/access.h"
 
 namespace zraft::host {
 
@@ -29,6 +31,10 @@ LargeAnswers::Asked LargeAnswers::note(const net::Request& request, bool is_of_h
   if (is_of_host && asked.is_query && request.timeout_ms != 0) {
     asked.deadline = loop_.now() + Duration::milliseconds(request.timeout_ms);
   }
+  if (is_of_host) {
+    asked.flow = net::flow_of(request.body);
+    asked.flow.group = crc32c(roles::group_of(request.body));
+  }
   return asked;
 }
 
@@ -37,7 +43,7 @@ LargeAnswers::Asked LargeAnswers::note(const net::Request& request, bool is_of_h
 void LargeAnswers::answer(const Asked& asked, net::Reply&& reply) {
   const std::size_t bytes = asked.is_of_host || asked.is_query ? bytes_of_answer(reply) : 0;
   if (bytes <= small_message_bytes) return connection_.end_request(std::move(reply));
-  const std::size_t waiting = connection_.queued_bytes() + held_bytes_;
+  const std::size_t waiting = connection_.queued_bytes() + held_.bytes();
   const bool is_half_full = asked.is_of_host && waiting > 0 && waiting + bytes > options_.link_queue_bytes_max / 2;
   const bool has_many = options_.query_queue_bytes_max != 0 && waiting > options_.query_queue_bytes_max;
   if (asked.is_query && (is_half_full || has_many)) {
@@ -46,8 +52,7 @@ void LargeAnswers::answer(const Asked& asked, net::Reply&& reply) {
   const bool is_behind = !held_.empty() || waiting > net::Forwarder::backlog_max;
   if (!asked.is_of_host || !is_behind || is_half_full) return connection_.end_request(std::move(reply));
   if (reply.is_early()) return;  // the last reply repeats it
-  held_bytes_ += bytes;
-  held_.push_back({.reply = std::move(reply), .bytes = bytes, .deadline = asked.deadline});
+  held_.push(asked.flow, bytes, {.reply = std::move(reply), .deadline = asked.deadline});
   release();
 }
 
@@ -58,9 +63,7 @@ void LargeAnswers::release() {
   while (!held_.empty()) {
     const bool is_late = held_.front().deadline <= loop_.now();
     if (!is_late && connection_.queued_bytes() > net::Forwarder::backlog_max) break;
-    net::Reply reply = std::move(held_.front().reply);
-    held_bytes_ -= held_.front().bytes;
-    held_.pop_front();
+    net::Reply reply = held_.pop_front().reply;
     if (is_late) reply = {.id = reply.id, .error = {Code::timeout, "the connection is too slow for the answer"}};
     connection_.end_request(std::move(reply));
     if (life.is_over()) return;

@@ -3,15 +3,15 @@
 // The answers of one incoming connection. A large answer to a query is replaced by `busy` while too many wait.
 //
 // The link of a host carries the answers for all its groups and clients, and what a link has taken cannot be withdrawn.
-// So while that link is behind, large answers are *held* here: small ones overtake them, and that of a query is dropped
-// at its deadline. net/forwarder.h does the same for the requests.
+// So while that link is behind, large answers are *held* here: small ones overtake them, their groups and callers take
+// turns, and that of a query is dropped at its deadline. net/forwarder.h does the same for the requests.
 #pragma once
 
 #include <cstddef>
 #include <functional>
 #include <utility>
 
-#include "zraft/base/queue.h"
+#include "zraft/base/fair_queue.h"
 #include "zraft/host/options.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/loop.h"
@@ -37,6 +37,7 @@ class LargeAnswers {
     bool is_of_host = false;
     bool is_query = false;
     Instant deadline = Instant::never();
+    Flow flow = {};
   };
   // For a request that arrives now.
   [[nodiscard]] Asked note(const net::Request& request, bool is_of_host) const;
@@ -47,15 +48,13 @@ class LargeAnswers {
  private:
   struct Held {
     net::Reply reply;
-    std::size_t bytes = 0;
     Instant deadline;
   };
 
   node::Loop& loop_;
   const Options& options_;
   const Connection connection_;
-  Queue<Held> held_;
-  std::size_t held_bytes_ = 0;
+  FairQueue<Held> held_;
   node::TimerId timer_;  // for the deadline of the first one
   node::Lifetime lifetime_;
 };

@@ -79,8 +79,9 @@ void LeaseKeeper::await_writes(std::vector<Bytes> ends) {
   if (node_.core().applied() == node_.core().log().last().index && writes_.is_empty()) return then({});
   // Posted by the timer, because this function may run inside a callback of the node.
   after({}, [this, then = std::move(then)]() mutable {
-    writes_.propose(raft::EntryType::command, from_node(usage_, encode(kv::RevisionCommand(kv::KeepHistory{}))),
-                    loop_.now() + timeout_of_end, std::move(then));
+    writes_.propose(node::WriteQueue::after_all, raft::EntryType::command,
+                    from_node(usage_, encode(kv::RevisionCommand(kv::KeepHistory{}))), loop_.now() + timeout_of_end,
+                    std::move(then));
   });
 }
 

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See own_results.h. An omitted result looks like an empty one, so the member keeps the empty results too.
+#include "zraft/host/own_results.h"
+
+#include <algorithm>
+#include <optional>
+#include <variant>
+
+#include "zraft/session/entry.h"
+
+namespace zraft::host {
+namespace {
+
+bool arrives_empty(const node::Settled& one) {
+  return one.result.empty() || one.result.size() > OwnResults::sent_bytes_max;
+}
+
+// Calls `visit` with the place in its request, and the result, of each write that the reply reports as applied.
+void visit_results(net::Reply& reply, const auto& visit) {
+  if (reply.error.code != Code::ok) return;
+  if (auto* const data = std::get_if<net::Data>(&reply.body)) return visit(0, data->data);
+  auto* const early = std::get_if<net::EarlyResults>(&reply.body);
+  net::Results* const results = early != nullptr ? &early->results : std::get_if<net::Results>(&reply.body);
+  for (std::size_t at = 0; results != nullptr && at < results->each.size(); ++at) {
+    node::Settled& one = results->each[at];
+    if (one.index != raft::Index{}) visit(at + (early == nullptr ? 0 : early->from), one.result);
+  }
+}
+
+std::optional<session::Write> first_write_of(const raft::Record& record) {
+  if (record.type() != raft::EntryType::session) return std::nullopt;
+  session::Write write;
+  BytesView client;
+  const bool is_write = record.count() == 1 ? session::decode_write(session::split(record.payload()).entry, write)
+                                            : session::decode_head(record.batch(), client, write);
+  return is_write ? std::optional(write) : std::nullopt;
+}
+
+}  // namespace
+
+void OwnResults::omit_large(net::Reply& reply) {
+  visit_results(reply, [](std::size_t /*at*/, Bytes& result) {
+    if (result.size() > sent_bytes_max) Bytes().swap(result);
+  });
+}
+
+std::shared_ptr<OwnResults::Expected> OwnResults::expect(node::SessionId session, std::uint64_t first,
+                                                         std::size_t count) {
+  if (requests_ == nullptr) requests_ = std::make_shared<Requests>();
+  return std::make_shared<Expected>(requests_, Write(session, first), count);
+}
+
+// The empty result of a refused entry is not that of its write, which another attempt may apply.
+void OwnResults::on_applied(const node::AppliedEntries& entries) {
+  if (requests_ == nullptr || requests_->empty() || std::ranges::none_of(entries.results, arrives_empty)) return;
+  const std::optional<session::Write> first = first_write_of(entries.record);
+  for (std::size_t at = 0; first && at < entries.results.size(); ++at) {
+    const raft::Index index = entries.first + at;
+    const auto effects = std::ranges::lower_bound(entries.effects, index, {}, &node::Effects::index);
+    const bool is_refused =
+        effects != entries.effects.end() && effects->index == index && effects->refusal.code != Code::ok;
+    if (is_refused || !arrives_empty(entries.results[at])) continue;
+    keep({first->session, first->sequence + (index - entries.record.index())}, entries.results[at].result);
+  }
+}
+
+// Several attempts of a write may be in flight.
+void OwnResults::keep(Write write, BytesView result) {
+  const auto [session, sequence] = write;
+  const std::uint64_t earliest = sequence - std::min<std::uint64_t>(sequence, net::SessionWrites::count_max);
+  for (auto at = requests_->lower_bound({session, earliest}); at != requests_->end() && at->first <= write; ++at) {
+    at->second->keep(sequence - at->first.second, result);
+  }
+}
+
+void OwnResults::Expected::keep(std::uint64_t at, BytesView result) {
+  if (at < count_) results_.try_emplace(at, result);
+}
+
+// The results are copied, because the last reply repeats the early ones.
+bool OwnResults::Expected::complete(net::Reply& reply) const {
+  bool is_complete = true;
+  visit_results(reply, [&](std::size_t at, Bytes& result) {
+    if (!result.empty()) return;
+    const auto kept = results_.find(at);
+    kept == results_.end() ? void(is_complete = false) : void(result = kept->second);
+  });
+  return is_complete;
+}
+
+}  // namespace zraft::host
