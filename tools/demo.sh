@@ -185,7 +185,8 @@ kill -KILL "${pid[$chief]}"
 wait "${pid[$chief]}" 2>/dev/null
 begin=$(milliseconds)
 run put news "$chief was killed" || fail "no write succeeded after the leader was killed"
-echo "written $(($(milliseconds) - begin)) ms after the kill; the earlier writes still exist:"
+echo "written $(($(milliseconds) - begin)) ms after the kill, including the start of the command"
+echo "the earlier writes still exist:"
 expect_value news "$chief was killed"
 expect_value colour blue
 until_true "no other leader is shown" has_leader
