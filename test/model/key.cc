@@ -156,12 +156,12 @@ class Key {
     if (has_clock_) add(sent.ns);
     if (has_pace_) add(applied);
   }
-  template <OneOf<RequestVote, Vote, AppendRejected, ReadIndex, LostEntries, ReadOldLog, Request> Two>
+  template <OneOf<RequestVote, Vote, AppendRejected, ReadIndex, LostEntries, TimeoutNow, ReadOldLog, Request> Two>
   void add(const Two& both) {
     const auto& [first, second] = both;
     put(first, second);
   }
-  template <OneOf<Removed, TimeoutNow, RequestReadIndex, OfferSnapshot, Committed, OwnVote> One>
+  template <OneOf<Removed, RequestReadIndex, OfferSnapshot, Committed, OwnVote> One>
   void add(const One& one) {
     const auto& [only] = one;
     add(only);

@@ -132,6 +132,24 @@ TEST(EarlyElection, EndsWhenTheLeaderIsHeardAgain) {
   EXPECT_FALSE(bench.sent_to<PreVote>(3).value().granted);
 }
 
+// Member 2 gets a pre-vote from member 3, which then hears the leader again and ignores the request for its vote.
+TEST(EarlyElection, EndsSoonIfFalseHintsAtAMajorityDeposeTheLeaderAfterAll) {
+  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    Random random(seed);
+    CoreCluster cluster(slow_timers(3, seed));
+    elect_first(cluster);
+    cluster.partition({{1}, {2, 3}});
+    cluster.advance(ms(11));
+    hint(cluster, {2, 3});
+    cluster.advance(ms(random.between(0, 30)));
+    cluster.heal();
+    cluster.propose({1}, {"a"});
+    cluster.advance(cluster.core({1}).config().heartbeat_interval + (early_election_time * 3));
+    ASSERT_TRUE(cluster.leader()) << "seed " << seed;
+    for (std::uint64_t id = 1; id <= 3; ++id) EXPECT_EQ(cluster.core({id}).leader(), cluster.leader()) << seed;
+  }
+}
+
 TEST(EarlyElection, NeedsAHintAboutTheLeader) {
   OneCore bench;
   bench.append(2, 2, at(1, 1), {entry(2, 2)});

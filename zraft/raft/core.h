@@ -284,6 +284,7 @@ class Core {
   [[nodiscard]] Objection objection_to(const Message& message, Position last) const;
   [[nodiscard]] bool is_protecting_leader() const;
   [[nodiscard]] bool refuses_candidates() const { return is_protecting_leader() && !is_in_early_election(); }
+  [[nodiscard]] RequestPreVote request_for_pre_vote() const;
   [[nodiscard]] bool can_campaign() const;
   [[nodiscard]] bool disk_answers() const;
   [[nodiscard]] bool machine_hangs() const;

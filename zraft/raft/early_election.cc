@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // An early election does not wait for the timers. A member begins one when it has reason to think that nobody leads:
-// its leader's process seems gone (Gone), or it has just started and all other voters look for a leader too
-// (LookForLeader). For one election timeout, or until it hears a leader, the member then no longer protects a leader.
+// - its leader's process seems gone (Gone), or its leader asks for pre-votes;
+// - it has just started, and all other voters look for a leader too (LookForLeader);
+// - it has led, until a follower has told it of a later term.
+// For one election timeout, or until it hears a leader, the member then no longer protects a leader.
 //
-// Both reasons may be false, and safety does not rest on them. The rules for votes stay the same, and a member that has
+// Each reason may be false, and safety does not rest on them. The rules for votes stay the same, and a member that has
 // promised a lease keeps waiting. A leader that a majority still hears stays, because that majority refuses pre-votes.
 //
 // Random timeouts cannot keep the votes from splitting here, so the voters have a fixed order, with the longest log
@@ -74,8 +76,9 @@ bool Core::compete_with(NodeId rival, const RequestPreVote& request) {
     if (asks_for_pre_votes) change_ = BecomeFollower{.leader = std::nullopt, .why = "a better voter campaigns"};
     return false;
   }
-  // A rival that has refused had not begun its early election yet.
-  if (role == nullptr || (asks_for_pre_votes && std::ranges::contains(role->refused, rival))) ask_again_early();
+  if (role == nullptr) ask_again_early();
+  // The rival may have refused before its own early election began. That answer may still be on its way.
+  if (asks_for_pre_votes && !std::ranges::contains(role->granted, rival)) send(rival, request_for_pre_vote());
   return true;
 }
 

@@ -142,7 +142,10 @@ bool Core::admit(const Message& message) {
       tell(Event::Kind::refuses_vote, message.from, request->last, "a leader is active");
       return false;
     }
+    const bool is_deposed = is_leader() && std::holds_alternative<StaleTerm>(message.body);
     rise_to(message.term, message.from, is_of_leader(message) ? std::optional(message.from) : std::nullopt);
+    // The sender may be a candidate that the other voters ignore, because they still protect this member.
+    if (is_deposed && begin_early_election({})) ask_again_early();
     if (std::holds_alternative<PreVote>(message.body)) ask_again_early();  // it was refused for its term
     return true;
   }
@@ -180,6 +183,8 @@ Core::Objection Core::objection_to(const Message& message, Position last) const 
 void Core::on(const Message& message, const RequestPreVote& body) {
   const bool shows_membership = body.proposed != Term{} && body.proposed == message.term;
   if (tell_removed(message.from, body.membership) || shows_membership) return;
+  const bool has_leader_resigned = leader() == message.from && hard_.term <= message.term && body.proposed != Term{};
+  if (has_leader_resigned && begin_early_election({})) become(BecomeFollower{std::nullopt, "its leader campaigns"});
   note_leaderless(message.from);
   const bool takes_its_place = compete_with(message.from, body);
   if (body.proposed == Term{}) return;
@@ -229,6 +234,10 @@ void Core::on(const Message& message, const RequestVote& body) {
 
 // --- campaigning ---
 
+RequestPreVote Core::request_for_pre_vote() const {
+  return {.proposed = next(hard_.term), .last = log_.last(), .membership = log_.membership_index()};
+}
+
 void Core::become(BecomeCandidate wanted) {
   const bool is_pre_vote = wanted.phase == Candidate::Phase::pre_vote;
   if (auto* follower = std::get_if<Follower>(&role_)) refuse_reads(*follower);
@@ -236,8 +245,7 @@ void Core::become(BecomeCandidate wanted) {
   arm_election();
   if (is_pre_vote) {
     tell(Event::Kind::asks_for_pre_votes, {}, log_.last());
-    const Term proposed = next(hard_.term);
-    ask_voters(RequestPreVote{.proposed = proposed, .last = log_.last(), .membership = log_.membership_index()});
+    ask_voters(request_for_pre_vote());
   } else {
     promises_.forget();
     hard_.term = next(hard_.term);
@@ -284,6 +292,7 @@ void Core::count_vote(Candidate& role, NodeId voter, Vote vote) {
 // P06: an answer counts only for the phase and the term that it was given for. `admit` has compared the term of a vote.
 void Core::on(Candidate& role, const Message& message, const PreVote& body) {
   if (role.phase != Candidate::Phase::pre_vote || body.proposed != next(hard_.term)) return;
+  if (body.granted && is_in_early_election()) std::erase(role.refused, message.from);  // it was asked again
   count_vote(role, message.from, {.granted = body.granted, .is_incomplete = body.is_incomplete});
 }
 void Core::on(Candidate& role, const Message& message, const Vote& body) {
