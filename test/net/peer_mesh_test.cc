@@ -795,6 +795,18 @@ TEST_F(PeerMeshTest, AProcessIsGoneWhenItRefusesANewConnectionAndHasClosedItsOwn
   }
 }
 
+TEST_F(PeerMeshTest, AProcessBehindAProxyIsGoneAlthoughItsOwnAddressWasNeverReached) {
+  connect_to_b();
+  transport_->hear(NodeId{2}, "inside:1");
+  agree_as(b(), 7);
+  loop_.advance(Duration::seconds(1));
+  mesh_->set_connected(7, false);
+  b().close("reset");
+  EXPECT_TRUE(mesh_->has_just_lost({group, self}, NodeId{2}));
+  b().close("refused");
+  EXPECT_TRUE(transport_->is_gone(NodeId{2}));
+}
+
 TEST_F(PeerMeshTest, AProcessWhoseConnectionsWereAllResetIsNotGone) {
   connect_to_b();
   agree_as(b(), 7);

@@ -21,7 +21,7 @@ std::optional<Measurements::Cause> LeaderHistory::on_event(const raft::Event& ev
   using Cause = Measurements::Cause;
   switch (event.kind) {
     case Kind::finds_leader_gone:
-      why_ = "the process of " + short_name(leader_) + " had ended";
+      why_ = short_name(leader_) + " had closed its connections, and refused new ones";
       is_leader_gone_ = true;
       return std::nullopt;
     case Kind::asks_for_pre_votes:

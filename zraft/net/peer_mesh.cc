@@ -528,6 +528,8 @@ class PeerMesh::GroupTransport final : public node::Transport {
   void forward(raft::NodeId leader, Forwarder::Lane lane, Request&& request, Forwarder::Answer answer,
                Forwarder::Confirm confirm);
   [[nodiscard]] HostLink* link_to(raft::NodeId member) const;
+  // True if no link to the member is up, and the predicate holds for one of them.
+  [[nodiscard]] bool is_lost(raft::NodeId member, bool (HostLink::*is_lost_so)() const) const;
   [[nodiscard]] raft::NodeId id() const { return self_.second; }
   [[nodiscard]] const Deliver& deliver() const { return deliver_; }
   // If the link to `member` waits for its next attempt, the attempt starts now. If the membership has no usable address
@@ -617,8 +619,15 @@ std::optional<Instant> PeerMesh::GroupTransport::heard(raft::NodeId member) cons
 }
 
 bool PeerMesh::GroupTransport::is_gone(raft::NodeId member) const {
-  const HostLink* link = is_here(member) ? nullptr : link_to(member);
-  return link != nullptr && link->is_gone();
+  return !is_here(member) && is_lost(member, &HostLink::is_gone);
+}
+
+// A learned link may never have been up, as when the member listens behind a proxy. The other link then tells more.
+bool PeerMesh::GroupTransport::is_lost(raft::NodeId member, bool (HostLink::*is_lost_so)() const) const {
+  const HostLink* const used = link_to(member);
+  if (used == nullptr || used->is_up()) return false;
+  const Route* const route = find(routes_, member);
+  return (used->*is_lost_so)() || (route != nullptr && (route->link->*is_lost_so)());
 }
 
 std::optional<Instant> PeerMesh::GroupTransport::reached_since(raft::NodeId member) const {
@@ -830,8 +839,7 @@ void PeerMesh::set_connected(std::uint64_t run, bool is_connected) {
 }
 
 bool PeerMesh::has_just_lost(MemberKey from, raft::NodeId other) const {
-  const HostLink* const link = find(from)->link_to(other);
-  return link != nullptr && link->is_just_lost();
+  return find(from)->is_lost(other, &HostLink::is_just_lost);
 }
 
 PeerMesh::Route PeerMesh::use(raft::NodeId member, const PeerName& peer) {

@@ -16,7 +16,8 @@
 //
 // The kernel closes the connections of a process that ends, and refuses new ones. So a process is *gone* if the link to
 // it has broken, an attempt to connect again has failed, and it has closed all its connections to this host. A reset of
-// one connection, or a proxy that restarts in front of the process, meets only some of these conditions.
+// one connection, or a proxy that restarts in front of the process, meets only some of these conditions. A proxy
+// for both directions meets all while it is down.
 //
 // A host can answer that a message was for a member that does not run there. This is reported only the second time,
 // because it is normal while a group is being created. The answer that a group was continued is reported at once.
