@@ -14,7 +14,6 @@
 #pragma once
 
 #include <algorithm>
-#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
@@ -23,15 +22,9 @@
 #include <utility>
 #include <vector>
 
-namespace zraft {
+#include "zraft/base/flow.h"
 
-// Identifies a caller. The numbers mean nothing to the queue.
-struct Flow {
-  std::uint64_t group = 0;
-  std::uint64_t caller = 0;
-  std::uint32_t client = 0;  // if `caller` is a front end: one of its clients
-  friend auto operator<=>(const Flow&, const Flow&) = default;
-};
+namespace zraft {
 
 template <class Item>
 class FairQueue {
@@ -67,6 +60,7 @@ class FairQueue {
   std::vector<Item> take_if(auto is_unwanted) {
     std::vector<Item> taken;
     std::map<Flow, std::uint64_t> saved;
+    std::vector<typename Entries::node_type> earlier;  // they return at the end, so that none is visited twice
     for (auto next = entries_.begin(); next != entries_.end();) {
       const auto at = next++;
       Entry& entry = at->second;
@@ -74,12 +68,12 @@ class FairQueue {
         saved[entry.flow] += entry.cost;
         flows_.at(entry.flow).end -= entry.cost;
         taken.push_back(take(at));
-      } else if (const auto gain = saved.find(entry.flow); gain != saved.end() && gain->second != 0) {
-        auto moved = entries_.extract(at);
-        moved.key() = std::max(moved.key() - gain->second, now_);
-        entries_.insert(std::move(moved));
+      } else if (const auto gain = saved.find(entry.flow); gain != saved.end()) {
+        const std::uint64_t time = std::max(at->first - gain->second, now_);
+        earlier.emplace_back(entries_.extract(at)).key() = time;
       }
     }
+    for (auto& entry : earlier) entries_.insert(std::move(entry));
     return taken;
   }
   std::vector<Item> take_all() {
@@ -117,7 +111,7 @@ class FairQueue {
       flows_.erase(entry.flow);
       if (--groups_.at(entry.flow.group) == 0) groups_.erase(entry.flow.group);
     }
-    if (empty()) now_ = 0;
+    if (flows_.empty()) now_ = 0;
     return std::move(entry.item);
   }
 

@@ -15,7 +15,7 @@
 #include <variant>
 #include <vector>
 
-#include "zraft/base/fair_queue.h"
+#include "zraft/base/flow.h"
 #include "zraft/base/piece.h"
 #include "zraft/base/versions.h"
 #include "zraft/net/read_choice.h"

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Identifies a caller in a FairQueue (fair_queue.h). The numbers mean nothing to the queue.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+
+namespace zraft {
+
+struct Flow {
+  std::uint64_t group = 0;
+  std::uint64_t caller = 0;
+  std::uint32_t client = 0;  // if `caller` is a front end: one of its clients
+  friend auto operator<=>(const Flow&, const Flow&) = default;
+};
+
+}  // namespace zraft
