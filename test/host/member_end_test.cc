@@ -203,7 +203,7 @@ TEST_F(PinnedLog, NotByARemovedMemberWhichKeepsItsEntries) {
   host().restart();
   EXPECT_FALSE(world_.has_said(1, "are gone"));
   ASSERT_EQ(host().told(net::DestroyPeer{"busy", {79}, {101}}).error.code, Code::ok);
-  EXPECT_GT(host().host().shards().front()->entry_bytes(), 5'000U);
+  EXPECT_GT(host().host().shards().front()->entry_bytes(), 4'000U) << "its snapshot has at most one write";
   EXPECT_LE(host().host().shards().front()->entry_bytes(), bytes);
 }
 

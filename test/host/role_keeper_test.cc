@@ -155,6 +155,7 @@ TEST_F(GuardedHosts, ANodeThatHasSeenTheFirstMemberLoadStillLetsAClientCreateThe
 
 TEST_F(GuardedHosts, ANodeThatHasLostItsDiskFetchesTheRolesByItself) {
   guard();
+  ++hosts_[2].options.seed;  // the others must notice that this is another process
   wipe(2);
   run_seconds(5);
   EXPECT_TRUE(has_roles(2));

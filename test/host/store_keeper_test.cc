@@ -54,7 +54,7 @@ class StoresOfHosts : public ::testing::Test {
       EXPECT_EQ(host(n).told(start).error.code, Code::ok);
     }
     first_.run(Duration::seconds(2));
-    for (std::size_t n = 2; n <= 3; ++n) host(n).told(net::TransferLeadership{group, member(1).id});
+    for (std::size_t n = 1; n <= 3; ++n) host(n).told(net::TransferLeadership{group, member(1).id});
     first_.run(Duration::seconds(1));
   }
   net::PeerStatus status(std::size_t n, const std::string& group = "kv") {

@@ -78,6 +78,7 @@ class GroupVersion : public ::testing::Test {
 TEST_F(GroupVersion, RisesWhenAllMembersSupportIt) {
   restart(1, versions::newest);
   restart(2, versions::newest);
+  host(3).told(net::TransferLeadership{"kv", member(1).id});  // it knows of no later version
   const Error early = upgrade();
   EXPECT_EQ(early.code, Code::unsupported);
   EXPECT_TRUE(has(early.text, "n3@n3:1 supports only version 4")) << early.text;

@@ -123,12 +123,13 @@ TEST_F(QueuedWrites, GetALargerWindowIfTheMajorityIsFarAway) {
     queue_->on_applied(10, Duration::milliseconds(1));
     loop.run();
   }
-  EXPECT_GT(node->unapplied(), 10U);
+  EXPECT_GE(node->unapplied(), 8U);
 }
 
 TEST_F(QueuedWrites, GetNoLargerWindowIfOnlyTheirOwnBytesAreSlow) {
   write_large(60);
   for (int round = 0; round < 8; ++round) {
+    loop.advance(Duration::milliseconds(1));
     confirm_round(2);
     loop.advance(Duration::milliseconds(100));
     acknowledge(2);

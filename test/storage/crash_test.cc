@@ -68,8 +68,8 @@ TEST_P(Crash, LosesNoAcknowledgedDataInManyCrashes) {
       ASSERT_TRUE(life.is_open()) << "seed " << seed << ", life " << number << ": " << life.error.text;
       const std::string found = describe(life.found);
       if (before) {
-        ASSERT_TRUE(before->allows(found)) << "seed " << seed << ", life " << number << "\nfound\n" << found
-                                           << "instead of\n" << before->safe();
+        ASSERT_TRUE(before->allows_each(life.found)) << "seed " << seed << ", life " << number << "\nfound\n"
+                                                     << found << "instead of\n" << before->safe();
       }
       const std::uint64_t units = random.below(60);
       for (std::uint64_t i = 0; i < units; ++i) {

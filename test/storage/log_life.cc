@@ -13,6 +13,22 @@ bool History::allows(const std::string& state) const {
   return std::find(from, states.end(), state) != states.end();
 }
 
+static std::string describe_one(const Groups& groups, raft::GroupId group) {
+  return groups.contains(group) ? describe({{group, groups.at(group)}}) : "";
+}
+
+void History::pass(raft::GroupId group) { groups[group].states.push_back(describe_one(now, group)); }
+
+bool History::allows_each(const Groups& found) const {
+  const auto is_allowed = [&found](const auto& one) {
+    const auto& [group, own] = one;
+    const auto from = own.states.begin() + static_cast<std::ptrdiff_t>(own.durable);
+    return std::find(from, own.states.end(), describe_one(found, group)) != own.states.end();
+  };
+  const auto is_known = [this](const auto& one) { return groups.contains(one.first); };
+  return std::ranges::all_of(groups, is_allowed) && std::ranges::all_of(found, is_known);
+}
+
 storage::Wal::Options small_log() {
   return {.directory = "log", .owner = "one", .new_directory_id = 77, .max_segment_size = 64 << 10};
 }
@@ -31,16 +47,23 @@ LogLife::LogLife(MemoryDisk& the_disk, storage::Wal::Options the_options)
   for (const auto& [id, group] : found) logs[id] = wal->log_of(id);
   history.now = found;
   history.states = {describe(found)};
+  for (const auto& [id, group] : found) history.groups[id].states = {describe_one(found, id)};
 }
 
-storage::Wal::Done LogLife::done(bool durable) {
+storage::Wal::Done LogLife::done(raft::GroupId group, bool durable) {
   history.add();
-  return [this, durable, unit = history.units.size() - 1](Result<> result) {
+  history.pass(group);
+  return [this, group, durable, unit = history.units.size() - 1,
+          state = history.groups[group].states.size() - 1](Result<> result) {
     if (result) {
-      EXPECT_EQ(history.acknowledged + 1, unit) << "writes are answered in order";
+      History::OfGroup& own = history.groups[group];
+      EXPECT_LT(std::exchange(own.last_unit, unit), unit) << "the writes of a group are answered in order";
       EXPECT_EQ(failed, 0U) << "nothing is acknowledged after a failure (I47)";
-      history.acknowledged = unit;
-      if (durable) history.durable = unit;
+      ++history.acknowledged;
+      own.acknowledged = state;
+      if (!durable) return;
+      history.durable = history.acknowledged;
+      for (auto& [id, any] : history.groups) any.durable = any.acknowledged;
     } else {
       ++failed;
       error = result.error();
@@ -51,13 +74,13 @@ storage::Wal::Done LogLife::done(bool durable) {
 void LogLife::start(raft::GroupId group, raft::SnapshotMeta base, std::vector<raft::Record> entries) {
   const raft::HardState state{.term = base.last.term, .vote = {}};
   history.now[group] = {.hard_state = state, .base = base, .entries = entries};
-  wal->start_group(group, base, std::move(entries), state, done());
+  wal->start_group(group, base, std::move(entries), state, done(group));
   logs[group] = wal->log_of(group);
 }
 
 void LogLife::end(raft::GroupId group) {
   history.now.erase(group);
-  wal->end_group(group, done());
+  wal->end_group(group, done(group));
 }
 
 void LogLife::release(raft::GroupId group, std::uint64_t term, std::uint64_t index) {
@@ -76,10 +99,11 @@ void LogLife::write(raft::GroupId group, raft::Write write, node::Durability dur
   }
   for (const raft::Record& record : write.entries) {
     history.pass();
+    history.pass(group);
     state.entries.push_back(record);
   }
   const bool durable = durability == node::Durability::durable || write.hard_state.has_value();
-  logs[group]->write(std::move(write), durability, done(durable));
+  logs[group]->write(std::move(write), durability, done(group, durable));
 }
 
 void LogLife::append(raft::GroupId group, std::uint64_t term, std::size_t count, std::size_t bytes,

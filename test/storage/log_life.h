@@ -27,7 +27,17 @@ struct History {
   std::size_t acknowledged = 0;         // number of units
   std::size_t durable = 0;              // number of units up to the last one acknowledged as durable
 
+  // Under a backlog the groups take turns, so only the states of each group have a fixed order.
+  struct OfGroup {
+    std::vector<std::string> states{""};
+    std::size_t last_unit = 0;     // that was acknowledged
+    std::size_t acknowledged = 0;  // the index of the state after it
+    std::size_t durable = 0;       // the same when a unit of any group was last acknowledged as durable
+  };
+  std::map<raft::GroupId, OfGroup> groups;
+
   void pass() { states.push_back(describe(now)); }
+  void pass(raft::GroupId group);
   void add() {
     pass();
     units.push_back(states.size() - 1);
@@ -35,6 +45,7 @@ struct History {
   [[nodiscard]] const std::string& safe() const { return states[units[durable]]; }
   // True for the state that must survive and for all later ones.
   [[nodiscard]] bool allows(const std::string& state) const;
+  [[nodiscard]] bool allows_each(const Groups& found) const;  // the same for each group by itself
 };
 
 [[nodiscard]] storage::Wal::Options small_log();
@@ -72,7 +83,7 @@ class LogLife {
   std::size_t failed = 0;
 
  private:
-  storage::Wal::Done done(bool durable = true);
+  storage::Wal::Done done(raft::GroupId group, bool durable = true);
 };
 
 // Opens the log on the disk, and returns the recovered groups.
