@@ -225,7 +225,7 @@ TEST(Pitfall, P20_OnlyAGrantedVoteOrTheLeaderRestartsTheElectionTimer) {
 TEST(Pitfall, P20_ALeaderThatStepsDownStartsItsElectionTimer) {
   OneCore bench;
   bench.lead();
-  bench.receive(2, 9, StaleTerm{});
+  bench.receive(2, 9, Vote{});
   ASSERT_TRUE(bench.is_follower());
   EXPECT_LT(bench.now(), bench->deadline());
   EXPECT_LE(bench->deadline(), bench.now() + Duration::milliseconds(600));

@@ -142,7 +142,8 @@ bool Core::admit(const Message& message) {
       tell(Event::Kind::refuses_vote, message.from, request->last, "a leader is active");
       return false;
     }
-    const bool is_deposed = is_leader() && std::holds_alternative<StaleTerm>(message.body);
+    // An only voter would win at once, and then depose the leader that is about to show it to be an old copy.
+    const bool is_deposed = is_leader() && !is_only_voter() && std::holds_alternative<StaleTerm>(message.body);
     rise_to(message.term, message.from, is_of_leader(message) ? std::optional(message.from) : std::nullopt);
     // The sender may be a candidate that the other voters ignore, because they still protect this member.
     if (is_deposed && begin_early_election({})) ask_again_early();
