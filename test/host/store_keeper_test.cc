@@ -8,6 +8,7 @@
 
 #include "test/host/host_world.h"
 #include "zraft/base/versions.h"
+#include "zraft/host/store/store_keeper.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/memory_kv.h"
@@ -372,6 +373,18 @@ TEST_F(StoresOfHosts, QuotasThatExceedAHostAreReportedAndLeaveItsOtherGroupsSome
   EXPECT_FALSE(status(1, "a").lacks_reserve);
   EXPECT_TRUE(std::ranges::any_of(host(3).said, [](const auto& line) { return has(line, "the quotas at node n3"); }));
   EXPECT_NEAR(fill(), 12, 4);
+}
+
+// With a chosen quota, the room counts only half of the memory that the account has free.
+TEST(RoomOfStores, AReservationLeavesAnEighthToTheOthersAlsoIfTheAccountIsTheLimit) {
+  constexpr std::int64_t mebibyte = std::int64_t{1} << 20;
+  SharedRoom room(64 * mebibyte, std::make_shared<node::MemoryAccount>(128 * mebibyte));
+  room.used = room.doubled = 1;
+  room.claimed = room.reservable();
+  room.unfilled = room.reservable() - 1;
+  const node::Room now = room.now();
+  ASSERT_LT(now.left, room.reservable());
+  EXPECT_EQ(now.left - static_cast<std::int64_t>(now.reserved), now.total - room.reservable());
 }
 
 TEST_F(StoresOfHosts, ASmallStoreGetsNoEntry) {

@@ -44,22 +44,25 @@ std::int64_t SharedRoom::total() const {
 node::Room SharedRoom::now() const {
   const std::int64_t taken = used.load(std::memory_order_relaxed);
   const std::int64_t total = this->total();
-  const auto claims = static_cast<std::uint64_t>(claimed.load());
-  const std::int64_t cut = std::max<std::int64_t>(claimed - reservable(), 0);
-  const auto reserved = static_cast<std::uint64_t>(std::max<std::int64_t>(unfilled - cut, 0));
-  if (account == nullptr) return {.total = total, .left = total - taken, .claimed = claims, .reserved = reserved};
+  const auto with_reserve = [&](node::Room room) {
+    const std::int64_t claims = claimed;
+    const std::int64_t wanted = unfilled;
+    const std::int64_t owed_to_others = std::max<std::int64_t>(total - reservable() - (taken - (claims - wanted)), 0);
+    room.claimed = static_cast<std::uint64_t>(claims);
+    room.reserved = static_cast<std::uint64_t>(std::max<std::int64_t>(std::min(wanted, room.left - owed_to_others), 0));
+    return room;
+  };
+  if (account == nullptr) return with_reserve({.total = total, .left = total - taken});
   const std::int64_t twice = doubled.load(std::memory_order_relaxed);
   const auto left_of = [&](std::int64_t free) {
     return std::min(total - taken, twice == 0 ? free : (free - twice) / 2);
   };
   const std::int64_t free = account->free_for_stores();
   const std::int64_t unaccounted = account->unaccounted();
-  return {.total = total,
-          .left = left_of(free),
-          .unaccounted = static_cast<std::uint64_t>(unaccounted),
-          .lost = static_cast<std::uint64_t>(left_of(free + unaccounted) - left_of(free)),
-          .claimed = claims,
-          .reserved = reserved};
+  return with_reserve({.total = total,
+                       .left = left_of(free),
+                       .unaccounted = static_cast<std::uint64_t>(unaccounted),
+                       .lost = static_cast<std::uint64_t>(left_of(free + unaccounted) - left_of(free))});
 }
 
 std::uint64_t SharedRoom::memory_needed() const {
@@ -129,7 +132,7 @@ void StoreKeeper::count(std::uint64_t bytes, bool is_doubled, std::uint64_t chos
 // The reservation also fails if other stores have taken the memory before the quota was chosen.
 bool StoreKeeper::lacks_reserve() const {
   if (room_ == nullptr || usage_.chosen_quota == 0 || room_->stores < 2) return false;
-  return claimed_ == 0 || room_->claimed > room_->reservable() || room_->unfilled > room_->total() - room_->used;
+  return claimed_ == 0 || std::cmp_less(room_->now().reserved, room_->unfilled.load());
 }
 
 void StoreKeeper::warn_of_reserve() {
