@@ -128,6 +128,37 @@ TEST_F(BalancedLeaders, DoNotReturnToAHostThatAnOperatorHasEmptied) {
   }
   run_seconds(600);
   EXPECT_EQ(counts(), (Counts{0, 8, 4}));
+  for (std::size_t group = 0; group < groups; ++group) {
+    if (leader_of(group) == 1) transfer(group, 2);
+  }
+  transfer(0, 1);
+  run_seconds(600);
+  EXPECT_EQ(counts(), (Counts{0, 1, 11}));
+}
+
+TEST_F(BalancedLeaders, DoNotMoveBecauseAnOperatorHasConfirmedSome) {
+  create();
+  run_seconds(60);
+  for (std::size_t group = 0; group < groups; ++group) {
+    if (leader_of(group) == 0) transfer(group, 0);
+  }
+  run_seconds(600);
+  EXPECT_EQ(counts(), (Counts{4, 4, 4}));
+}
+
+TEST_F(BalancedLeaders, MoveOnlyOnceAlsoWithManyShardsAndDistantHosts) {
+  for (std::size_t n = 0; n < 3; ++n) {
+    hosts_[n].end();
+    hosts_[n].disk.wipe();
+    hosts_[n].shards = 8;
+    hosts_[n].must_start();
+  }
+  create();
+  hosts_[0].fabric.set_settings({.distance = Duration::milliseconds(10), .peer_frames_in_order = true});
+  const std::uint64_t terms = sum_of_terms();
+  run_seconds(100);
+  EXPECT_EQ(counts(), (Counts{4, 4, 4}));
+  EXPECT_EQ(sum_of_terms(), terms + 8);
 }
 
 TEST_F(BalancedLeaders, StayWhereAnOperatorHasChosenThoseThatLedAlready) {

@@ -16,7 +16,7 @@ namespace {
 constexpr Duration balancing_interval_min = Duration::seconds(1);
 constexpr Duration pause_after_failed_transfer = Duration::seconds(60);
 constexpr std::uint32_t tolerated_part = 16;  // of its count, a node may lead more than another
-// Several nodes and shards may choose the same target before its next beat, so each closes only a part of the gap.
+// Several nodes may choose the same target before its next beat, so each closes only a part of the gap.
 constexpr std::size_t steps_for_gap = 16;
 constexpr std::size_t transfers_in_step_max = 16;
 constexpr std::size_t members_in_step_max = 256;
@@ -31,8 +31,9 @@ bool may_move(Group& group) {
   const auto* const role = std::get_if<raft::Leader>(&core.role());
   const raft::Membership& membership = core.membership();
   return role != nullptr && group.counted_leader().is_counted() && !role->handover &&
-         group.shared_machine()->version() >= versions::v14 && membership.is_voter(core.config().self) &&
-         !membership.is_joint() && membership.promoting.empty() && core.log().membership_index() <= core.commit();
+         group.node().choice() == node::Node::Choice::none && group.shared_machine()->version() >= versions::v14 &&
+         membership.is_voter(core.config().self) && !membership.is_joint() && membership.promoting.empty() &&
+         core.log().membership_index() <= core.commit();
 }
 
 // The leader takes no writes during a transfer, so the member must be able to lead at once.
@@ -46,18 +47,15 @@ bool is_up_to_date(const raft::Core& core, const raft::Progress& progress) {
 void CountedLeader::update() {
   using Choice = node::Node::Choice;
   const node::Node& node = group_.node();
-  set(group_.entry().group != roles::roles_group && !node.stopped() &&
-      (node.core().is_leader() ? node.choice() != Choice::this_member : node.choice() == Choice::other_member));
+  if (group_.entry().group == roles::roles_group || node.stopped()) return set(false);
+  const bool leads = node.core().is_leader();
+  has_left_on_request_ = !leads && (has_left_on_request_ || node.choice() == Choice::other_member);
+  if (!has_left_on_request_ && node.choice() != Choice::this_member) set(leads);
 }
 
 void CountedLeader::set(bool counts) {
   if (std::exchange(is_counted_, counts) == counts) return;
   counts ? ++shard_.host.leaders->groups : --shard_.host.leaders->groups;
-}
-
-void CountedLeader::on_answer() {
-  --requests_;
-  update();  // a client may have chosen the member that leads already
 }
 
 void CountedLeader::on_handover(raft::NodeId target) {
@@ -74,24 +72,30 @@ std::optional<std::uint32_t> LeaderBalancer::count() const {
   return takes_part ? std::optional(own.groups.load()) : std::nullopt;
 }
 
-// The interval lets the beats tell the effect of a step before the next one.
+// Only one shard of a node takes a step in each interval, so that the beats tell its effect before the next one.
+bool LeaderBalancer::claim_step(Instant seen) {
+  return shard_.host.leaders->next_step.compare_exchange_strong(seen, next_look_);
+}
+
 void LeaderBalancer::on_beat() {
   std::uint32_t own = count().value_or(0);
-  if (own < 2 || shard_.loop.now() < next_step_ || members_.empty()) return;
-  next_step_ = shard_.loop.now() + std::max(balancing_interval_min, shard_.options.election_timeout);
+  const Instant next_step = shard_.host.leaders->next_step;
+  if (own < 2 || shard_.loop.now() < std::max(next_look_, next_step) || members_.empty()) return;
+  next_look_ = shard_.loop.now() + std::max(balancing_interval_min, shard_.options.election_timeout);
   Counts counts = shard_.mesh->leader_counts();
   std::erase_if(counts, [own](const auto& other) { return !is_clearly_less(other.second, own); });
   if (counts.empty()) return;
   const std::size_t gap = own - std::ranges::min_element(counts, {}, &Counts::value_type::second)->second;
-  auto left = std::clamp<std::size_t>(gap / steps_for_gap / shard_.host.seams.size(), 1, transfers_in_step_max);
-  for (std::size_t seen = 0; left > 0 && seen < std::min(members_.size(), members_in_step_max); ++seen) {
+  const auto wanted = std::clamp<std::size_t>(gap / steps_for_gap, 1, transfers_in_step_max);
+  for (std::size_t seen = 0, moved = 0; moved < wanted && seen < std::min(members_.size(), members_in_step_max);
+       ++seen) {
     Group* const group = members_[next_member_++ % members_.size()].second;
     const std::optional<Target> target = may_move(*group) ? target_for(*group, counts) : std::nullopt;
     if (!target || !is_clearly_less(target->node->second, own)) continue;
+    if (moved++ == 0 && !claim_step(next_step)) return;
     hand_over(*group, target->member);
     ++target->node->second;
     --own;
-    --left;
   }
 }
 
@@ -116,7 +120,7 @@ void LeaderBalancer::hand_over(Group& group, raft::NodeId target) {
   shard_.say(LogLevel::info, group.entry(), " leads too many groups, so " + group.peer_of(target) + " gets this one");
   const Instant deadline = shard_.loop.now() + (shard_.options.election_timeout * 2);
   group.transfer(target, /*is_chosen=*/false, deadline, while_alive(shard_.lifetime, [this](const node::Reply& reply) {
-                   if (reply.error.code == Code::timeout) next_step_ = shard_.loop.now() + pause_after_failed_transfer;
+                   if (reply.error.code == Code::timeout) next_look_ = shard_.loop.now() + pause_after_failed_transfer;
                  }));
 }
 

@@ -4,8 +4,9 @@
 // how many groups it leads. A node that leads clearly more than another one hands a few of them over, about once a
 // second. The other member must have the same priority, must have been reached for a while, and must be up to date.
 //
-// A transfer on request does not change the counts: until the next election, its group counts for the former leader,
-// and is not moved. So the balancer neither undoes such a transfer, nor makes up for it with other groups.
+// A transfer on request does not change the counts, and its group is not moved until the next election. The group goes
+// on counting for the former leader, until that member leads again or restarts. So the balancer neither undoes such a
+// transfer, nor makes up for it with other groups.
 //
 // A node that has given way to another leader by itself, as when its disk is full or when it stops, pauses: it neither
 // takes nor gives. Otherwise its groups would go back and forth.
@@ -32,6 +33,7 @@ struct ShardContext;
 struct LeaderCount {
   std::atomic<std::uint32_t> groups = 0;
   std::atomic<Instant> paused_until = Instant{};
+  std::atomic<Instant> next_step = Instant{};  // of any shard
 };
 
 // The part of one member in that count. Runs on the loop of its shard.
@@ -46,7 +48,7 @@ class CountedLeader {
   void update();  // call when the leader may have changed
   void on_handover(raft::NodeId target);
   void on_request() { ++requests_; }  // of a transfer, by the balancer or by a client
-  void on_answer();
+  void on_answer() { --requests_; }
   [[nodiscard]] bool is_counted() const { return is_counted_; }
 
  private:
@@ -55,6 +57,7 @@ class CountedLeader {
   ShardContext& shard_;
   const Group& group_;
   bool is_counted_ = false;
+  bool has_left_on_request_ = false;
   std::uint32_t requests_ = 0;  // without an answer
 };
 
@@ -80,11 +83,12 @@ class LeaderBalancer {
   };
 
   [[nodiscard]] std::optional<Target> target_for(Group& group, Counts& counts) const;
+  [[nodiscard]] bool claim_step(Instant seen);
   void hand_over(Group& group, raft::NodeId target);
 
   ShardContext& shard_;
   const Members& members_;
-  Instant next_step_;
+  Instant next_look_;
   std::size_t next_member_ = 0;  // with which the next step goes on
 };
 

@@ -79,9 +79,7 @@ void Node::receive(raft::Message message) {
   // The leader may not have heard yet that this member ends. It chooses another one when it has.
   if (const auto* handover = std::get_if<raft::TimeoutNow>(&message.body)) {
     if (ends_soon_) return;
-    if (handover->is_chosen && message.term == core_.term()) {
-      choice_ = {.term = next(message.term), .leader = Choice::this_member};
-    }
+    if (handover->is_chosen && message.term == core_.term()) choice_.of_this_member = next(message.term);
   }
   // Heartbeats may stop only if the process of the other side is monitored from then on.
   const auto only_if_watched = [&](bool& stops) { stops = stops && seams_.transport.heard(message.from).has_value(); };
@@ -238,7 +236,7 @@ void Node::reconfigure(raft::Reconfigure change, Instant deadline, Done done) {
 
 void Node::transfer(std::optional<raft::NodeId> target, Instant deadline, Done done, bool is_chosen) {
   if (is_chosen && target == core_.config().self && core_.is_leader() && !stopped_) {
-    choice_ = {.term = core_.term(), .leader = Choice::this_member};
+    choice_.of_this_member = core_.term();
     return seams_.loop.post([done = std::move(done)]() mutable { done({}); });
   }
   const raft::RequestId id = ask({.done = std::move(done), .deadline = deadline, .bypasses_requests_max = true});
@@ -443,8 +441,12 @@ void Node::mark_choice(raft::Message& message) {
   auto* const handover = std::get_if<raft::TimeoutNow>(&message.body);
   if (handover == nullptr || !requests_.contains({Stage::core, {}, choice_.request})) return;
   handover->is_chosen = true;
-  choice_.term = next(message.term);
-  choice_.leader = Choice::other_member;
+  choice_.of_other_member = next(message.term);
+}
+
+Node::Choice Node::choice() const {
+  if (choice_.of_this_member == core_.term()) return Choice::this_member;
+  return choice_.of_other_member == core_.term() ? Choice::other_member : Choice::none;
 }
 
 void Node::connect() {

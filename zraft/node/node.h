@@ -179,7 +179,7 @@ class Node final : private MachineRunner::Owner {
   void transfer(std::optional<raft::NodeId> target, Instant deadline, Done done, bool is_chosen = false);
   // Whether a client has chosen the leader of this term. Only the two members of the transfer know that.
   enum class Choice : std::uint8_t { none, this_member, other_member };
-  [[nodiscard]] Choice choice() const { return core_.term() == choice_.term ? choice_.leader : Choice::none; }
+  [[nodiscard]] Choice choice() const;
 
   // Writes a snapshot, now or after more entries. ok: it is durable.
   void save_snapshot(SnapshotSaver::Saved done, bool tidies = false);
@@ -343,8 +343,8 @@ class Node final : private MachineRunner::Owner {
   Duration shortest_write_;
   struct {
     raft::RequestId request;  // the last transfer that a client has asked for
-    raft::Term term;
-    Choice leader = Choice::none;  // in this term
+    std::optional<raft::Term> of_this_member;
+    std::optional<raft::Term> of_other_member;
   } choice_;
   std::size_t log_bytes_ = 0;  // as the observer knows it
   bool turn_is_wanted_ = false;
