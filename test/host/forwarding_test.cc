@@ -47,9 +47,9 @@ class Forwarding : public testing::Test {
   }
 
   [[nodiscard]] Instant now() { return world_.host(home_).loop().now(); }
-  void begin(Bytes command) {
+  void begin(Bytes command, Duration timeout = Duration::seconds(30)) {
     outcome_.reset();
-    writes_->write(std::move(command), now() + Duration::seconds(30), [this](client::Outcome outcome) {
+    writes_->write(std::move(command), now() + timeout, [this](client::Outcome outcome) {
       outcome_ = std::move(outcome);
       ended_ = now();
       applied_at_end_ = world_.peer(home_)->node().core().applied();
@@ -126,7 +126,7 @@ TEST_F(Forwarding, ARepeatedWriteGetsItsLargeResultToo) {
 TEST_F(Forwarding, AMemberThatLagsGetsALargeResultFromTheLeader) {
   const Bytes command = write_with_large_result();
   world_.host(home_).disk.gate().close();
-  begin(command);
+  begin(command, round_trip * 15);  // less than an election timeout
   ASSERT_EQ(end(), Code::ok);
   EXPECT_TRUE(outcome_->data.contains(large_value_));
   EXPECT_LT(applied_at_end_.value, outcome_->index);

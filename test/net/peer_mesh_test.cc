@@ -689,6 +689,44 @@ TEST_F(PeerMeshTest, WhileTheLaneIsBehindTheEntriesOfAGroupPassThoseOfAnother) {
   EXPECT_LT(link.sent.front().body.size(), 1'000U);
 }
 
+TEST_F(PeerMeshTest, AFullLaneDropsFromTheLongestBacklog) {
+  start({.name = "me", .queue_bytes_max = 2'000'000});
+  connect_to_b();
+  const auto light = mesh_->transport_for(GroupId{10}, self, nullptr);
+  light->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}}));
+  agree(b());
+  FakeLink& link = entries_of(b());
+  link.sent.clear();
+  link.queued = 1'000'000;
+  for (const std::size_t bytes : {100'000U, 1'000U, 1U}) {
+    for (int count = 0; count < 100; ++count) transport_->send(append(bytes));
+  }
+  light->send(append(0));
+  EXPECT_LE(mesh_->links().at(0).queued_bytes, 2'000'000U);
+  link.queued = 0;
+  link.handler->on_sent();
+  BytesView shared = link.sent.at(0).body;
+  EXPECT_EQ(decode_message(take_message(shared))->group, GroupId{10});
+}
+
+TEST_F(PeerMeshTest, AFullForwarderRefusesFromTheLongestBacklog) {
+  const auto lane = network_.connect("b:1", nullptr);
+  network_.attempts.back()->queued = 1'000'000;
+  Forwarder forwarder(loop_, network_, "b:1", 3'500'000);
+  forwarder.open(*lane, *lane, wire_version);
+  std::string refused;
+  for (const char name : std::string_view("ABCDEx")) {
+    const bool is_light = name == 'x';
+    forwarder.send(is_light ? 2 : 1, Forwarder::Lane::entries,
+                   {.body = Propose{"kv", Bytes(is_light ? 1 : 1'000'000, 'v')}},
+                   [&refused, name](const Reply& reply) { refused.append(reply.error.code == Code::busy, name); });
+  }
+  loop_.run_posted();
+  EXPECT_EQ(refused, "E");
+  forwarder.close("the test is over");
+  loop_.run_posted();
+}
+
 TEST_F(PeerMeshTest, AnUrgentRequestDoesNotWaitBehindEntries) {
   start({.name = "me", .queue_bytes_max = 1000});
   connect_to_b();

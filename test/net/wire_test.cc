@@ -39,6 +39,8 @@ bool ends_before_version_12(const Format& format, const Sample& one, std::size_t
   if (one.name == "destroy_checked" || one.name == "destroy_last" || one.name == "save_current")
     return size + 1 == one.bytes.size();
   if (one.name == "change_lost") return size + 8 == one.bytes.size();
+  if (one.name == "timeout_now_of_client") return size + 9 == one.bytes.size();
+  if (one.name == "session_write_of_member") return size + 5 == one.bytes.size();
   return format.name == "peer_frame" && ends.contains({one.name, size});
 }
 

@@ -105,6 +105,16 @@ TEST_F(QueuedWrites, OfALightCallerPassTheBacklogOfAnother) {
   EXPECT_EQ(machine.all, "bbbbbxbbbbbbbbbbccz");
 }
 
+TEST_F(QueuedWrites, ThatAreLargeDoNotWaitForThousandsOfSmallOnesAtASlowMachine) {
+  slow_down();
+  slow_down();
+  write_each(Bytes(100, 's'));
+  write_large(1);
+  apply();
+  apply();
+  EXPECT_TRUE(is_answered("large"));
+}
+
 TEST_F(QueuedWrites, ThatAreLargeFillOnlyAWindowOfTheLog) {
   write_large(10);
   EXPECT_EQ(node->unapplied(), 2U);

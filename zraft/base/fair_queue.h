@@ -35,11 +35,15 @@ class FairQueue {
   // In the order of their turns.
   [[nodiscard]] auto items() const { return entries_ | std::views::values | std::views::transform(&Entry::item); }
 
-  // An item of 0 bytes waits for no other flow that has bytes left.
-  void push(const Flow& flow, std::size_t bytes, Item item) { push_after(now_, flow, bytes, std::move(item)); }
+  // `further_cost`: the work for the item that does not follow from its size, in bytes. An item without any cost waits
+  // for no other flow that has bytes left.
+  void push(const Flow& flow, std::size_t bytes, Item item, std::uint64_t further_cost = 0) {
+    push_after(now_, {.flow = flow, .bytes = bytes, .cost = bytes + further_cost, .item = std::move(item)});
+  }
   // The item comes after all that wait now, of any flow.
   void push_last(const Flow& flow, std::size_t bytes, Item item) {
-    push_after(empty() ? now_ : entries_.rbegin()->first, flow, bytes, std::move(item));
+    push_after(empty() ? now_ : entries_.rbegin()->first,
+               {.flow = flow, .bytes = bytes, .cost = bytes, .item = std::move(item)});
   }
 
   // The item whose turn it is. A push() may put another one before it. Requires, for these four: !empty().
@@ -94,14 +98,14 @@ class FairQueue {
   using Entries = std::multimap<std::uint64_t, Entry>;  // by virtual time, and then by arrival
 
   // The flows of a group share its part, so their time passes more quickly the more they are.
-  void push_after(std::uint64_t time, const Flow& flow, std::size_t bytes, Item&& item) {
-    Backlog& backlog = flows_[flow];
-    std::size_t& flows_of_group = groups_[flow.group];
+  void push_after(std::uint64_t time, Entry entry) {
+    Backlog& backlog = flows_[entry.flow];
+    std::size_t& flows_of_group = groups_[entry.flow.group];
     if (backlog.items++ == 0) ++flows_of_group;
-    const std::uint64_t cost = std::uint64_t{bytes} * flows_of_group;
-    backlog.end = std::max(backlog.end, time) + cost;
-    bytes_ += bytes;
-    entries_.emplace(backlog.end, Entry{.flow = flow, .bytes = bytes, .cost = cost, .item = std::move(item)});
+    entry.cost *= flows_of_group;
+    backlog.end = std::max(backlog.end, time) + entry.cost;
+    bytes_ += entry.bytes;
+    entries_.emplace(backlog.end, std::move(entry));
   }
 
   Item take(Entries::iterator at) {

@@ -11,7 +11,7 @@ namespace zraft {
 struct Flow {
   std::uint64_t group = 0;
   std::uint64_t caller = 0;
-  std::uint32_t client = 0;  // if `caller` is a front end: one of its clients
+  std::uint8_t kind = 0;  // tells callers apart that are numbered in different ways, such as sessions and links
   friend auto operator<=>(const Flow&, const Flow&) = default;
 };
 

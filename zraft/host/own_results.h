@@ -3,7 +3,7 @@
 // The large results of the writes that a member forwards. A member applies these writes too, so the leader need not
 // send their results over the link, where they would delay the answers to all other clients of this node.
 //
-// 1. The member calls expect(), and forwards the write with net::WriteMarks::omits_results.
+// 1. The member calls expect(), and forwards the write with net::SessionWrite::omits_results.
 // 2. The leader answers with an empty result in place of each large one.
 // 3. The member applies the write, before or after that answer, and keeps the result. complete() puts it in.
 //

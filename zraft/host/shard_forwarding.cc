@@ -75,7 +75,7 @@ Shard::Forwarded Shard::with_own_results(Group& group, net::RequestBody& request
   auto* const one = std::get_if<net::SessionWrite>(&request);
   auto* const several = std::get_if<net::SessionWrites>(&request);
   if ((one == nullptr && several == nullptr) || !group.awaits_writes()) return then;
-  (one != nullptr ? one->marks : several->marks).omits_results = true;
+  (one != nullptr ? one->omits_results : several->omits_results) = true;
   auto own = one != nullptr ? group.own_results().expect(one->session, one->sequence, 1)
                             : group.own_results().expect(several->session, several->sequence, several->commands.size());
   const directories::PeerKey key{group.entry().group_id, group.entry().self};
@@ -85,9 +85,14 @@ Shard::Forwarded Shard::with_own_results(Group& group, net::RequestBody& request
     const auto end = [own, then](net::Reply& late) {
       then(own->complete(late) ? std::move(late) : reply_of({Code::timeout_unknown_outcome, result_is_missing}));
     };
-    // The member lags. Or the write was a repetition, whose reply has the index of its first entry.
     Group* const member = life.is_over() ? nullptr : members_.running(key);
     if (member == nullptr) return end(reply);
+    // The next attempt asks the leader for the result.
+    if (const raft::Index index = last_written(reply); member->node().core().applied() < index) {
+      member->note_overdue(index);
+      return end(reply);
+    }
+    // The write was a repetition, whose reply has the index of its first entry.
     member->node().read_barrier(loop_.now() + (deadline - loop_.now()) / 2,
                                 [end, reply = std::move(reply)](const node::Reply& /*read*/) mutable { end(reply); });
   };

@@ -87,7 +87,7 @@ Answer without_large_results(Answer answer) {
 }
 
 // For the writes without a session. The link 0 stands for this process.
-Flow flow_of_link(std::uint64_t link) { return {.caller = link, .client = UINT32_MAX}; }
+Flow flow_of_link(std::uint64_t link) { return {.caller = link, .kind = 1}; }
 
 // The entry of a SessionWrite, or the first one of a SessionWrites, without its command.
 session::Write write_of(const auto& request) {
@@ -472,9 +472,9 @@ void Shard::on(Group& group, net::SessionWrite&& body, Instant deadline, Answer 
   if (const Result<> fits = is_admitted ? check_carriage(body.data.bytes.size()) : Result<>(); !fits) {
     return answer(reply_of(fits.error()));
   }
-  if (body.marks.omits_results) answer = without_large_results(std::move(answer));
-  propose(group, net::flow_of(body), write_of(body), body.client, deadline, std::move(answer), std::move(body.data),
-          is_admitted);
+  if (body.omits_results) answer = without_large_results(std::move(answer));
+  propose(group, net::flow_of(body.session), write_of(body), body.client, deadline, std::move(answer),
+          std::move(body.data), is_admitted);
 }
 
 void Shard::on(Group& group, net::SessionWrites&& body, Instant deadline, Answer answer) {
@@ -482,12 +482,12 @@ void Shard::on(Group& group, net::SessionWrites&& body, Instant deadline, Answer
   if (!limit) return answer(reply_of(limit.error()));
   raft::Batch batch = session::batch_of(write_of(body), std::move(body.commands), *limit);
   batch.shares_records = group.shared_machine()->version() >= versions::v13;
-  if (body.marks.omits_results) answer = without_large_results(std::move(answer));
+  if (body.omits_results) answer = without_large_results(std::move(answer));
   // A machine that syncs stores the newest unacknowledged answers with each batch.
   if (group.shared_machine()->version() >= versions::v11 && !group.node().saver().can_sync()) {
     answer = with_window(std::move(answer));
   }
-  group.writes().propose_all(net::flow_of(body), raft::EntryType::session, std::move(batch), deadline,
+  group.writes().propose_all(net::flow_of(body.session), raft::EntryType::session, std::move(batch), deadline,
                              reply_later(group, std::move(answer)));
 }
 
@@ -501,7 +501,7 @@ void Shard::on(Group& group, net::KeepAlive&& body, Instant deadline, Answer ans
 }
 
 void Shard::on(Group& group, net::CloseSession&& body, Instant deadline, Answer answer) {
-  propose(group, net::flow_of(body), session::Close{body.session}, body.client, deadline,
+  propose(group, net::flow_of(body.session), session::Close{body.session}, body.client, deadline,
           without_data(std::move(answer)));
 }
 

@@ -42,9 +42,10 @@ node::Link& Forwarder::link_for(const Request& request, Lane lane) {
 
 void Forwarder::send(Sender sender, Lane lane, Request&& request, Answer answer, Confirm confirm) {
   node::Link& link = link_for(request, lane);
-  if (link.queued_bytes() + (lane == Lane::control ? 0 : held_.bytes()) > queue_bytes_max_) {
-    return refuse(std::move(answer), {Code::busy, "the connection to " + address_ + " is too slow: send less"});
-  }
+  const auto is_too_slow = [this] {
+    return Error{Code::busy, "the connection to " + address_ + " is too slow: send less"};
+  };
+  if (link.queued_bytes() > queue_bytes_max_) return refuse(std::move(answer), is_too_slow());
   request.id = id_of(sender, ++last_number_);
   request.is_for_leader = false;  // a request makes one hop
   Bytes body = encode(request, version_);
@@ -62,6 +63,9 @@ void Forwarder::send(Sender sender, Lane lane, Request&& request, Answer answer,
   Flow flow = flow_of(request.body);
   flow.group = sender;
   held_.push(flow, bytes, std::move(held));
+  while (!held_.empty() && link.queued_bytes() + held_.bytes() - held_.back().body.size() > queue_bytes_max_) {
+    refuse(held_.pop_back().answer, is_too_slow());
+  }
   release();
 }
 

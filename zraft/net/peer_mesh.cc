@@ -386,16 +386,19 @@ void PeerMesh::HostLink::send(PeerFrame&& frame) {
   if (handover != nullptr && (!is_up() || common_version() < versions::v14)) handover->is_chosen = false;
   const std::size_t size = encoded_size(frame);
   Lane& lane = goes_with_entries(frame.message.body) ? entries_ : control_;
-  if (is_paused() || mesh_.settings_.frame_bytes_max < size || !has_room(lane, size)) {
+  const bool has_backlog = &lane == &entries_ && !held_.empty();  // it makes room below
+  if (is_paused() || mesh_.settings_.frame_bytes_max < size || (!has_backlog && !has_room(lane, size))) {
     ++status_.dropped;
     return;
   }
   lane.silence.has_sent = true;
   ++status_.sent;
   status_.sent_bytes += size;
-  const bool must_wait = &lane == &entries_ && (!held_.empty() || (mesh_.transports_.size() > 1 && is_behind()));
+  const bool must_wait = has_backlog || (&lane == &entries_ && mesh_.transports_.size() > 1 && is_behind());
+  if (!must_wait) return pass_on(lane, frame, size);
   const Flow flow{.group = frame.group.value};
-  must_wait ? held_.push(flow, size, std::move(frame)) : pass_on(lane, frame, size);
+  held_.push(flow, size, std::move(frame));
+  for (; !held_.empty() && !has_room(lane, 0); ++status_.dropped) held_.pop_back();
 }
 
 // The entries come first, because the forwarder has a share of the lane in any case.

@@ -234,12 +234,6 @@ struct OpenSession {
   std::uint32_t session_timeout_ms = 0;
   std::string client = {};
 };
-// Of the writes that nodes send for their clients, since version 14. An older host does not get them.
-struct WriteMarks {
-  std::uint32_t client = 0;    // tells the clients of a front end apart, which share one session, but not their turns
-  bool omits_results = false;  // the sender applies the writes too, and needs no large result (host/own_results.h)
-  friend bool operator==(const WriteMarks&, const WriteMarks&) = default;
-};
 // Applied once, however often it is sent. Answered by Data. After an error such as session_expired or busy, it was
 // not applied.
 struct SessionWrite {
@@ -254,7 +248,8 @@ struct SessionWrite {
   std::uint16_t skipped = 0;
   std::optional<node::Opening> opening = {};  // only for groups of version 12 and later
   bool is_admitted = false;  // since version 13: the member that forwards it has checked it against its own limits
-  WriteMarks marks = {};
+  // Since version 14: that member applies the write too, and needs no large result (host/own_results.h).
+  bool omits_results = false;
 };
 // Writes with consecutive sequence numbers, from `sequence` on. Each is an entry of its own, as if it had come alone.
 // Answered by Results, or by an error for all. With `unsupported`, the host wants single writes of this client. Only
@@ -271,7 +266,7 @@ struct SessionWrites {
   std::string client = {};
   std::uint16_t skipped = 0;  // before the first write
   std::optional<node::Opening> opening = {};
-  WriteMarks marks = {};
+  bool omits_results = false;
 };
 // Answered when a committed entry has confirmed the session. Error: session_expired.
 struct KeepAlive {
@@ -335,9 +330,7 @@ struct Request {
 
 // The caller of a request, without its group. All requests without a session have the same one.
 [[nodiscard]] Flow flow_of(const RequestBody& request);
-[[nodiscard]] inline Flow flow_of(const SessionWrite& write) { return {0, write.session.value, write.marks.client}; }
-[[nodiscard]] inline Flow flow_of(const SessionWrites& writes) { return {0, writes.session.value, 0}; }
-[[nodiscard]] inline Flow flow_of(const CloseSession& close) { return {0, close.session.value, 0}; }
+[[nodiscard]] inline Flow flow_of(node::SessionId session) { return {.caller = session.value}; }
 
 // What a node tells of itself, since version 14.
 struct NodeStatus {

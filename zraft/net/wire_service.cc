@@ -179,17 +179,16 @@ struct ServiceFields {
     fields(self.group, self.session, self.sequence, self.acknowledged);
     node::list_flags_of_write(self, fields);
   }
-  static void list(Is<WriteMarks> auto& self, auto& fields) { fields(self.client, self.omits_results); }
   static void list(Is<SessionWrite> auto& self, auto& fields) {
     list_write(self, fields);
     fields(self.data.bytes);
-    list_end(self, self.marks, fields);
+    list_end(self, self.omits_results, fields);
   }
   static void list(Is<SessionWrites> auto& self, auto& fields) {
     list_write(self, fields);
     fields(self.commands);
     fields.check(!self.commands.empty() && self.commands.size() <= SessionWrites::count_max);
-    list_end(self, self.marks, fields);
+    list_end(self, self.omits_results, fields);
     fields.check(self.client.size() <= shared_client_max);
   }
   static void list(Is<KeepAlive> auto& self, auto& fields) {
@@ -323,25 +322,26 @@ std::optional<RequestBody> before_version_13(const RequestBody& request) {
 }
 
 // Null: the request is no write of a session.
-auto* marks_of(Is<RequestBody> auto& request) {
+auto* omission_in(Is<RequestBody> auto& request) {
   auto* const one = std::get_if<SessionWrite>(&request);
   auto* const several = std::get_if<SessionWrites>(&request);
-  return one != nullptr ? &one->marks : several != nullptr ? &several->marks : nullptr;
+  return one != nullptr ? &one->omits_results : several != nullptr ? &several->omits_results : nullptr;
 }
 
 }  // namespace
 
 Flow flow_of(const RequestBody& request) {
-  if (const auto* one = std::get_if<SessionWrite>(&request)) return flow_of(*one);
-  if (const auto* several = std::get_if<SessionWrites>(&request)) return flow_of(*several);
-  const auto* close = std::get_if<CloseSession>(&request);
-  return close == nullptr ? Flow{} : flow_of(*close);
+  const auto of_session = [](const auto& body) {
+    if constexpr (requires { body.session; }) return flow_of(body.session);
+    return Flow{};
+  };
+  return std::visit(of_session, static_cast<const AnyRequest&>(request));
 }
 
 Bytes encode(const Request& request, std::uint16_t version) {
-  if (const WriteMarks* marks = marks_of(request.body); version < versions::v14 && marks && *marks != WriteMarks{}) {
+  if (const bool* omits = omission_in(request.body); version < versions::v14 && omits != nullptr && *omits) {
     Request instead = request;
-    *marks_of(instead.body) = {};
+    *omission_in(instead.body) = false;
     return encode(instead, version);
   }
   const auto* query = std::get_if<Query>(&request.body);

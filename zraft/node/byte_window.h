@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How many bytes of unapplied entries a leader keeps in its log. Entries are stored, sent and applied in their order,
-// so a small write waits for all of them. The window is therefore only as large as it must be to keep disks and links
-// busy: `bytes_min`, plus what the group gets through in two *delays*.
+// How many bytes of writes may be in a pipeline in which nothing overtakes, such as the log. A small write waits for
+// all of them. The window is therefore only as large as it must be to keep disks and links busy: `bytes_min`, plus what
+// the pipeline gets through in two *delays*. While the window alone limits the rate, it doubles with each delay.
 //
-// A delay is the time that a write needs however small it is: a round trip to a majority, and a durable write. The
-// window does not take it from the writes themselves, whose time grows with the window.
-//
-// Runs on the loop of the node.
+// A delay is the time that a write needs however small it is. The owner must not take it from writes that have waited
+// in the pipeline, because their time grows with the window.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
+#include <utility>
 
-#include "zraft/node/node.h"
+#include "zraft/base/time.h"
 
 namespace zraft::node {
 
@@ -21,35 +21,30 @@ class ByteWindow {
   static constexpr std::size_t bytes_min = std::size_t{5} << 19;
   static constexpr std::size_t small_write_bytes = std::size_t{4} << 10;
 
-  // Requires: the loop and the node outlive this object.
-  ByteWindow(Loop& loop, Node& node) : loop_(loop), node_(node) {}
+  // Whether a write of this size may follow those in flight. The last one may exceed the window. Smaller writes may
+  // fill it two or three times, so that they need not wait until a larger one has left.
+  [[nodiscard]] bool has_room_for(std::size_t bytes, std::size_t bytes_in_flight) const {
+    const std::size_t windows = bytes <= small_write_bytes ? 3 : bytes <= medium_write_bytes ? 2 : 1;
+    return bytes_in_flight < windows * (bytes_min + further_bytes_);
+  }
 
-  // Whether a write of this size may enter the log now. The last one may exceed the window. Smaller writes may fill
-  // it two or three times, so that they need not wait until a larger one has left.
-  [[nodiscard]] bool has_room_for(std::size_t bytes) const;
-  void on_proposed(std::size_t bytes) { proposed_bytes_ += bytes; }
-  void on_applied();
-  // Call when a write has to wait. Only then does the window measure the round trip.
-  void on_full();
+  void on_sent(std::size_t bytes) { sent_bytes_ += bytes; }
+  // Call when writes have left the pipeline.
+  void on_ended(Instant now, Duration delay) {
+    const Duration period = now - counted_since_;
+    if (period < std::max(delay, period_min)) return;
+    counted_since_ = now;
+    const double periods = 2 * static_cast<double>(delay.ns) / static_cast<double>(period.ns);
+    further_bytes_ = static_cast<std::size_t>(static_cast<double>(std::exchange(sent_bytes_, 0)) * periods);
+  }
 
  private:
-  // The shortest round trip of a period.
-  struct Shortest {
-    Instant since;
-    Duration time;
-  };
+  static constexpr std::size_t medium_write_bytes = std::size_t{128} << 10;
+  static constexpr Duration period_min = Duration::milliseconds(20);  // over which the rate is measured
 
-  void note_round_trip(Duration time);
-
-  Loop& loop_;
-  Node& node_;
-  std::size_t further_bytes_ = 0;   // beyond bytes_min
-  std::size_t proposed_bytes_ = 0;  // since `counted_since_`
+  std::size_t further_bytes_ = 0;  // beyond bytes_min
+  std::size_t sent_bytes_ = 0;     // since `counted_since_`
   Instant counted_since_;
-  Duration round_trip_;  // the shortest of this period and the one before; 0: unknown
-  Shortest period_;
-  Instant next_ping_;  // never: one is in flight
-  Lifetime lifetime_;
 };
 
 }  // namespace zraft::node

@@ -13,8 +13,10 @@ namespace {
 
 constexpr std::size_t allowance_min = 4;
 constexpr std::size_t allowance_growth = 4;  // for each applied command
-// A command takes the time of the state machine however short it is. So it counts as this much larger in the turns.
-constexpr std::size_t command_overhead_bytes = 64;
+// In the turns, a command counts with the time of the state machine too: 1 ms is worth 100 KB.
+constexpr std::int64_t nanoseconds_for_byte = 10;
+constexpr std::int64_t command_cost_min = 64;
+constexpr std::size_t waiting_bytes_least = std::size_t{64} << 10;  // also if other groups have taken the memory
 constexpr Duration waiting_sweep_interval = Duration::milliseconds(20);
 constexpr const char* too_late =
     "the leader cannot apply the earlier writes in time, and nothing was written: send less";
@@ -98,7 +100,7 @@ void WriteQueue::propose_all(const Flow& flow, raft::EntryType type, raft::Batch
 void WriteQueue::on_applied(std::size_t commands, Duration took) {
   forget_applied();
   if (commands > 0) {
-    window_.on_applied();
+    window_.on_ended(loop_.turn_time(), round_trip_.time() + node_.shortest_write());
     const Duration before = std::exchange(cost_, took / static_cast<std::int64_t>(commands));
     lasting_cost_ = std::min(before, cost_);
     const auto in_time = static_cast<std::size_t>(unapplied_time_max.ns / std::max<std::int64_t>(cost_.ns, 1));
@@ -114,7 +116,7 @@ void WriteQueue::on_applied(std::size_t commands, Duration took) {
 
 // If the node refuses the entries, the next ones count in their place.
 void WriteQueue::note_next_entries(std::size_t count, std::size_t bytes) {
-  window_.on_proposed(bytes);
+  window_.on_sent(bytes);
   const raft::Index end = node_.runner().applied() + node_.unapplied();
   if (runs_.empty() || runs_.back().last < end) runs_.push_back({.after = end, .last = end});
   raft::Index& last = runs_.back().last;
@@ -137,7 +139,7 @@ void WriteQueue::forget_applied() {
 std::size_t WriteQueue::room_for(std::size_t bytes) const {
   if (!node_.core().is_leader() || node_.stopped()) return SIZE_MAX;
   const bool is_large = bytes > ByteWindow::small_write_bytes;
-  if ((is_large && node_.saver().is_ahead_of_snapshot()) || !window_.has_room_for(bytes)) return 0;
+  if ((is_large && node_.saver().is_ahead_of_snapshot()) || !fits(bytes)) return 0;
   return allowance_ - std::min(allowance_, unapplied());
 }
 
@@ -162,18 +164,24 @@ bool WriteQueue::is_too_late(Waiting& write, Instant earliest) const {
   return !write.is_vital;
 }
 
-// One write may always wait, whatever its size, and whatever other groups have left of the memory.
+// One write may always wait, whatever its size.
 bool WriteQueue::is_overfull() const {
   if (waiting_.size() < 2) return false;
   const std::size_t bytes = waiting_.bytes() - waiting_.back().bytes;
   return waiting_.size() > node_.requests_max() || bytes >= node_.core().config().uncommitted_bytes_max ||
-         (memory_ != nullptr && memory_->used() > memory_->size());
+         (memory_ != nullptr && bytes > waiting_bytes_least && memory_->used() > memory_->size());
 }
 
 void WriteQueue::keep(const Flow& flow, Waiting write) {
   if (is_too_late(write, earliest_answer())) return refuse(std::move(write), too_late);
-  const std::size_t bytes = write.bytes += command_overhead_bytes * std::max<std::size_t>(write.batch.size(), 1);
-  flow == after_all ? waiting_.push_last(flow, bytes, std::move(write)) : waiting_.push(flow, bytes, std::move(write));
+  const std::size_t bytes = write.bytes;
+  const auto cost = static_cast<std::uint64_t>(std::max(lasting_cost_.ns / nanoseconds_for_byte, command_cost_min));
+  const std::uint64_t of_machine = cost * std::max<std::size_t>(write.batch.size(), 1);
+  if (flow == after_all) {
+    waiting_.push_last(flow, bytes, std::move(write));
+  } else {
+    waiting_.push(flow, bytes, std::move(write), of_machine);
+  }
   for (release(); is_overfull(); count_memory()) refuse(waiting_.pop_back(), too_many);
   arm();
 }
@@ -200,7 +208,7 @@ void WriteQueue::release() {
     Waiting& first = waiting_.front();
     const std::size_t room = room_for(first.bytes);
     if (room == 0) {
-      if (!window_.has_room_for(first.bytes)) window_.on_full();
+      if (!fits(first.bytes)) round_trip_.measure();
       break;
     }
     if (is_too_late(first, earliest_answer())) {

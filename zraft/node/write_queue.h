@@ -24,6 +24,7 @@
 #include "zraft/node/allowance.h"
 #include "zraft/node/byte_window.h"
 #include "zraft/node/node.h"
+#include "zraft/node/round_trip.h"
 
 namespace zraft::node {
 
@@ -48,7 +49,7 @@ class WriteQueue {
                Binding binding = {});
   void propose_all(const Flow& flow, raft::EntryType type, raft::Batch batch, Instant deadline, Done done);
   // The writes of this flow enter the log after all that wait now.
-  static constexpr Flow after_all{.caller = UINT64_MAX, .client = UINT32_MAX - 1};
+  static constexpr Flow after_all{.kind = UINT8_MAX};
 
   // The state machine has applied a batch with so many commands. May be called inside a callback of the node.
   void on_applied(std::size_t commands, Duration took);
@@ -80,6 +81,7 @@ class WriteQueue {
 
   [[nodiscard]] std::size_t unapplied() const { return std::min(in_runs_, node_.unapplied()); }
   [[nodiscard]] std::size_t room_for(std::size_t bytes) const;  // in entries
+  [[nodiscard]] bool fits(std::size_t bytes) const { return window_.has_room_for(bytes, node_.unapplied_bytes()); }
   [[nodiscard]] bool is_overfull() const;
   [[nodiscard]] Instant earliest_answer() const;
   [[nodiscard]] bool is_too_late(Waiting& write, Instant earliest) const;
@@ -98,7 +100,8 @@ class WriteQueue {
   Node& node_;
   const Allowance* const memory_;
   std::unique_ptr<Allowance::Charge> charge_;  // null: no write waits
-  ByteWindow window_{loop_, node_};
+  ByteWindow window_;
+  RoundTrip round_trip_{loop_, node_};
   std::size_t allowance_ = allowance_first;  // of unapplied entries
   Duration cost_;                            // of a command of the last batch
   Duration lasting_cost_;                    // the lower one of the last two batches

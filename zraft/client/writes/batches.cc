@@ -178,7 +178,7 @@ net::RequestBody Proposer::request_for(const Attempt& attempt, std::size_t bytes
   };
   if (attempt.count == 1) {
     if (first.shared == nullptr) first.shared = std::make_shared<const Bytes>(std::move(first.command));
-    return complete(net::SessionWrite{.data = {first.shared, *first.shared}, .marks = {first.traits.client}});
+    return complete(net::SessionWrite{.data = {first.shared, *first.shared}});
   }
   if (attempt.count == first.count()) return complete(net::SessionWrites{.commands = first.run->commands});
   auto buffer = std::make_shared_for_overwrite<char[]>(bytes);

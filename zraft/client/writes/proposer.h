@@ -41,7 +41,6 @@ struct WriteTraits {
   bool is_vital = false;   // it is not refused in an overload
   bool is_single = false;  // it shares no request with other writes
   net::Requesters requesters = {};
-  std::uint32_t client = 0;  // see net::WriteMarks; it counts only for a write that is sent alone
 };
 
 class Proposer final : private SessionLease::Owner {

@@ -206,22 +206,54 @@ void GroupClient::send(const Answers* caller, Sender&& who, Bytes&& command, Ins
   const auto write = std::make_shared<WriteInProgress>(deadline, std::move(who), std::move(*audited), has_left,
                                                        caller == nullptr || outlives_call);
   if (caller != nullptr) {
-    // Small writes share their requests, and so take their turns together.
-    if (command.size() > client::Proposer::batched_command_max) write->client = crc32c(caller->remote());
     caller->set_cancel([this, write, outlives_call, life = lifetime_.watch()] {
       write->has_left = true;
-      if (life.is_over()) return;
-      outlives_call ? writes_.cancel_unless_applied(write->number) : writes_.cancel(write->number);
+      if (!life.is_over()) cancel(*write, outlives_call);
     });
   }
   if (outlives_call) deadline = options_.deadline_of(caller, loop_.now());  // for the start of the history
-  if (history_ == History::begun && !has_left) return send_now(write, std::move(command), std::move(then));
+  if (history_ == History::begun && !has_left) {
+    if (write->is_own || command.size() <= node::ByteWindow::small_write_bytes) {
+      return send_now(write, std::move(command), std::move(then));
+    }
+    return send_in_turn(write, {.caller = crc32c(caller->remote())}, std::move(command), std::move(then));
+  }
   begin(deadline, [this, write, command = std::move(command), then = std::move(then)](auto begun) mutable {
     if (write->has_left) begun = std::unexpected(status_of(caller_has_left()));
     if (begun) return send_now(write, std::move(command), std::move(then));
     ++failed_writes_;
     if (write->audited) write->audited({Code::all_failed, begun.error().text});
     then(std::unexpected(std::move(begun.error())));
+  });
+}
+
+void GroupClient::send_in_turn(const std::shared_ptr<WriteInProgress>& write, const Flow& flow, Bytes&& command,
+                               Then<kv::RevisionOutcome>&& then) {
+  const std::size_t bytes = command.size();
+  write->command = std::move(command);
+  write->then = std::move(then);
+  turns_.add(flow, bytes, [this, write, bytes] {
+    if (write->has_left) return false;
+    auto end = [this, life = lifetime_.watch(), bytes,
+                done = std::exchange(write->then, nullptr)](auto outcome) mutable {
+      if (!life.is_over()) turns_.on_ended(bytes);
+      done(std::move(outcome));
+    };
+    send_now(write, std::exchange(write->command, {}), std::move(end));
+    return true;
+  });
+}
+
+// A write that waits for its turn gives its memory back at once.
+void GroupClient::cancel(WriteInProgress& write, bool outlives_call) {
+  if (write.then == nullptr) {
+    return outlives_call ? writes_.cancel_unless_applied(write.number) : writes_.cancel(write.number);
+  }
+  Bytes().swap(write.command);
+  ++failed_writes_;
+  if (write.audited) write.audited(caller_has_left());
+  loop_.post([life = lifetime_.watch(), then = std::exchange(write.then, nullptr)]() mutable {
+    if (!life.is_over()) then(std::unexpected(status_of(caller_has_left())));
   });
 }
 
@@ -234,16 +266,16 @@ void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, Bytes&
       return take_outcome({.error = admitted.error(), .data = {}}, write->deadline, done);
     }
     ++pending_writes_;
-    auto take = [this, write, done = std::move(done)](const client::Outcome& outcome) mutable {
+    auto take = [this, write, sent = loop_.turn_time(),
+                 done = std::move(done)](const client::Outcome& outcome) mutable {
       --pending_writes_;
+      if (outcome.error.code == Code::ok) turns_.note_time(loop_.turn_time() - sent, status_.term());
       if (write->audited) write->audited(error_in(outcome));
       take_outcome(outcome, write->deadline, done);
     };
-    write->number = writes_.write(std::move(message), write->deadline, std::move(take),
-                                  {.is_vital = write->is_own,
-                                   .is_single = write->sender.is_limited,
-                                   .requesters = write->sender.requesters,
-                                   .client = write->client});
+    write->number = writes_.write(
+        std::move(message), write->deadline, std::move(take),
+        {.is_vital = write->is_own, .is_single = write->sender.is_limited, .requesters = write->sender.requesters});
   };
   callers_.send_as<kv::RevisionOutcome>(write->sender.user, std::move(command), attempt, std::move(then));
 }

@@ -15,6 +15,7 @@
 #include "zraft/base/random.h"
 #include "zraft/client/writes/proposer.h"
 #include "zraft/etcd/group/callers.h"
+#include "zraft/etcd/group/write_turns.h"
 
 namespace zraft::etcd {
 
@@ -97,7 +98,9 @@ class GroupClient {
     bool has_left = false;     // the caller has gone
     bool is_own = false;       // of this node, like the renewals of leases, and so not refused in an overload
     std::uint64_t number = 0;  // identifies the write in `writes_`
-    std::uint32_t client = 0;  // see net::WriteMarks
+    // While it waits for its turn.
+    Bytes command = {};
+    Then<kv::RevisionOutcome> then = nullptr;
   };
 
   // Calls `then` once the history has begun and the member is known.
@@ -109,6 +112,9 @@ class GroupClient {
   void send(const Answers* caller, Sender&& who, Bytes&& command, Instant deadline, Then<kv::RevisionOutcome>&& then,
             bool outlives_call = false);
   [[nodiscard]] Then<kv::RevisionOutcome> charged(std::size_t bytes, Then<kv::RevisionOutcome> then) const;
+  void send_in_turn(const std::shared_ptr<WriteInProgress>& write, const Flow& flow, Bytes&& command,
+                    Then<kv::RevisionOutcome>&& then);
+  void cancel(WriteInProgress& write, bool outlives_call);
   void send_now(const std::shared_ptr<WriteInProgress>& write, Bytes&& command, Then<kv::RevisionOutcome>&& then);
   [[nodiscard]] std::expected<kv::RevisionOutcome, Status> decode(const client::Outcome& outcome);
   void take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome>& then);
@@ -121,6 +127,7 @@ class GroupClient {
   const GroupOptions options_;
   client::AsyncClient client_;
   client::Proposer writes_;
+  WriteTurns turns_{loop_};
   Random random_;
   MemberStatus status_;
   MemberReads reads_{loop_, client_, options_, status_};
