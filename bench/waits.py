@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 #
-# Measures the longest waits that a client meets: after a crash of the leader, after a start of all members, and beside
-# other clients that flood the cluster.
+# Measures the longest waits that a client meets: after a crash of the leader, after a start of all members, beside
+# other clients that flood the cluster, and when many watches resume.
 #
 #   make bench-build && bench/waits.py [--parts NAME ...] [--rounds N] [--groups N] [--binaries DIR] [--data DIR]
 #                                      [--write]
@@ -228,7 +228,7 @@ def main() -> None:
         rows += PARTS[part](arguments)
         print(" | ".join(rows[-1]), file=sys.stderr, flush=True)
     page = f"""{results.machine()}.
-{arguments.rounds} rounds; a quarter of them with many groups, and one of a flood.
+{arguments.rounds} rounds; a quarter of them with many groups, a sixth with watches, and one of a flood.
 
 Three members have etcd's election timeout of 1 s. One client writes small values, one at a time. etcd's client gives
 up an attempt after 250 ms. The wait of this client in ms, as the median and the worst:
