@@ -5,7 +5,8 @@
 // 2. Safety phase: faults are injected, and no law may ever be broken.
 // 3. Liveness phase: all faults are healed. Within bounded simulated time, each group must have one leader and
 //    identical members, every operation must have ended (I50), no membership may be joint (I21), and no further
-//    election may start (I51). If a minority stays dead, the clients must be served before it returns (I68).
+//    election may start once the leaders are spread (I51). If a minority stays dead, the clients must be served before
+//    it returns (I68).
 #pragma once
 
 #include <cstdint>

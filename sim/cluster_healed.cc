@@ -243,10 +243,22 @@ void Cluster::end_calm(Instant healed) {
     }
     return all;
   };
+  // The balancer may move each leader twice, and must then have come to rest.
+  std::size_t transfers_left = groups_.size() * 2;
+  const auto has_balanced = [&](Instant since) {
+    const auto balances = [since](const auto& host) { return since < host->balances_until(); };
+    if (transfers_left == 0 || std::ranges::none_of(hosts_, balances)) return false;
+    --transfers_left;
+    run_for(timeout * 2);
+    return true;
+  };
   const auto stays_calm = [&] {
-    const std::vector<raft::Term> before = terms();
-    run_for(timeout * 20);
-    return before == terms();
+    while (true) {
+      const Instant since = world_.now();
+      const std::vector<raft::Term> before = terms();
+      run_for(timeout * 20);
+      if (!has_balanced(since)) return before == terms();
+    }
   };
   // A log learns only at its next attempt that it gets space or a descriptor again. Until then, its leaders hand over.
   const auto& faults = nemesis_->counts();

@@ -186,6 +186,7 @@ bool SimHost::is_complete() const {
 void SimHost::on_log_line(std::string_view text) {
   world_.narrate(id_, text);
   old_log_uses_ += text.contains("sends entries from its disk") ? 1U : 0U;
+  if (text.contains("leads too many groups")) balances_until_ = world_.now() + options_.longest_timeout() * 2;
   keeps_segments_ = keeps_segments_ || text.contains("cannot remove an old segment");
   machines_.on_log_line(*this, text);
 }

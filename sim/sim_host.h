@@ -119,6 +119,8 @@ class SimHost : private host::Watcher {
   [[nodiscard]] std::uint64_t quiesced() const { return quiesced_; }
   // The same for a member that began to catch up from the log on this disk.
   [[nodiscard]] std::uint64_t old_log_uses() const { return old_log_uses_; }
+  // Until when an election may follow from a transfer of its balancer.
+  [[nodiscard]] Instant balances_until() const { return balances_until_; }
   // A removal has failed with an I/O error, so a log of this process removes no more segments (segment_pool.cc).
   [[nodiscard]] bool keeps_segments() const { return keeps_segments_; }
   void set_program_version(std::uint32_t version) { options_.host.program_version = version; }  // from the next start
@@ -174,6 +176,7 @@ class SimHost : private host::Watcher {
   std::uint64_t refused_opens_at_start_ = 0;
   std::uint64_t quiesced_ = 0;
   std::uint64_t old_log_uses_ = 0;
+  Instant balances_until_;
   bool keeps_segments_ = false;
   Duration command_time_;
 };
