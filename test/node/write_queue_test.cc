@@ -126,7 +126,7 @@ TEST_F(QueuedWrites, ThatAreLargeFillOnlyAWindowOfTheLog) {
 
 TEST_F(QueuedWrites, GetALargerWindowIfTheMajorityIsFarAway) {
   write_large(60);
-  for (int round = 0; round < 4; ++round) {
+  for (int round = 0; round < 5; ++round) {
     loop.advance(Duration::milliseconds(100));
     confirm_round(2);
     acknowledge(2);
@@ -154,8 +154,10 @@ TEST_F(QueuedWrites, OfTheLongestBacklogAreRefusedWhenTheMemoryIsFull) {
   slow_down();
   write_each("abcde");
   write_large(10);
-  EXPECT_EQ(std::ranges::count(told, Code::busy, [](const Told& one) { return one.reply.error.code; }), 7);
+  const auto code_of = [](const Told& one) { return one.reply.error.code; };
+  EXPECT_EQ(std::ranges::count(told, Code::busy, code_of), 6);
   write_each("x");
+  EXPECT_EQ(std::ranges::count(told, Code::busy, code_of), 7);
   EXPECT_LE(memory_.used(), memory_.size());
   apply();
   apply();

@@ -115,6 +115,7 @@ TEST_P(DifferentMember, IsFound) {
   scenario.network = {};
   scenario.host.disk = {};
   scenario.version = GetParam().version;
+  if (scenario.version != versions::newest) scenario.host.host.version = scenario.version;  // no upgrade
   scenario.revisions.front_end.compact_ppm = 100'000;
   scenario.store.distort = [](BytesView command) {
     auto decoded = kv::decode_revision_command(command);

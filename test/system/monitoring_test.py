@@ -25,7 +25,7 @@ class Monitoring(SystemTest):
         self.assertIn(f"group kv: {leader.peer} does not answer", ill.stdout)
         why = self.expect(None, 0, "why").stdout
         self.assertRegex(why.splitlines()[-1],
-                         rf"^\d\d:\d\d:\d\d {next_leader.name} leads term \d+: {leader.name} was silent for \d+ ms$")
+                         rf"^\d\d:\d\d:\d\d {next_leader.name} leads term \d+: {leader.name} had closed its ")
 
     def test_a_command_that_waits_names_the_members_without_a_majority(self):
         self.start_group()

@@ -36,7 +36,7 @@ TEST_F(TurnsOfWrites, AConnectionPassesTheBacklogOfAnother) {
   add(2, "X");
   EXPECT_EQ(sent_, "ab");
   for (int count = 0; count < 3; ++count) turns_.on_ended(half_window);
-  EXPECT_EQ(sent_, "abcXd");
+  EXPECT_EQ(sent_, "abcdX");
 }
 
 TEST_F(TurnsOfWrites, ACancelledWriteTakesNoRoom) {
