@@ -125,7 +125,17 @@ void Cluster::gather_of_clients() {
 }
 
 bool Cluster::run_until(Duration limit, const std::function<bool()>& is_over) {
-  return run_to(std::max(world_.now(), slow_writes_end_) + limit, is_over);
+  for (std::size_t repeats = 0;; ++repeats) {
+    const Instant since = world_.now();
+    if (run_to(std::max(since, slow_writes_end_) + limit, is_over)) return true;
+    if (!is_excused_by_balancer(since, repeats)) return false;
+  }
+}
+
+// The balancer may move each leader twice, and must then have come to rest.
+bool Cluster::is_excused_by_balancer(Instant since, std::size_t excused_before) const {
+  const auto has_balanced = [since](const auto& host) { return since < host->balances_until(); };
+  return broken_.empty() && excused_before < groups_.size() * 2 && std::ranges::any_of(hosts_, has_balanced);
 }
 
 bool Cluster::run_to(Instant end, const std::function<bool()>& is_over) {
@@ -353,10 +363,10 @@ RunResult Cluster::run() {
     for (const auto& group : groups_) targets.push_back({group->name, group->id});
     churn_->begin(std::move(targets));
     if (scenario_.creation_at) {
-      run_until(*scenario_.creation_at, [] { return false; });
+      run_for(*scenario_.creation_at);
       try_creation();
     }
-    run_until(scenario_.safety_phase, [this] {
+    run_to(world_.now() + scenario_.safety_phase, [this] {
       std::uint64_t bytes = 0;
       for (const auto& host : hosts_) bytes += host->disk().counts().all_bytes;
       return world_.events() > safety_events_max || bytes > safety_bytes_max;

@@ -243,21 +243,13 @@ void Cluster::end_calm(Instant healed) {
     }
     return all;
   };
-  // The balancer may move each leader twice, and must then have come to rest.
-  std::size_t transfers_left = groups_.size() * 2;
-  const auto has_balanced = [&](Instant since) {
-    const auto balances = [since](const auto& host) { return since < host->balances_until(); };
-    if (transfers_left == 0 || std::ranges::none_of(hosts_, balances)) return false;
-    --transfers_left;
-    run_for(timeout * 2);
-    return true;
-  };
   const auto stays_calm = [&] {
-    while (true) {
+    for (std::size_t repeats = 0;; ++repeats) {
       const Instant since = world_.now();
       const std::vector<raft::Term> before = terms();
       run_for(timeout * 20);
-      if (!has_balanced(since)) return before == terms();
+      if (!is_excused_by_balancer(since, repeats)) return before == terms();
+      run_for(timeout * 2);
     }
   };
   // A log learns only at its next attempt that it gets space or a descriptor again. Until then, its leaders hand over.
