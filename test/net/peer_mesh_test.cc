@@ -318,6 +318,19 @@ TEST_F(PeerMeshTest, AMessageFromAMemberEndsAHangingAttempt) {
   EXPECT_EQ(attempts_at("b:1"), 2U) << "the new attempt gets the same time";
 }
 
+TEST_F(PeerMeshTest, EntriesDoNotWaitForTheQueueOfAnAttemptThatHasHung) {
+  connect_to_b();
+  const auto other = mesh_->transport_for(GroupId{10}, self, nullptr);
+  entries_of(b()).queued = 1'000'000;
+  transport_->send(append(1));
+  loop_.advance(Duration::seconds(2));
+  transport_->hear(NodeId{2}, {});
+  agree(b());
+  entries_of(b()).sent.clear();
+  transport_->send(append(100'000));
+  EXPECT_EQ(entries_of(b()).sent.size(), 1U);
+}
+
 // The sender leads by a membership that this member does not have yet.
 TEST_F(PeerMeshTest, AnswersAMemberOutsideTheMembershipAtItsReportedAddress) {
   connect_to_b();

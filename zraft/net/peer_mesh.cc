@@ -212,6 +212,7 @@ class PeerMesh::HostLink {
 void PeerMesh::HostLink::connect() {
   ++status_.attempts;
   began_ = mesh_.loop_.now();
+  held_ = {};  // they would wait until an attempt that has hung has sent its queue
   for (Lane* lane : lanes()) {
     lane->run.reset();
     lane->link = mesh_.network_.connect(status_.address, lane);
