@@ -208,7 +208,8 @@ void GroupClient::send(const Answers* caller, Sender&& who, Bytes&& command, Ins
   if (caller != nullptr) {
     caller->set_cancel([this, write, outlives_call, life = lifetime_.watch()] {
       write->has_left = true;
-      if (!life.is_over()) cancel(*write, outlives_call);
+      if (life.is_over()) return;
+      outlives_call ? writes_.cancel_unless_applied(write->number) : writes_.cancel(write->number);
     });
   }
   if (outlives_call) deadline = options_.deadline_of(caller, loop_.now());  // for the start of the history
@@ -230,31 +231,27 @@ void GroupClient::send(const Answers* caller, Sender&& who, Bytes&& command, Ins
 void GroupClient::send_in_turn(const std::shared_ptr<WriteInProgress>& write, const Flow& flow, Bytes&& command,
                                Then<kv::RevisionOutcome>&& then) {
   const std::size_t bytes = command.size();
-  write->command = std::move(command);
-  write->then = std::move(then);
-  turns_.add(flow, bytes, [this, write, bytes] {
-    if (write->has_left) return false;
-    auto end = [this, life = lifetime_.watch(), bytes,
-                done = std::exchange(write->then, nullptr)](auto outcome) mutable {
-      if (!life.is_over()) turns_.on_ended(bytes);
-      done(std::move(outcome));
+  auto go_on = [this, write, bytes, command = std::move(command), then = std::move(then)](const Result<>& may) mutable {
+    if (!may) {
+      ++failed_writes_;
+      if (write->audited) write->audited(may.error());
+      const bool is_busy = may.error().code == Code::busy;  // clients of etcd know this error by its exact text
+      return loop_.post([life = lifetime_.watch(), then = std::move(then),
+                         why = is_busy ? statuses::too_many_requests : status_of(may.error())]() mutable {
+        if (!life.is_over()) then(std::unexpected(std::move(why)));
+      });
+    }
+    auto end = [this, life = lifetime_.watch(), bytes, sent = loop_.turn_time(),
+                then = std::move(then)](auto outcome) mutable {
+      if (!life.is_over()) turns_.on_ended(bytes, outcome ? loop_.turn_time() - sent : Duration{});
+      then(std::move(outcome));
     };
-    send_now(write, std::exchange(write->command, {}), std::move(end));
-    return true;
-  });
-}
-
-// A write that waits for its turn gives its memory back at once.
-void GroupClient::cancel(WriteInProgress& write, bool outlives_call) {
-  if (write.then == nullptr) {
-    return outlives_call ? writes_.cancel_unless_applied(write.number) : writes_.cancel(write.number);
-  }
-  Bytes().swap(write.command);
-  ++failed_writes_;
-  if (write.audited) write.audited(caller_has_left());
-  loop_.post([life = lifetime_.watch(), then = std::exchange(write.then, nullptr)]() mutable {
-    if (!life.is_over()) then(std::unexpected(status_of(caller_has_left())));
-  });
+    send_now(write, std::move(command), std::move(end));
+  };
+  turns_.add(flow, {.bytes = bytes,
+                    .deadline = write->deadline,
+                    .is_cancelled = {write, &write->has_left},
+                    .go_on = std::move(go_on)});
 }
 
 void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, Bytes&& command,

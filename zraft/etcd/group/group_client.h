@@ -98,9 +98,6 @@ class GroupClient {
     bool has_left = false;     // the caller has gone
     bool is_own = false;       // of this node, like the renewals of leases, and so not refused in an overload
     std::uint64_t number = 0;  // identifies the write in `writes_`
-    // While it waits for its turn.
-    Bytes command = {};
-    Then<kv::RevisionOutcome> then = nullptr;
   };
 
   // Calls `then` once the history has begun and the member is known.
@@ -114,7 +111,6 @@ class GroupClient {
   [[nodiscard]] Then<kv::RevisionOutcome> charged(std::size_t bytes, Then<kv::RevisionOutcome> then) const;
   void send_in_turn(const std::shared_ptr<WriteInProgress>& write, const Flow& flow, Bytes&& command,
                     Then<kv::RevisionOutcome>&& then);
-  void cancel(WriteInProgress& write, bool outlives_call);
   void send_now(const std::shared_ptr<WriteInProgress>& write, Bytes&& command, Then<kv::RevisionOutcome>&& then);
   [[nodiscard]] std::expected<kv::RevisionOutcome, Status> decode(const client::Outcome& outcome);
   void take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome>& then);

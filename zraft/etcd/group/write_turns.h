@@ -2,15 +2,17 @@
 //
 // The large writes of this node's clients, before they enter its session. All clients share that session, and its
 // writes reach the log in their order. So only a window of large writes is in flight (node/byte_window.h). The others
-// wait here, where their connections take turns, where small writes pass them, and where they can still be cancelled.
+// wait here, where their connections take turns, where small writes pass them, and where they can still be refused.
 //
 // Runs on the loop of the group.
 #pragma once
 
 #include <cstddef>
+#include <memory>
 
 #include "zraft/base/fair_queue.h"
 #include "zraft/base/move_only_function.h"
+#include "zraft/base/result.h"
 #include "zraft/node/byte_window.h"
 #include "zraft/node/loop.h"
 #include "zraft/raft/numbers.h"
@@ -19,32 +21,44 @@ namespace zraft::etcd {
 
 class WriteTurns {
  public:
-  // Sends a write. Returns false if the write was cancelled; on_ended() is then not called for it.
-  using Send = MoveOnlyFunction<bool()>;
+  static constexpr Duration sweep_interval = Duration::milliseconds(20);
+
+  struct Write {
+    std::size_t bytes = 0;
+    Instant deadline;
+    std::shared_ptr<const bool> is_cancelled;  // it then leaves within `sweep_interval`, and is not charged to its flow
+    // Called once. Without an error, it sends the write, and on_ended() must follow.
+    // Errors: cancelled, timeout, busy (it has waited so long that it would not end in time).
+    MoveOnlyFunction<void(const Result<>&)> go_on;
+  };
 
   // Requires: the loop outlives this object.
   explicit WriteTurns(node::Loop& loop) : loop_(loop) {}
+  ~WriteTurns() { loop_.cancel(timer_); }
+  WriteTurns(const WriteTurns&) = delete;
+  WriteTurns& operator=(const WriteTurns&) = delete;
+  WriteTurns(WriteTurns&&) = delete;
+  WriteTurns& operator=(WriteTurns&&) = delete;
 
-  // Calls `send` when it is the turn of this write, possibly before this function returns.
-  void add(const Flow& flow, std::size_t bytes, Send send);
-  void on_ended(std::size_t bytes);
+  // May call `go_on` before it returns.
+  void add(const Flow& flow, Write write);
+  // `took`: the time since the write was sent; 0 if it has failed.
+  void on_ended(std::size_t bytes, Duration took);
   // Call when a write of any size has succeeded, with the time since it was sent.
   void note_time(Duration took, raft::Term term);
 
  private:
-  struct Waiting {
-    std::size_t bytes = 0;
-    Send send;
-  };
-
-  void release();
+  [[nodiscard]] Result<> check(const Write& write, Duration time_needed) const;
+  void release(Duration time_needed);
+  void sweep();
 
   node::Loop& loop_;
-  FairQueue<Waiting> waiting_;
+  FairQueue<Write> waiting_;
   node::ByteWindow window_;
   std::size_t bytes_in_flight_ = 0;
   Duration delay_;  // the shortest time of a write in `term_`; another leader may be further away
   raft::Term term_;
+  node::TimerId timer_;
   bool is_releasing_ = false;
 };
 
