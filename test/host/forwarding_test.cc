@@ -270,6 +270,19 @@ TEST_F(Forwarding, AClientCannotAdmitItsOwnWrite) {
   EXPECT_EQ(code, Code::too_large);
 }
 
+TEST_F(Forwarding, WritesWithoutASessionTakeTurnsByConnection) {
+  std::string answered;
+  for (const char name : std::string_view("aaaaaaaaaaaaaaaaB")) {
+    const Bytes large = kv::encode(kv::Command(kv::Put{"key", Bytes(900'000, 'v')}));
+    const roles::Caller caller(std::make_shared<node::Principal>(), {}, name == 'a' ? 1 : 2);
+    world_.host(leader_).host().serve(
+        {.timeout_ms = 10'000, .body = net::Propose{"kv", large}}, caller,
+        [&answered, name](const net::Reply& reply) { answered += reply.error.code == Code::ok ? name : '?'; });
+  }
+  world_.run(Duration::seconds(10));
+  EXPECT_LT(answered.find('B'), 8U) << answered;
+}
+
 class ForwardedQueries : public testing::Test {
  protected:
   void note(const net::Reply& reply) {

@@ -36,9 +36,8 @@ class Shard {
   void load(net::Hello hello, Loaded loaded);
 
   // Decides whether the caller may send the request, and then executes or forwards it.
-  // `link`: the connection of the request, for watches. Requests that create or remove a member require that the shard
-  // is loaded.
-  void serve(net::Request&& request, const roles::Caller& caller, Answer answer, std::uint64_t link = 0);
+  // Requests that create or remove a member require that the shard is loaded.
+  void serve(net::Request&& request, const roles::Caller& caller, Answer answer);
   // Answers with Data::index when the member here has applied every write that was acknowledged before the call.
   void read_barrier(const std::string& group, Duration timeout, Answer answer);
   // Proposes a command without a session, if the member here leads in the term of the binding. Errors: not_leader.
@@ -87,7 +86,6 @@ class Shard {
     roles::Verdict verdict;
     Instant deadline;
     Answer answer;
-    std::uint64_t link = 0;
   };
 
   Shard(const HostContext& host, std::size_t number, Random random, ShardEvents events, directories::Claimed claimed);
@@ -127,7 +125,6 @@ class Shard {
   void execute(Admitted&& call, const roles::Caller& caller);
   void open_allowed(const net::FetchSnapshot& asked, const node::Principal* sender,
                     snapshots::SnapshotSender::Found found);
-  void propose(Group& group, net::Propose&& body, std::uint64_t link, Instant deadline, Answer answer);
   void on(Group& group, net::Query&& body, Instant deadline, Answer answer);
   void on(net::AwaitStatus&& body, Instant deadline, Answer answer);
   void on(net::GetStatus&& body, Instant deadline, Answer answer);
@@ -139,10 +136,11 @@ class Shard {
   void upgrade_program(Group& group, Instant deadline, Answer answer);
   void on(Group& group, net::QueryChanges&& body, Instant deadline, Answer answer);
   void on(Group& group, net::OpenSession&& body, Instant deadline, Answer answer);
-  void on(Group& group, net::SessionWrite&& body, Instant deadline, Answer answer);
-  void on(Group& group, net::SessionWrites&& body, Instant deadline, Answer answer);
   void on(Group& group, net::KeepAlive&& body, Instant deadline, Answer answer);
-  void on(Group& group, net::CloseSession&& body, Instant deadline, Answer answer);
+  void write(Group& group, net::Propose&& body, const Flow& flow, Instant deadline, Answer answer);
+  void write(Group& group, net::SessionWrite&& body, const Flow& flow, Instant deadline, Answer answer);
+  void write(Group& group, net::SessionWrites&& body, const Flow& flow, Instant deadline, Answer answer);
+  void write(Group& group, net::CloseSession&& body, const Flow& flow, Instant deadline, Answer answer);
   void watch(Group& group, net::Watch&& body, session::WatchId id, Instant deadline, Answer answer);
   void propose(Group& group, const Flow& flow, const session::Entry& entry, const std::string& client, Instant deadline,
                Answer answer, Piece command = {}, bool is_admitted = false);

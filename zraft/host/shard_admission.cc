@@ -45,7 +45,7 @@ bool needs_leader(const net::RequestBody& request) {
 
 }  // namespace
 
-void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer answer, std::uint64_t link) {
+void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer answer) {
   const std::string& name = roles::group_of(request.body);
   Group* const group = caller.requesters().empty() ? nullptr : members_.running(name);
   Result<KeyFinder> keys = group == nullptr ? KeyFinder() : group->keys();
@@ -71,7 +71,7 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   }
   const std::uint32_t timeout_ms = std::min(request.timeout_ms, call_timeout_ms_max);
   const Instant deadline = now + (timeout_ms == 0 ? options_.request_timeout : Duration::milliseconds(timeout_ms));
-  Admitted call{std::move(request), std::move(*verdict), deadline, std::move(answer), link};
+  Admitted call{std::move(request), std::move(*verdict), deadline, std::move(answer)};
   if (call.verdict.lease_keys.empty()) return await_leader(std::move(call), caller);
   call.answer = [guard = context_.host.guard, client = caller.requesters().front(), &loop = loop_,
                  is_write = roles::is_write(call.request.body),

@@ -86,8 +86,14 @@ Answer without_large_results(Answer answer) {
   };
 }
 
-// For the writes without a session. The link 0 stands for this process.
-Flow flow_of_link(std::uint64_t link) { return {.caller = link, .kind = 1}; }
+// A write without a session takes its turn with the others of its connection.
+Flow flow_of_write(const auto& body, const roles::Caller& caller) {
+  using Kind = node::WriteQueue::Kind;
+  if constexpr (requires { body.session; }) {
+    return {.caller = body.session.value, .kind = caller.is_this_node() ? Kind::own_session : Kind::session};
+  }
+  return {.caller = caller.link(), .kind = Kind::link};
+}
 
 // The entry of a SessionWrite, or the first one of a SessionWrites, without its command.
 session::Write write_of(const auto& request) {
@@ -113,21 +119,22 @@ Error misrouted(const Is<net::EnsureGroup, net::GetNodeStatus, net::PauseSpare> 
 
 }  // namespace
 
-void Shard::execute(Admitted&& call, const roles::Caller& /*caller*/) {
+void Shard::execute(Admitted&& call, const roles::Caller& caller) {
   Answer& answer = call.answer;
   const Instant deadline = call.deadline;
   std::visit(
       [&](auto& body) {
         constexpr bool is_watch = std::is_same_v<std::decay_t<decltype(body)>, net::Watch>;
-        constexpr bool is_plain_write = std::is_same_v<std::decay_t<decltype(body)>, net::Propose>;
-        if constexpr (is_watch || is_plain_write ||
+        constexpr bool is_write = requires(Group& group) { write(group, std::move(body), Flow{}, deadline, nullptr); };
+        if constexpr (is_watch || is_write ||
                       requires(Group& group) { on(group, std::move(body), deadline, nullptr); }) {
           Group* const group = members_.running(body.group);
           if (group == nullptr) return answer(refusal(body.group));
           if constexpr (is_watch) {
-            watch(*group, std::move(body), {call.link, call.request.id}, deadline, std::move(answer));
-          } else if constexpr (is_plain_write) {
-            propose(*group, std::move(body), call.link, deadline, std::move(answer));
+            watch(*group, std::move(body), {caller.link(), call.request.id}, deadline, std::move(answer));
+          } else if constexpr (is_write) {
+            const Flow flow = flow_of_write(body, caller);
+            write(*group, std::move(body), flow, deadline, std::move(answer));
           } else {
             on(*group, std::move(body), deadline, std::move(answer));
           }
@@ -195,8 +202,8 @@ node::Done Shard::reply_later(const Group& group, Answer answer) {
   };
 }
 
-void Shard::propose(Group& group, net::Propose&& body, std::uint64_t link, Instant deadline, Answer answer) {
-  group.writes().propose(flow_of_link(link), raft::EntryType::command, std::move(body.data), deadline,
+void Shard::write(Group& group, net::Propose&& body, const Flow& flow, Instant deadline, Answer answer) {
+  group.writes().propose(flow, raft::EntryType::command, std::move(body.data), deadline,
                          reply_later(group, std::move(answer)));
 }
 
@@ -208,8 +215,8 @@ void Shard::propose_in_term(const std::string& name, Bytes command, node::Bindin
     return answer(reply_of({Code::not_leader, "this member does not lead in term " +
                                                   std::to_string(binding.term.value) + "; nothing was changed"}));
   }
-  group->writes().propose(flow_of_link(0), raft::EntryType::command, std::move(command), loop_.now() + timeout,
-                          reply_later(*group, std::move(answer)), {}, std::move(binding));
+  group->writes().propose({.kind = node::WriteQueue::Kind::in_term}, raft::EntryType::command, std::move(command),
+                          loop_.now() + timeout, reply_later(*group, std::move(answer)), {}, std::move(binding));
 }
 
 void Shard::on(Group& group, net::Query&& body, Instant deadline, Answer answer) {
@@ -467,17 +474,16 @@ void Shard::on(Group& group, net::OpenSession&& body, Instant deadline, Answer a
   propose(group, {}, open, body.client, deadline, std::move(opened));
 }
 
-void Shard::on(Group& group, net::SessionWrite&& body, Instant deadline, Answer answer) {
+void Shard::write(Group& group, net::SessionWrite&& body, const Flow& flow, Instant deadline, Answer answer) {
   const bool is_admitted = body.is_admitted && group.rules().admits_at_home();
   if (const Result<> fits = is_admitted ? check_carriage(body.data.bytes.size()) : Result<>(); !fits) {
     return answer(reply_of(fits.error()));
   }
   if (body.omits_results) answer = without_large_results(std::move(answer));
-  propose(group, net::flow_of(body.session), write_of(body), body.client, deadline, std::move(answer),
-          std::move(body.data), is_admitted);
+  propose(group, flow, write_of(body), body.client, deadline, std::move(answer), std::move(body.data), is_admitted);
 }
 
-void Shard::on(Group& group, net::SessionWrites&& body, Instant deadline, Answer answer) {
+void Shard::write(Group& group, net::SessionWrites&& body, const Flow& flow, Instant deadline, Answer answer) {
   const auto limit = group.limit_of(std::move(body.client));
   if (!limit) return answer(reply_of(limit.error()));
   raft::Batch batch = session::batch_of(write_of(body), std::move(body.commands), *limit);
@@ -487,7 +493,7 @@ void Shard::on(Group& group, net::SessionWrites&& body, Instant deadline, Answer
   if (group.shared_machine()->version() >= versions::v11 && !group.node().saver().can_sync()) {
     answer = with_window(std::move(answer));
   }
-  group.writes().propose_all(net::flow_of(body.session), raft::EntryType::session, std::move(batch), deadline,
+  group.writes().propose_all(flow, raft::EntryType::session, std::move(batch), deadline,
                              reply_later(group, std::move(answer)));
 }
 
@@ -500,9 +506,8 @@ void Shard::on(Group& group, net::KeepAlive&& body, Instant deadline, Answer ans
                             reply_later(group, without_data(std::move(answer))));
 }
 
-void Shard::on(Group& group, net::CloseSession&& body, Instant deadline, Answer answer) {
-  propose(group, net::flow_of(body.session), session::Close{body.session}, body.client, deadline,
-          without_data(std::move(answer)));
+void Shard::write(Group& group, net::CloseSession&& body, const Flow& flow, Instant deadline, Answer answer) {
+  propose(group, flow, session::Close{body.session}, body.client, deadline, without_data(std::move(answer)));
 }
 
 void Shard::watch(Group& group, net::Watch&& body, session::WatchId id, Instant deadline, Answer answer) {

@@ -330,7 +330,6 @@ struct Request {
 
 // The caller of a request, without its group. All requests without a session have the same one.
 [[nodiscard]] Flow flow_of(const RequestBody& request);
-[[nodiscard]] inline Flow flow_of(node::SessionId session) { return {.caller = session.value}; }
 
 // What a node tells of itself, since version 14.
 struct NodeStatus {

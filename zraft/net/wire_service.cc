@@ -332,7 +332,7 @@ auto* omission_in(Is<RequestBody> auto& request) {
 
 Flow flow_of(const RequestBody& request) {
   const auto of_session = [](const auto& body) {
-    if constexpr (requires { body.session; }) return flow_of(body.session);
+    if constexpr (requires { body.session; }) return Flow{.caller = body.session.value};
     return Flow{};
   };
   return std::visit(of_session, static_cast<const AnyRequest&>(request));

@@ -48,8 +48,16 @@ class WriteQueue {
   void propose(const Flow& flow, raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {},
                Binding binding = {});
   void propose_all(const Flow& flow, raft::EntryType type, raft::Batch batch, Instant deadline, Done done);
+  // For Flow::kind.
+  enum Kind : std::uint8_t {
+    session,
+    link,
+    in_term,      // the commands of this process that are bound to a term
+    own_session,  // of this process; it passes no `in_term`, which may be an earlier command of the same handle
+    last,
+  };
   // The writes of this flow enter the log after all that wait now.
-  static constexpr Flow after_all{.kind = UINT8_MAX};
+  static constexpr Flow after_all{.kind = last};
 
   // The state machine has applied a batch with so many commands. May be called inside a callback of the node.
   void on_applied(std::size_t commands, Duration took);
@@ -71,6 +79,7 @@ class WriteQueue {
     std::size_t proposed = 0;
     std::size_t bytes = data.size() + command.bytes.size() + batch.bytes();
     bool is_vital = false;  // known only once it is late
+    bool is_in_term = false;
   };
 
   // Entries that follow each other in the log.
@@ -108,6 +117,7 @@ class WriteQueue {
   Queue<Run> runs_;                          // the unapplied entries that came through here
   std::size_t in_runs_ = 0;
   FairQueue<Waiting> waiting_;
+  std::size_t in_term_ = 0;  // how many of these are of that kind
   bool is_release_posted_ = false;
   TimerId timer_;
   Lifetime lifetime_;

@@ -32,13 +32,14 @@ class Caller {
  public:
   // The caller of a request that this process makes for its own work. Such a request is always allowed.
   [[nodiscard]] static Caller this_node() { return {}; }
-  Caller(std::shared_ptr<const node::Principal> sender, net::Requesters requesters)
-      : sender_(std::move(sender)), requesters_(std::move(requesters)), is_this_node_(false) {}
+  Caller(std::shared_ptr<const node::Principal> sender, net::Requesters requesters, std::uint64_t link = 0)
+      : sender_(std::move(sender)), requesters_(std::move(requesters)), link_(link), is_this_node_(false) {}
 
   // The certificate of the other side of the connection, or of the front end. Null: the sender is a node without a
   // certificate. `may_be_host` is set only if the sender has also introduced itself as a node.
   [[nodiscard]] const std::shared_ptr<const node::Principal>& sender() const { return sender_; }
   [[nodiscard]] const net::Requesters& requesters() const { return requesters_; }
+  [[nodiscard]] std::uint64_t link() const { return link_; }  // the number of the connection; 0: inside this process
   [[nodiscard]] bool is_this_node() const { return is_this_node_; }
 
  private:
@@ -46,6 +47,7 @@ class Caller {
 
   std::shared_ptr<const node::Principal> sender_;
   net::Requesters requesters_;
+  std::uint64_t link_ = 0;
   bool is_this_node_ = true;
 };
 

@@ -222,14 +222,17 @@ void Inbound::serve(net::Request&& request) {
 // end has the certificate of its node, which says nothing about its clients.
 roles::Caller Inbound::caller_of(const net::Hello& theirs) const {
   const bool speaks_as_node = remote_.is_host || theirs.origin == net::Origin::node;
-  if (link_->principal() == nullptr) return {speaks_as_node ? nullptr : std::make_shared<node::Principal>(), {}};
+  if (link_->principal() == nullptr) {
+    return {speaks_as_node ? nullptr : std::make_shared<node::Principal>(), {}, remote_.link};
+  }
   node::Principal sender = *link_->principal();
   if (remote_.is_front_end) sender.common_name.clear();
   sender.may_be_host = sender.may_be_host && speaks_as_node;
   using Way = net::Requester::Way;
   const Way way = remote_.is_host || remote_.is_front_end ? Way::link_of_node : Way::link;
   return {std::make_shared<node::Principal>(std::move(sender)),
-          {std::make_shared<net::Requester>(*link_->principal(), remote_.address, way)}};
+          {std::make_shared<net::Requester>(*link_->principal(), remote_.address, way)},
+          remote_.link};
 }
 
 roles::Rights Inbound::present_rights() const {

@@ -39,9 +39,8 @@ void LinkWatches::set(net::Request request, std::size_t shard, std::shared_ptr<c
     };
     links.with_watches(place.shard, watch.link, std::move(take));
   };
-  at(shard,
-     [request = std::move(request), caller = connection_.remote().caller, answer = std::move(answer),
-      link = watch.link](Shard& there) mutable { there.serve(std::move(request), caller, std::move(answer), link); });
+  at(shard, [request = std::move(request), caller = connection_.remote().caller, answer = std::move(answer)](
+                Shard& there) mutable { there.serve(std::move(request), caller, std::move(answer)); });
 }
 
 void LinkWatches::cancel(std::uint64_t watch) {
