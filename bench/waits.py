@@ -198,11 +198,8 @@ def resume(arguments: argparse.Namespace) -> list[Row]:
     for watches in (20_000, 200_000):
         row = [f"{watches:,} watches resume, each for one missed change; until the last has it"]
         for name in ("zraft", "etcd"):
-            times = []
-            for _ in range(max(arguments.rounds // 6, 1)):
-                with WithEtcdFlags(arguments, name) as cluster, Clients("resume", *cluster.nodes) as clients:
-                    times.append(clients.step("resume", watches) * 1000)
-            row.append(median_and_worst(times))
+            with WithEtcdFlags(arguments, name) as cluster, Clients("resume", *cluster.nodes) as clients:
+                row.append(f"{clients.step('resume', watches) * 1000:,.0f}")
         rows.append(row)
     return rows
 
@@ -228,7 +225,7 @@ def main() -> None:
         rows += PARTS[part](arguments)
         print(" | ".join(rows[-1]), file=sys.stderr, flush=True)
     page = f"""{results.machine()}.
-{arguments.rounds} rounds; a quarter of them with many groups, a sixth with watches, and one of a flood.
+{arguments.rounds} rounds; a quarter of them with many groups, and one with a flood or with watches.
 
 Three members have etcd's election timeout of 1 s. One client writes small values, one at a time. etcd's client gives
 up an attempt after 250 ms. The wait of this client in ms, as the median and the worst:
