@@ -116,7 +116,7 @@ TEST_F(QueuedWrites, OfThisProcessPassNoCommandForATerm) {
   write_each("abcdefghi");
   write_each("o", Duration::seconds(60), {.caller = 1, .kind = WriteQueue::own_session});
   for (int round = 0; round < 2; ++round) apply();
-  EXPECT_TRUE(machine.all.ends_with("i")) << "it passes others again: " << machine.all;
+  EXPECT_TRUE(machine.all.ends_with('i')) << "it passes others again: " << machine.all;
 }
 
 TEST_F(QueuedWrites, ThatAreLargeDoNotWaitForThousandsOfSmallOnesAtASlowMachine) {
