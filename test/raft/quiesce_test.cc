@@ -123,6 +123,18 @@ TEST(Quiesce, AnAgreementFromBeforeTheLastActivityDoesNotCount) {
   EXPECT_FALSE(bench->is_quiesced());
 }
 
+// Member 2 has agreed, and has then been woken, so its election timer runs.
+TEST(Quiesce, ALaterAnswerWithoutAgreementWithdrawsTheEarlierOne) {
+  OneCore bench = leading(quiescing());
+  beat(bench, {2, 3}, ms(800), false);
+  bench.receive(2, 2, HeartbeatReply{{}, bench.now(), true});
+  bench.receive(2, 2, HeartbeatReply{{}, bench.now(), false});
+  bench.receive(3, 2, HeartbeatReply{{}, bench.now(), true});
+  EXPECT_FALSE(bench->is_quiesced());
+  bench.receive(2, 2, HeartbeatReply{{}, bench.now(), true});
+  EXPECT_TRUE(bench->is_quiesced());
+}
+
 TEST(Quiesce, AGroupOfOneNeedsNoAgreement) {
   OneCore::Setup setup = quiescing();
   setup.membership = voters_up_to(1);
