@@ -147,7 +147,10 @@ class Operator(SystemTest):
             shutil.rmtree(node.data)
             node.start()
         hosts = [node.address for node in voters]
-        refused = self.zraft("recover", GROUP, "--data", voters[2].data, "--apply", hosts=hosts)
+        recover = ("recover", GROUP, "--data", voters[2].data, "--apply")
+        # The spare may have won an election between the two kills.
+        wait.until("nobody leads", lambda: "leads the group" not in self.zraft(*recover, hosts=hosts).stderr)
+        refused = self.zraft(*recover, hosts=hosts)
         self.assertIn(f"{spare.peer} has a newer copy", refused.stderr)
         voters[2].start()
         wait.until("health chooses the spare",
