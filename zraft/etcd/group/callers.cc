@@ -70,7 +70,7 @@ void Callers::admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admi
   const Sender sender = identify(&caller);
   Bytes query = encode(kv::RevisionQuery(needs));
   if (const auto may = refuse_early(sender, net::Query{.group = options_.name, .data = query}); !may) {
-    return refuse_later(may.error(), std::move(then));
+    return refuse_later(status_of(may.error()), std::move(then));
   }
   ask_as(sender, std::move(query), options_.deadline_of(&caller, loop_.now()), ask,
          [this, then = std::move(then)](StoreAnswer answer) mutable {

@@ -30,8 +30,8 @@ class Callers {
   [[nodiscard]] bool may_refuse_early(const Sender& sender) const;
   // Gives `then` the error in a later task, because the callers of a read or write expect no answer within their call.
   template <class Value>
-  void refuse_later(const Error& why, Then<Value>&& then) const {
-    loop_.post([life = lifetime_.watch(), why = status_of(why), then = std::move(then)]() mutable {
+  void refuse_later(Status why, Then<Value>&& then) const {
+    loop_.post([life = lifetime_.watch(), why = std::move(why), then = std::move(then)]() mutable {
       if (!life.is_over()) then(std::unexpected(std::move(why)));
     });
   }

@@ -104,7 +104,7 @@ void Candidate::join() {
                         });
   kv::Txn joining = if_created(place_.key, 0, put());
   joining.otherwise.emplace_back().what.emplace<kv::RangeOperation>().keys.key = place_.key;
-  group_.write_to_the_end(
+  group_.write_patiently_once_sent(
       *caller_, std::move(joining),
       [this, life = lifetime_.watch(), &group = group_, place = place_, is_answered](const auto& outcome) mutable {
         *is_answered = true;

@@ -153,28 +153,22 @@ void GroupClient::write_as(Sender sender, const kv::RevisionCommand& command, Th
 
 void GroupClient::write_patiently(const Answers* caller, const kv::RevisionCommand& command,
                                   Then<kv::RevisionOutcome> then) {
-  Bytes data = encode(command);
-  then = charged(data.size(), std::move(then));
-  send(nullptr, callers_.identify(caller), std::move(data), loop_.now() + patient_time, std::move(then));
+  send_patiently(nullptr, callers_.identify(caller), encode(command), std::move(then));
 }
 
-void GroupClient::write_to_the_end(const Answers& caller, const kv::RevisionCommand& command,
-                                   Then<kv::RevisionOutcome> then) {
-  if (!options_.patient_bytes.has_room(1)) {
-    return loop_.post([life = lifetime_.watch(), then = std::move(then)]() mutable {
-      if (!life.is_over()) then(std::unexpected(statuses::too_many_requests));
-    });
-  }
-  Bytes data = encode(command);
-  then = charged(data.size(), std::move(then));
-  send(&caller, callers_.identify(&caller), std::move(data), loop_.now() + patient_time, std::move(then),
-       /*outlives_call=*/true);
+void GroupClient::write_patiently_once_sent(const Answers& caller, const kv::RevisionCommand& command,
+                                            Then<kv::RevisionOutcome> then) {
+  if (!options_.patient_bytes.has_room(1)) return callers_.refuse_later(statuses::too_many_requests, std::move(then));
+  send_patiently(&caller, callers_.identify(&caller), encode(command), std::move(then));
 }
 
-// The command is kept for a retry, and so are its signed form and the key of a candidate.
-Then<kv::RevisionOutcome> GroupClient::charged(std::size_t bytes, Then<kv::RevisionOutcome> then) const {
-  return [charge = std::make_unique<node::Allowance::Charge>(options_.patient_bytes, (2 * bytes) + write_bytes),
-          then = std::move(then)](auto outcome) mutable { then(std::move(outcome)); };
+// The charge is twice the command's size, because a retry needs both the command and its signed form.
+void GroupClient::send_patiently(const Answers* caller, Sender&& who, Bytes&& command,
+                                 Then<kv::RevisionOutcome>&& then) {
+  auto charge = std::make_unique<node::Allowance::Charge>(options_.patient_bytes, (2 * command.size()) + write_bytes);
+  auto end = [charge = std::move(charge), then = std::move(then)](auto outcome) mutable { then(std::move(outcome)); };
+  send(caller, std::move(who), std::move(command), loop_.now() + patient_time, std::move(end),
+       /*outlives_call=*/caller != nullptr);
 }
 
 void GroupClient::write_at_least_once(const Sender& sender, const kv::RevisionCommand& command,
@@ -201,7 +195,7 @@ void GroupClient::send(const Answers* caller, Sender&& who, Bytes&& command, Ins
                        Then<kv::RevisionOutcome>&& then, bool outlives_call) {
   Result<Audited> audited = nullptr;
   if (callers_.may_refuse_early(who)) audited = callers_.refuse_early(who, net::Propose{options_.name, command});
-  if (!audited) return callers_.refuse_later(audited.error(), std::move(then));
+  if (!audited) return callers_.refuse_later(status_of(audited.error()), std::move(then));
   const bool has_left = caller != nullptr && caller->has_call_ended();
   const auto write = std::make_shared<WriteInProgress>(deadline, std::move(who), std::move(*audited), has_left,
                                                        caller == nullptr || outlives_call);
@@ -236,10 +230,7 @@ void GroupClient::send_in_turn(const std::shared_ptr<WriteInProgress>& write, co
       ++failed_writes_;
       if (write->audited) write->audited(may.error());
       const bool is_busy = may.error().code == Code::busy;  // clients of etcd know this error by its exact text
-      return loop_.post([life = lifetime_.watch(), then = std::move(then),
-                         why = is_busy ? statuses::too_many_requests : status_of(may.error())]() mutable {
-        if (!life.is_over()) then(std::unexpected(std::move(why)));
-      });
+      return callers_.refuse_later(is_busy ? statuses::too_many_requests : status_of(may.error()), std::move(then));
     }
     auto end = [this, life = lifetime_.watch(), bytes, sent = loop_.turn_time(),
                 then = std::move(then)](auto outcome) mutable {
@@ -314,7 +305,7 @@ void GroupClient::read_by(MemberReads::Ask ask, const Answers* caller, const kv:
   Bytes data = encode(query);
   if (callers_.may_refuse_early(sender)) {
     const auto may = callers_.refuse_early(sender, net::Query{.group = options_.name, .data = data});
-    if (!may) return callers_.refuse_later(may.error(), std::move(then));
+    if (!may) return callers_.refuse_later(status_of(may.error()), std::move(then));
   }
   begin_and_ask(sender, std::move(data), options_.deadline_of(caller, loop_.now()), ask, std::move(then));
 }

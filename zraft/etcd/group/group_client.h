@@ -32,9 +32,10 @@ class GroupClient {
   void write_as(Sender sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
   // Like write(), but retries after the call has ended and through a loss of quorum. `caller` only names the writer.
   void write_patiently(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
-  // For a write whose outcome this node needs if it takes effect. When the call ends, the write is cancelled if that is
-  // still possible. Otherwise it goes on as with write_patiently(). It is refused while too many such writes go on.
-  void write_to_the_end(const Answers& caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
+  // Like write(), until the write may have reached the log. From then on it is like write_patiently(), so that `then`
+  // learns the outcome even after the call has ended. Refuses the write while GroupOptions::patient_bytes is used up.
+  void write_patiently_once_sent(const Answers& caller, const kv::RevisionCommand& command,
+                                 Then<kv::RevisionOutcome> then);
   // For a command that may be applied twice, and whose outcome has no keys. It needs no session, and so does not wait
   // behind this node's other writes.
   void write_at_least_once(const Sender& sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
@@ -105,10 +106,10 @@ class GroupClient {
   void begin_history(Instant deadline, Then<void> then);
   void probe(MoveOnlyFunction<void(bool is_current)> then);
 
-  // `caller`: null if the write does not end with its call. `outlives_call`: see write_to_the_end().
+  // `caller`: null if the write does not end with its call. `outlives_call`: see write_patiently_once_sent().
   void send(const Answers* caller, Sender&& who, Bytes&& command, Instant deadline, Then<kv::RevisionOutcome>&& then,
             bool outlives_call = false);
-  [[nodiscard]] Then<kv::RevisionOutcome> charged(std::size_t bytes, Then<kv::RevisionOutcome> then) const;
+  void send_patiently(const Answers* caller, Sender&& who, Bytes&& command, Then<kv::RevisionOutcome>&& then);
   void send_in_turn(const std::shared_ptr<WriteInProgress>& write, const Flow& flow, Bytes&& command,
                     Then<kv::RevisionOutcome>&& then);
   void send_now(const std::shared_ptr<WriteInProgress>& write, Bytes&& command, Then<kv::RevisionOutcome>&& then);
