@@ -149,6 +149,21 @@ TEST_F(LockCalls, CallsThatAreGivenUpWithoutAMajorityLeaveNoPlace) {
   EXPECT_EQ(store_.size(), 0U);
 }
 
+TEST_F(LockCalls, LargeCampaignsWaitForTheirTurnAndCountAsPending) {
+  lock("jobs", 1);
+  elections::CampaignRequest request;
+  request.set_value(std::string(node::ByteWindow::bytes_min / 2, 'v'));
+  request.set_lease(1);
+  std::vector<Running> campaigns;
+  for (const char* name : {"a", "b", "c", "d"}) {
+    request.set_name(name);
+    campaigns.push_back(begin_call("/v3electionpb.Election/Campaign", request));
+  }
+  wait_ms(10);
+  EXPECT_EQ(std::ranges::count_if(fresh(), [](const Ask& ask) { return ask.is<net::SessionWrite>(); }), 2);
+  EXPECT_EQ(group_->client.pending_writes(), 4U);
+}
+
 TEST_F(LockCalls, NeedALeaseThatLives) {
   EXPECT_EQ(lock("jobs", 77).heard->end->text, "etcdserver: requested lease not found");
   const Running first = lock("jobs", 1);

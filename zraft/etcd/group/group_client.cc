@@ -208,7 +208,7 @@ void GroupClient::send(const Answers* caller, Sender&& who, Bytes&& command, Ins
   }
   if (outlives_call) deadline = options_.deadline_of(caller, loop_.now());  // for the start of the history
   if (history_ == History::begun && !has_left) {
-    if (write->is_own || command.size() <= node::ByteWindow::small_write_bytes) {
+    if (caller == nullptr || command.size() <= node::ByteWindow::small_write_bytes) {
       return send_now(write, std::move(command), std::move(then));
     }
     return send_in_turn(write, {.caller = crc32c(caller->remote())}, std::move(command), std::move(then));

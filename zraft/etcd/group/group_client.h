@@ -73,7 +73,7 @@ class GroupClient {
   // Returns an id for a new lease. The id is random, so a client cannot renew another cluster's lease with it.
   [[nodiscard]] std::int64_t draw_lease() { return random_.between(1, INT64_MAX - 1); }
   // Counts of this object's writes: those in flight, and those that the group has not confirmed.
-  [[nodiscard]] std::uint64_t pending_writes() const { return pending_writes_; }
+  [[nodiscard]] std::uint64_t pending_writes() const { return pending_writes_ + turns_.waiting(); }
   [[nodiscard]] std::uint64_t failed_writes() const { return failed_writes_; }
 
   [[nodiscard]] MemberStatus& status() { return status_; }

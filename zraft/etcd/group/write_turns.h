@@ -40,6 +40,8 @@ class WriteTurns {
   WriteTurns(WriteTurns&&) = delete;
   WriteTurns& operator=(WriteTurns&&) = delete;
 
+  [[nodiscard]] std::size_t waiting() const { return waiting_.size(); }  // the number of writes that are not sent yet
+
   // May call `go_on` before it returns.
   void add(const Flow& flow, Write write);
   // `took`: the time since the write was sent; 0 if it has failed.
