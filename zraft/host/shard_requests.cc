@@ -87,12 +87,10 @@ Answer without_large_results(Answer answer) {
 }
 
 // A write without a session takes its turn with the others of its connection.
-Flow flow_of_write(const auto& body, const roles::Caller& caller) {
+Flow flow_of_write(const net::RequestBody& request, const roles::Caller& caller) {
   using Kind = node::WriteQueue::Kind;
-  if constexpr (requires { body.session; }) {
-    return {.caller = body.session.value, .kind = caller.is_this_node() ? Kind::own_session : Kind::session};
-  }
-  return {.caller = caller.link(), .kind = Kind::link};
+  if (std::holds_alternative<net::Propose>(request)) return {.caller = caller.link(), .kind = Kind::link};
+  return {.caller = net::flow_of(request).caller, .kind = caller.is_this_node() ? Kind::own_session : Kind::session};
 }
 
 // The entry of a SessionWrite, or the first one of a SessionWrites, without its command.
@@ -133,7 +131,7 @@ void Shard::execute(Admitted&& call, const roles::Caller& caller) {
           if constexpr (is_watch) {
             watch(*group, std::move(body), {caller.link(), call.request.id}, deadline, std::move(answer));
           } else if constexpr (is_write) {
-            const Flow flow = flow_of_write(body, caller);
+            const Flow flow = flow_of_write(call.request.body, caller);
             write(*group, std::move(body), flow, deadline, std::move(answer));
           } else {
             on(*group, std::move(body), deadline, std::move(answer));
