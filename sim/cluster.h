@@ -69,7 +69,7 @@ class Cluster {
   // Runs until `is_over` returns true, a law is broken, or `limit` has passed. Returns whether `is_over` returned true
   // in time.
   bool run_until(Duration limit, const std::function<bool()>& is_over);
-  // Its transfers are elections, after which sessions and leases get their whole time again.
+  // True if a balancer has moved a leader after `since`. Such an election restarts the timeouts of sessions and leases.
   [[nodiscard]] bool is_excused_by_balancer(Instant since, std::size_t excused_before) const;
   bool run_to(Instant end, const std::function<bool()>& is_over);
   void run_for(Duration length);

@@ -139,7 +139,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   const std::vector<std::string> given_ = client_.hosts();
   const Destruction wanted_;
   const Instant deadline_;
-  // No search begins after this time, so that the last one has time for its deletions.
+  // No search for members begins after this time, because the deletions need the rest of the time.
   const Instant last_look_ = deadline_ - ((deadline_ - loop_.now()) / 3) - pause_for_start;
   Destroyed done_;
   Rows rows_;
@@ -147,7 +147,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   std::set<std::string> peers_;  // whose copies are gone
   std::size_t under_way_ = 0;
   bool was_destroyed_ = false;
-  bool has_met_loading_node_ = false;  // in the present search
+  bool has_met_loading_node_ = false;  // during the current search for members
   std::optional<Error> first_error_;
 };
 

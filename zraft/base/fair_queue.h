@@ -32,21 +32,21 @@ class FairQueue {
   [[nodiscard]] bool empty() const { return entries_.empty(); }
   [[nodiscard]] std::size_t size() const { return entries_.size(); }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
-  // In the order of their turns.
+  // Returns the items in the order in which pop_front() would.
   [[nodiscard]] auto items() const { return entries_ | std::views::values | std::views::transform(&Entry::item); }
 
-  // `further_cost`: the work for the item that does not follow from its size, in bytes. An item without any cost waits
-  // for no other flow that has bytes left.
+  // The item's cost is `bytes` plus `further_cost`, which stands for work that does not depend on its size. An item of
+  // cost 0 goes before the items of other flows that have a cost.
   void push(const Flow& flow, std::size_t bytes, Item item, std::uint64_t further_cost = 0) {
     push_after(now_, {.flow = flow, .bytes = bytes, .cost = bytes + further_cost, .item = std::move(item)});
   }
-  // The item comes after all that wait now, of any flow.
+  // Puts the item behind all items that are in the queue now, of any flow.
   void push_last(const Flow& flow, std::size_t bytes, Item item) {
     push_after(empty() ? now_ : entries_.rbegin()->first,
                {.flow = flow, .bytes = bytes, .cost = bytes, .item = std::move(item)});
   }
 
-  // The item whose turn it is. A push() may put another one before it. Requires, for these four: !empty().
+  // Returns the next item. A push() may put another one before it. This function and the next three require !empty().
   [[nodiscard]] Item& front() { return entries_.begin()->second.item; }
   Item pop_front() {
     now_ = entries_.begin()->first;
@@ -64,7 +64,7 @@ class FairQueue {
   std::vector<Item> take_if(auto is_unwanted) {
     std::vector<Item> taken;
     std::map<Flow, std::uint64_t> saved;
-    std::vector<typename Entries::node_type> earlier;  // they return at the end, so that none is visited twice
+    std::vector<typename Entries::node_type> earlier;  // inserted after the loop, which must not visit them twice
     for (auto next = entries_.begin(); next != entries_.end();) {
       const auto at = next++;
       Entry& entry = at->second;
@@ -97,7 +97,7 @@ class FairQueue {
   };
   using Entries = std::multimap<std::uint64_t, Entry>;  // by virtual time, and then by arrival
 
-  // The flows of a group share its part, so their time passes more quickly the more they are.
+  // The cost is multiplied by the number of flows in the item's group, so that a group with many flows gets no more.
   void push_after(std::uint64_t time, Entry entry) {
     Backlog& backlog = flows_[entry.flow];
     std::size_t& flows_of_group = groups_[entry.flow.group];
@@ -120,8 +120,8 @@ class FairQueue {
   }
 
   Entries entries_;
-  std::map<Flow, Backlog> flows_;                // those with items
-  std::map<std::uint64_t, std::size_t> groups_;  // the number of these flows
+  std::map<Flow, Backlog> flows_;                // only the flows that have items
+  std::map<std::uint64_t, std::size_t> groups_;  // how many of `flows_` each group has
   std::uint64_t now_ = 0;                        // the virtual time of the item that was popped last
   std::size_t bytes_ = 0;
 };

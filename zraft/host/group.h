@@ -105,7 +105,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
   // writer can then read it here, also without a majority. A member that is known to lag delays nobody.
   [[nodiscard]] bool should_await(raft::Index index) const { return awaits_writes() && node_.core().applied() < index; }
   [[nodiscard]] bool awaits_writes() const { return rules_->usage().has_history && overdue_ <= node_.core().applied(); }
-  void note_overdue(raft::Index index) { overdue_ = std::max(overdue_, index); }  // the member lags until it has this
+  // Makes awaits_writes() false until the member has applied this entry.
+  void note_overdue(raft::Index index) { overdue_ = std::max(overdue_, index); }
   // Calls `then` when the entry is applied here, or after an election timeout, and well before the deadline.
   void await(raft::Index index, Instant deadline, MoveOnlyFunction<void()> then);
   // See net::QueryChanges.

@@ -15,7 +15,7 @@ namespace {
 
 constexpr Duration balancing_interval_min = Duration::seconds(1);
 constexpr Duration pause_after_failed_transfer = Duration::seconds(60);
-constexpr std::uint32_t tolerated_part = 16;  // of its count, a node may lead more than another
+constexpr std::uint32_t tolerated_part = 16;  // a difference below this part of a node's count moves no leader
 // Several nodes may choose the same target before its next beat, so each closes only a part of the gap.
 constexpr std::size_t steps_for_gap = 16;
 constexpr std::size_t transfers_in_step_max = 16;
@@ -25,7 +25,7 @@ bool is_clearly_less(std::uint32_t other, std::uint32_t own) {
   return other < own && own - other > std::max<std::uint32_t>(own / tolerated_part, 1);
 }
 
-// Before version 14, a member does not learn whether it leads on request.
+// Only groups of version 14 move, because an older member does not learn whether a client has chosen it as the leader.
 bool may_move(Group& group) {
   const raft::Core& core = group.node().core();
   const auto* const role = std::get_if<raft::Leader>(&core.role());
@@ -72,7 +72,7 @@ std::optional<std::uint32_t> LeaderBalancer::count() const {
   return takes_part ? std::optional(own.groups.load()) : std::nullopt;
 }
 
-// Only one shard of a node takes a step in each interval, so that the beats tell its effect before the next one.
+// Only one shard of a node takes a step in each interval, so that beats report the new counts before the next step.
 bool LeaderBalancer::claim_step(Instant seen) {
   return shard_.host.leaders->next_step.compare_exchange_strong(seen, next_look_);
 }

@@ -29,14 +29,14 @@ namespace zraft::host {
 class Group;
 struct ShardContext;
 
-// Shared by the shards of a node.
+// How many groups a node leads, and when it may balance them. Shared by the shards of the node.
 struct LeaderCount {
   std::atomic<std::uint32_t> groups = 0;
   std::atomic<Instant> paused_until = Instant{};
-  std::atomic<Instant> next_step = Instant{};  // of any shard
+  std::atomic<Instant> next_step = Instant{};  // no shard moves leaders before this time
 };
 
-// The part of one member in that count. Runs on the loop of its shard.
+// Adds 1 to LeaderCount::groups while its member counts as a leader. Runs on the loop of its shard.
 class CountedLeader {
  public:
   // Requires: the arguments outlive this object.
@@ -47,7 +47,8 @@ class CountedLeader {
 
   void update();  // call when the leader may have changed
   void on_handover(raft::NodeId target);
-  void on_request() { ++requests_; }  // of a transfer, by the balancer or by a client
+  // Call when the balancer or a client asks for a transfer, and when that request ends.
+  void on_request() { ++requests_; }
   void on_answer() { --requests_; }
   [[nodiscard]] bool is_counted() const { return is_counted_; }
 
@@ -58,7 +59,7 @@ class CountedLeader {
   const Group& group_;
   bool is_counted_ = false;
   bool has_left_on_request_ = false;
-  std::uint32_t requests_ = 0;  // without an answer
+  std::uint32_t requests_ = 0;  // for transfers, not answered yet
 };
 
 // One for each shard. Runs on its loop.
@@ -71,7 +72,7 @@ class LeaderBalancer {
   // Requires: the arguments outlive this object.
   LeaderBalancer(ShardContext& shard, const Members& members) : shard_(shard), members_(members) {}
 
-  // For the beats. Empty: this node takes no part now.
+  // Returns the number of groups that this node leads, for its beats. Empty: the node does not balance leaders now.
   [[nodiscard]] std::optional<std::uint32_t> count() const;
   void on_beat();
 
@@ -89,7 +90,7 @@ class LeaderBalancer {
   ShardContext& shard_;
   const Members& members_;
   Instant next_look_;
-  std::size_t next_member_ = 0;  // with which the next step goes on
+  std::size_t next_member_ = 0;  // where in `members_` the next step begins
 };
 
 }  // namespace zraft::host

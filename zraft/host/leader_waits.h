@@ -19,7 +19,7 @@ class LeaderWaits {
  public:
   // A client looks for the leader by itself when an answer takes longer (client::Settings::attempt_timeout).
   static constexpr Duration wait_max = Duration::milliseconds(100);
-  static constexpr std::size_t requests_max = 10'000;  // of one member; a further one ends the wait of all
+  static constexpr std::size_t requests_max = 10'000;  // of one member; beyond that, all its requests resume
 
   // Requires: the loop outlives this object.
   explicit LeaderWaits(node::Loop& loop) : loop_(loop) {}

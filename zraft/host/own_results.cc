@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See own_results.h. An omitted result looks like an empty one, so the member keeps the empty results too.
+// See own_results.h. A reply does not tell an omitted result from an empty result, so the member keeps both kinds.
 #include "zraft/host/own_results.h"
 
 #include <algorithm>
@@ -51,7 +51,7 @@ std::shared_ptr<OwnResults::Expected> OwnResults::expect(node::SessionId session
   return std::make_shared<Expected>(requests_, Write(session, first), count);
 }
 
-// The empty result of a refused entry is not that of its write, which another attempt may apply.
+// Skips refused entries: a later attempt may apply the same write, with another result.
 void OwnResults::on_applied(const node::AppliedEntries& entries) {
   if (requests_ == nullptr || requests_->empty() || std::ranges::none_of(entries.results, arrives_empty)) return;
   const std::optional<session::Write> first = first_write_of(entries.record);
@@ -65,7 +65,7 @@ void OwnResults::on_applied(const node::AppliedEntries& entries) {
   }
 }
 
-// Several attempts of a write may be in flight.
+// Gives the result to each request that contains the write, because several attempts may be in flight.
 void OwnResults::keep(Write write, BytesView result) {
   const auto [session, sequence] = write;
   const std::uint64_t earliest = sequence - std::min<std::uint64_t>(sequence, net::SessionWrites::count_max);
@@ -78,7 +78,7 @@ void OwnResults::Expected::keep(std::uint64_t at, BytesView result) {
   if (at < count_) results_.try_emplace(at, result);
 }
 
-// The results are copied, because the last reply repeats the early ones.
+// The results are copied, because the final reply repeats the results of early replies.
 bool OwnResults::Expected::complete(net::Reply& reply) const {
   bool is_complete = true;
   visit_results(reply, [&](std::size_t at, Bytes& result) {

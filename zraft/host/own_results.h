@@ -27,7 +27,7 @@ class OwnResults {
 
   class Expected;
 
-  // For the leader.
+  // Empties the results that are larger than `sent_bytes_max`. The leader calls this.
   static void omit_large(net::Reply& reply);
 
   // Keeps the results of `count` writes from the sequence number `first` on, until the returned object is destroyed.
@@ -40,10 +40,10 @@ class OwnResults {
 
   void keep(Write write, BytesView result);
 
-  std::shared_ptr<Requests> requests_;  // null: there was none yet
+  std::shared_ptr<Requests> requests_;  // null until the first call of expect()
 };
 
-// May outlive the member.
+// The results that the member has kept for one forwarded request. May outlive the member.
 class OwnResults::Expected {
  public:
   Expected(std::shared_ptr<Requests> all, Write first, std::size_t count)

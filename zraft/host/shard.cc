@@ -134,7 +134,8 @@ void Shard::begin(storage::Wal::Contents contents, const Loaded& loaded) {
       if (member->node().core().leader()) context_.leader_waits.release(key);
     }
   };
-  // The other members are woken when the beats are missed. They would only delay the elections.
+  // Wakes only the followers of the process that is gone, so that no other member delays their elections. The others
+  // wake when that process's beats are missed.
   const auto on_gone = [this](directories::PeerKey key) {
     const Group* const member = members_.running(key);
     if (member != nullptr && member->node().is_leader_gone()) wake_soon(key);

@@ -163,7 +163,7 @@ class Shard {
   bool is_loading_ = true;
   // Members that have started, or whose leader or followers were lost or came back. In the same order on all hosts.
   std::set<directories::PeerKey> to_wake_;
-  std::size_t woken_ = 0;  // in the present batch
+  std::size_t woken_ = 0;  // members, in the current batch of wake_some()
   // When the sender was last told that its messages are not accepted, by group, sender and receiver.
   std::map<std::tuple<raft::GroupId, raft::NodeId, raft::NodeId>, Instant> turned_away_;
 };

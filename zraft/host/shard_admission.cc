@@ -36,7 +36,7 @@ bool is_query(const net::RequestBody& request) {
   return std::holds_alternative<net::Query>(request) || std::holds_alternative<net::QueryChanges>(request);
 }
 
-// A bounded read usually does without a leader.
+// A member can usually answer a bounded read without a leader, so such a read does not wait for one.
 bool needs_leader(const net::RequestBody& request) {
   const auto* const query = std::get_if<net::Query>(&request);
   if (query != nullptr && query->consistency == net::Consistency::bounded) return false;

@@ -92,7 +92,7 @@ Shard::Forwarded Shard::with_own_results(Group& group, net::RequestBody& request
       member->note_overdue(index);
       return end(reply);
     }
-    // The write was a repetition, whose reply has the index of its first entry.
+    // The reply to a retry names the entry of the first attempt, but the result comes with the retry's entry.
     member->node().read_barrier(loop_.now() + (deadline - loop_.now()) / 2,
                                 [end, reply = std::move(reply)](const node::Reply& /*read*/) mutable { end(reply); });
   };

@@ -120,8 +120,10 @@ class PeerMesh::HostLink {
   // False if its beats are too rare to replace heartbeats, because its election timeout is much longer than this one.
   [[nodiscard]] bool beats_often() const { return often_from_ <= mesh_.loop_.now(); }
   void set_connected(std::uint64_t run, bool is_connected);
-  void on_message() { last_.has_hung_up = false; }  // it may be of a later process, which this link cannot reach
-  // Leaders before version 12 take every answer to a heartbeat for the promise of a lease, so they never count as gone.
+  // Call when a message of that host arrives. The host then counts as alive, even if this link cannot reach it.
+  void on_message() { last_.has_hung_up = false; }
+  // A host before version 12 never counts as gone. As a leader, it assumes that a follower that answers a heartbeat
+  // elects nobody else for an election timeout, and it may serve lease reads on that assumption.
   [[nodiscard]] bool is_gone() const { return last_.is_unreachable && last_.has_hung_up && version_ >= versions::v12; }
   [[nodiscard]] bool is_just_lost() const {
     return last_.lost_at && mesh_.loop_.now() - *last_.lost_at < mesh_.settings_.lost_after;
@@ -212,7 +214,7 @@ class PeerMesh::HostLink {
 void PeerMesh::HostLink::connect() {
   ++status_.attempts;
   began_ = mesh_.loop_.now();
-  held_ = {};  // they would wait until an attempt that has hung has sent its queue
+  held_ = {};  // these frames would wait for on_sent() of the connection that is replaced here
   for (Lane* lane : lanes()) {
     lane->run.reset();
     lane->link = mesh_.network_.connect(status_.address, lane);
@@ -387,7 +389,7 @@ void PeerMesh::HostLink::send(PeerFrame&& frame) {
   if (handover != nullptr && (!is_up() || common_version() < versions::v14)) handover->is_chosen = false;
   const std::size_t size = encoded_size(frame);
   Lane& lane = goes_with_entries(frame.message.body) ? entries_ : control_;
-  const bool has_backlog = &lane == &entries_ && !held_.empty();  // it makes room below
+  const bool has_backlog = &lane == &entries_ && !held_.empty();  // the drops below then make room
   if (is_paused() || mesh_.settings_.frame_bytes_max < size || (!has_backlog && !has_room(lane, size))) {
     ++status_.dropped;
     return;
@@ -402,7 +404,7 @@ void PeerMesh::HostLink::send(PeerFrame&& frame) {
   for (; !held_.empty() && !has_room(lane, 0); ++status_.dropped) held_.pop_back();
 }
 
-// The entries come first, because the forwarder has a share of the lane in any case.
+// Sends held entries before held requests. The forwarder cannot starve: it may always have `backlog_max` in flight.
 void PeerMesh::HostLink::release() {
   while (!held_.empty() && !is_behind()) {
     const PeerFrame frame = held_.pop_front();
@@ -626,7 +628,8 @@ bool PeerMesh::GroupTransport::is_gone(raft::NodeId member) const {
   return !is_here(member) && is_lost(member, &HostLink::is_gone);
 }
 
-// A learned link may never have been up, as when the member listens behind a proxy. The other link then tells more.
+// Also asks the link to the address in the membership. The link to a learned address may never have been up, as when
+// the member listens behind a proxy.
 bool PeerMesh::GroupTransport::is_lost(raft::NodeId member, bool (HostLink::*is_lost_so)() const) const {
   const HostLink* const used = link_to(member);
   if (used == nullptr || used->is_up()) return false;

@@ -328,7 +328,7 @@ struct Request {
   bool is_of_outsider = false;
 };
 
-// The caller of a request, without its group. All requests without a session have the same one.
+// Returns the flow of the request's session, with Flow::group unset. All requests without a session share one flow.
 [[nodiscard]] Flow flow_of(const RequestBody& request);
 
 // What a node tells of itself, since version 14.

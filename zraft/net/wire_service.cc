@@ -321,7 +321,7 @@ std::optional<RequestBody> before_version_13(const RequestBody& request) {
   return std::nullopt;
 }
 
-// Null: the request is no write of a session.
+// Returns the field `omits_results` of the request, or null if it has none.
 auto* omission_in(Is<RequestBody> auto& request) {
   auto* const one = std::get_if<SessionWrite>(&request);
   auto* const several = std::get_if<SessionWrites>(&request);

@@ -13,10 +13,11 @@ namespace {
 
 constexpr std::size_t allowance_min = 4;
 constexpr std::size_t allowance_growth = 4;  // for each applied command
-// In the turns, a command counts with the time of the state machine too: 1 ms is worth 100 KB.
+// A command's cost in the FairQueue includes its time in the state machine: 1 ms counts as much as 100 KB.
 constexpr std::int64_t nanoseconds_for_byte = 10;
 constexpr std::int64_t command_cost_min = 64;
-constexpr std::size_t waiting_bytes_least = std::size_t{64} << 10;  // also if other groups have taken the memory
+constexpr std::size_t waiting_bytes_least = std::size_t{64}
+                                            << 10;  // may wait even if other groups have used up the memory
 constexpr Duration waiting_sweep_interval = Duration::milliseconds(20);
 constexpr const char* too_late =
     "the leader cannot apply the earlier writes in time, and nothing was written: send less";

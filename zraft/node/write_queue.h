@@ -53,7 +53,7 @@ class WriteQueue {
     session,
     link,
     in_term,      // the commands of this process that are bound to a term
-    own_session,  // of this process; it passes no `in_term`, which may be an earlier command of the same handle
+    own_session,  // a session of this process; never overtakes `in_term`, because one handle may send both
     last,
   };
   // The writes of this flow enter the log after all that wait now.
@@ -117,7 +117,7 @@ class WriteQueue {
   Queue<Run> runs_;                          // the unapplied entries that came through here
   std::size_t in_runs_ = 0;
   FairQueue<Waiting> waiting_;
-  std::size_t in_term_ = 0;  // how many of these are of that kind
+  std::size_t in_term_ = 0;  // the writes in `waiting_` of the kind `in_term`
   bool is_release_posted_ = false;
   TimerId timer_;
   Lifetime lifetime_;

@@ -435,7 +435,7 @@ class Core {
   bool reads_old_log_ = false;
   Instant next_ignored_;  // no ignored message is reported before this time
   std::optional<EarlyElection> early_election_;
-  // The voters that have asked for a leader since LookForLeader. Empty: this member does not count them.
+  // The voters that have asked for a leader since LookForLeader. No value: this member does not count them.
   std::optional<std::vector<NodeId>> leaderless_voters_;
 };
 

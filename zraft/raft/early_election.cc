@@ -43,7 +43,7 @@ void Core::on(const LookForLeader& /*input*/) {
   look_for_leader();
 }
 
-// The voter may have started after this member's own request, so it gets that request once more.
+// Notes that the voter has no leader. It may have started after this member asked it, so this member asks it again.
 void Core::note_leaderless(NodeId voter) {
   if (!leaderless_voters_ || !membership().is_voter(voter) || std::ranges::contains(*leaderless_voters_, voter)) return;
   leaderless_voters_->push_back(voter);
@@ -77,7 +77,7 @@ bool Core::compete_with(NodeId rival, const RequestPreVote& request) {
     return false;
   }
   if (role == nullptr) ask_again_early();
-  // The rival may have refused before its own early election began. That answer may still be on its way.
+  // Ask the rival again: it may have refused the first request before its own early election began.
   if (asks_for_pre_votes && !std::ranges::contains(role->granted, rival)) send(rival, request_for_pre_vote());
   return true;
 }

@@ -78,7 +78,7 @@ void LogWriter::submit(Unit unit) {
   unit.since = loop_.turn_time();
   const bool is_behind = !backlog_.empty() || queued_bytes_ > in_order_bytes_max;
   queued_bytes_ += unit.size;
-  // Terms and votes cost nothing, so they keep their order, and wait for no entries of other groups.
+  // A unit without entries, such as a vote, has the cost 0, so it does not wait for the entries of other groups.
   const Flow flow{.group = unit.group.value};
   const std::size_t cost = unit.write.entries.empty() ? 0 : unit.size;
   is_behind ? backlog_.push(flow, cost, std::move(unit)) : queue_.push_back(std::move(unit));

@@ -130,7 +130,7 @@ class LogWriter {
   std::unique_ptr<SegmentPool> pool_;
   std::unique_ptr<SyncedMark> mark_;
   std::deque<Unit> queue_;        // units whose order is final. It is empty only if `backlog_` is
-  FairQueue<Unit> backlog_;       // the later ones
+  FairQueue<Unit> backlog_;       // the units behind those in `queue_`
   std::size_t queued_bytes_ = 0;  // size of the units in both
   std::optional<Error> error_;
   struct {

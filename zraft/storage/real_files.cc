@@ -231,8 +231,8 @@ class RealFile final : public File {
     // log's writes wait behind it: their p99 is 1.5 ms beside the least chunks, 3 ms beside small ones, and 9 ms beside
     // large ones. So chunks are only as large as it takes to stay ahead of the log; large, if syncs are slow.
     // The zeros bypass the page cache, because nobody reads them, and its new pages cost processor time.
-    // A log that is faster than the zeros would have to wait for this file. Its writes are large then, and hardly
-    // notice the journal, so the rest of the file gets no zeros.
+    // If the log grows faster than the zeros are written, the rest of the file gets none, so that the log need not wait
+    // for this file. Its writes are large then, and the journal adds little to their time.
     const Descriptor direct(is_aligned(*present, size) ? open_direct() : -1);
     const int fd = direct.get() >= 0 ? direct.get() : file_->get();
     static Aligned<direct_chunk> zeros;  // never written, so it needs no memory

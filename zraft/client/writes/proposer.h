@@ -85,7 +85,8 @@ class Proposer final : private SessionLease::Owner {
   // Ends a write soon: with timeout_unknown_outcome if it may be applied, otherwise with `cancelled`. Does nothing if
   // it has ended.
   void cancel(std::uint64_t sequence);
-  // Ends a write with `cancelled` as soon as it is certainly not applied. Otherwise it goes on to its outcome.
+  // Ends a write with `cancelled` once it is certain that the group has not applied it. While the group may have
+  // applied it, the write is retried as usual.
   void cancel_unless_applied(std::uint64_t sequence);
   // Ends all writes now: with timeout_unknown_outcome if they may be applied, otherwise with `stopped`.
   void abandon(const std::string& why);

@@ -87,7 +87,7 @@ bool WatchHub::Ranges::add(const kv::KeyRange& keys, std::uint64_t watch) {
   return watches.size() == 1;
 }
 
-// The ranges are sorted first, because a KeyCover is slow to insert in its middle.
+// The ranges are sorted first, because an insertion into the middle of a KeyCover is slow.
 std::vector<kv::KeyRange> WatchHub::Ranges::cover() const {
   std::vector<const kv::KeyRange*> all;
   for (const auto& by_start : by_length_ | std::views::values) {

@@ -138,7 +138,7 @@ class WatchHub {
     bool add(const kv::KeyRange& keys, std::uint64_t watch);     // returns true if the range is new
     bool remove(const kv::KeyRange& keys, std::uint64_t watch);  // returns true if the range has no watch left
     [[nodiscard]] bool is_empty() const { return by_length_.empty(); }
-    // The ranges of a KeyCover without a limit, so they have no keys that nobody watches.
+    // Returns the watched ranges, sorted and merged as in a KeyCover. Ranges with a gap between them stay apart.
     [[nodiscard]] std::vector<kv::KeyRange> cover() const;
     // Removes the changes that concern no watch. Returns the audiences of the remaining changes.
     [[nodiscard]] std::vector<Audience> keep_wanted(std::vector<kv::ChangeOfKey>& changes) const;
@@ -148,7 +148,7 @@ class WatchHub {
   };
   // One pass over the history. Its watches stay until they pause, end or join the feed.
   struct Reader {
-    // Each read carries the cover. But each reader looks at all changes, so few large readers are faster.
+    // A large cover makes each read large. A small one needs more readers, and each of them scans all changes.
     static constexpr std::size_t cover_bytes_max = std::size_t{1} << 20;
 
     Cursor cursor;  // no watch needs an earlier revision; some may begin later
@@ -156,7 +156,7 @@ class WatchHub {
     Numbers watches = {};
     Ranges ranges = {};
     std::vector<kv::KeyRange> cover = {};  // of `ranges`; empty: they have changed since the last read
-    std::size_t cover_bytes = 0;           // at most, for all ranges that have ever joined
+    std::size_t cover_bytes = 0;           // an upper bound of its encoded size; never falls
   };
   struct Watch {
     Subscription wanted;

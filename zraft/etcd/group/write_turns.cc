@@ -13,8 +13,9 @@ void WriteTurns::add(const Flow& flow, Write write) {
   release({});
 }
 
-// In an overload, the writes whose turn it is have waited longest. If they were sent with the last of their time, all
-// would be applied, and none would be answered. An empty window takes any write, because only that corrects the time.
+// In an overload, the next writes have waited longest. If they were sent just before their deadlines, all would be
+// applied, but none answered in time. So a write needs half as much time again as the last one took. With nothing in
+// flight, any write is sent, because the estimate would otherwise never be renewed.
 void WriteTurns::on_ended(std::size_t bytes, Duration took) {
   bytes_in_flight_ -= bytes;
   window_.on_ended(loop_.turn_time(), delay_);
@@ -35,7 +36,7 @@ Result<> WriteTurns::check(const Write& write, Duration time_needed) const {
   return {};
 }
 
-// A write that is refused later ends inside `go_on`.
+// `go_on` may call on_ended(), and so this function, if it refuses the write after all.
 void WriteTurns::release(Duration time_needed) {
   if (std::exchange(is_releasing_, true)) return;
   while (!waiting_.empty() && window_.has_room_for(waiting_.front().bytes, bytes_in_flight_)) {

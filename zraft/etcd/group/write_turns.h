@@ -26,7 +26,7 @@ class WriteTurns {
   struct Write {
     std::size_t bytes = 0;
     Instant deadline;
-    std::shared_ptr<const bool> is_cancelled;  // it then leaves within `sweep_interval`, and is not charged to its flow
+    std::shared_ptr<const bool> is_cancelled;  // if set, the write leaves the queue within `sweep_interval`
     // Called once. Without an error, it sends the write, and on_ended() must follow.
     // Errors: cancelled, timeout, busy (it has waited so long that it would not end in time).
     MoveOnlyFunction<void(const Result<>&)> go_on;
@@ -44,7 +44,7 @@ class WriteTurns {
 
   // May call `go_on` before it returns.
   void add(const Flow& flow, Write write);
-  // `took`: the time since the write was sent; 0 if it has failed.
+  // Call when a write that was sent has ended. `took`: the time since it was sent; 0 if it has failed.
   void on_ended(std::size_t bytes, Duration took);
   // Call when a write of any size has succeeded, with the time since it was sent.
   void note_time(Duration took, raft::Term term);

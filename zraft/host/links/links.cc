@@ -66,7 +66,7 @@ Result<> Links::admit(std::uint64_t link, const net::Hello& theirs, bool has_tls
   return {};
 }
 
-// The meshes learn of the first connection of a process, and of the end of its last one.
+// Tells the mesh of each shard when the process `run` opens its first connection, and when it closes its last one.
 void Links::count_link_of(std::uint64_t run, bool is_open) {
   std::size_t& count = links_of_run_[run];
   if (is_open ? count++ > 0 : --count > 0) return;

@@ -45,8 +45,8 @@ struct SharedRoom {
   std::atomic<std::int64_t> used = 0;
   std::atomic<std::int64_t> doubled = 0;   // the part of it in stores with a chosen quota
   std::atomic<std::int64_t> claimed = 0;   // by the stores that reserve memory
-  std::atomic<std::int64_t> unfilled = 0;  // the part of that which they do not use yet
-  std::atomic<int> stores = 0;             // without that of the roles
+  std::atomic<std::int64_t> unfilled = 0;  // the part of `claimed` that they do not use yet
+  std::atomic<int> stores = 0;             // their number, without the store of the roles
 };
 
 // Returns a command that the node itself proposes to its store: signed, if the store checks users.
@@ -64,7 +64,7 @@ class StoreKeeper {
   [[nodiscard]] std::uint64_t quota() const;
   // The same for the memory that the store may take.
   [[nodiscard]] std::uint64_t memory_limit() const;
-  // True if the store has a chosen quota, and neighbours that may take the memory for it.
+  // True if the store has a chosen quota, and other stores of the node may take the memory that this quota needs.
   [[nodiscard]] bool lacks_reserve() const;
   [[nodiscard]] std::vector<raft::NodeId> too_small() const { return default_quota().too_small; }
   [[nodiscard]] std::uint64_t memory_needed() const { return room_ == nullptr ? 0 : room_->memory_needed(); }
