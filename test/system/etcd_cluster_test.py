@@ -14,7 +14,7 @@ import subprocess
 import unittest
 
 import wait
-from processes import BIN, Node, SystemTest, die_with_parent, free_ports
+from processes import BIN, Node, SystemTest, die_with_parent, free_ports, kill_together
 
 QUOTA = 1 << 20
 READY = "ready to serve client requests"
@@ -163,8 +163,7 @@ class EtcdClusterTest(SystemTest):
         forced, *others = members = self.cluster(3)
         self.start_all(members)
         forced.ask("put", "a", "1")
-        for member in members:
-            member.kill()
+        kill_together(members)
         forced.start("--force-new-cluster")
         forced.says(READY)
         others[0].start()
@@ -189,8 +188,7 @@ class EtcdClusterTest(SystemTest):
     def test_two_members_that_were_forced_apart_are_not_ready(self):
         members = self.cluster(2)
         self.start_all(members)
-        for member in members:
-            member.kill()
+        kill_together(members)
         for member in members:
             member.start("--force-new-cluster")
             member.says(READY)
@@ -346,8 +344,7 @@ class EtcdClusterTest(SystemTest):
                 members[0].start()
                 members[0].says("verdict: this member will serve after the swap")
             elif command == "systemctl kill -s KILL etcd; systemctl restart etcd":
-                for member in members[1:]:
-                    member.kill()
+                kill_together(members[1:])
                 for member in members[1:]:
                     member.start()
                 for member in members:

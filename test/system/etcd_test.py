@@ -15,7 +15,7 @@ import urllib.request
 
 import etcd_clients
 import wait
-from processes import SystemTest, free_ports
+from processes import SystemTest, free_ports, kill_together
 
 etcd_clients.use_python_with_grpc()
 
@@ -225,8 +225,7 @@ class Metrics(Etcd):
         self.assertEqual([name for name in least if found[name] < least[name]], [])
         self.assertGreater(sum(value for name, value in found.items() if "peer_sent_bytes" in name or
                                "peer_received_bytes" in name), 5000)
-        for gone in self.nodes[1:]:
-            gone.kill()
+        kill_together(self.nodes[1:])
         wait.until("the loss of the majority shows", lambda: self.metrics(node)["etcd_server_has_leader"] == 0)
         failures = f'etcd_network_peer_sent_failures_total{{To="{member}"}}'
         wait.until("messages are dropped", lambda: self.metrics(node)[failures] > found[failures])
@@ -270,8 +269,7 @@ class Grpc(Etcd):
             pass
         self.assertEqual(client.Health.Check().status, serving)
         self.assertEqual(client.Health.List().statuses[""].status, serving)
-        for node in self.nodes[1:]:
-            node.kill()
+        kill_together(self.nodes[1:])
         self.assertEqual(watch.next().status, not_serving)
         told = subprocess.run(["curl", "--silent", f"http://{self.nodes[0].etcd}/health"], capture_output=True,
                               check=True, text=True, timeout=wait.PATIENCE)

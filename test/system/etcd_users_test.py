@@ -14,7 +14,7 @@ import urllib.request
 import etcd_cluster_test
 import tls_test
 import wait
-from processes import GROUP, SystemTest, free_ports
+from processes import GROUP, SystemTest, free_ports, kill_together
 
 ROOT = "root:the secret of root"
 ALICE = [
@@ -59,8 +59,7 @@ class InEtcdsPlace(SystemTest):
 
         for member in members:
             self.assertEqual((put(member, "YXBwLzE="), put(member, "YQ==")), ("done", "etcdserver: permission denied"))
-        for member in members:
-            member.kill()
+        kill_together(members)
         self.start_all(members[1:])
         self.assertEqual([put(member, "YXBwLzE=") for member in members[1:]], ["done", "done"])
         self.assertIn("user name is empty", members[1].run("get", "app/1").stderr)
@@ -119,8 +118,7 @@ class InEtcdsPlace(SystemTest):
             self.assertEqual(members[0].run(*words).returncode, 0)
         token = post(f"{members[0].url}/v3/auth/authenticate", name="root", password="the secret of root")["token"]
         self.assertIn("hash", post(f"{members[0].url}/v3/maintenance/hashkv", token))
-        for member in members[1:]:
-            member.process.kill()
+        kill_together(members[1:])
         self.assertIn("hash", post(f"{members[0].url}/v3/maintenance/hashkv", token))
 
 

@@ -13,7 +13,7 @@ import urllib.parse
 
 import wait
 from admin_port import AdminTest
-from processes import GROUP
+from processes import GROUP, kill_together
 
 PAGE = pathlib.Path(__file__).parents[2] / "docs" / "http.md"
 
@@ -31,8 +31,7 @@ class Http(AdminTest):
     def test_a_write_is_not_sent_again_after_its_client_has_left(self):
         first, *others = self.start_with_admin()
         self.assertEqual(self.ask(first, "PUT", "/v1/kv/k", "first")[0], 200)
-        for node in others:
-            node.kill()
+        kill_together(others)
         wait.until("the node has no leader", lambda: self.ask(first, "GET", "/readyz")[0] == 503)
         with socket.create_connection(("127.0.0.1", first.admin_port), wait.PATIENCE) as client:
             client.sendall(b"PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\n\r\nlate")
@@ -60,8 +59,7 @@ class Http(AdminTest):
         self.assertIn(f'zraft_has_leader{{group="{GROUP}"}} 1', self.ask(first, "GET", "/metrics")[1])
         self.assertEqual(len(json.loads(self.ask(first, "GET", "/status")[1])["members"]), 1)
         self.assertEqual(len(json.loads(self.ask(first, "GET", "/cluster")[1])["members"]), 3)
-        for node in others:
-            node.kill()
+        kill_together(others)
         wait.until("the node is not ready", lambda: self.ask(first, "GET", "/readyz")[0] == 503)
         self.assertEqual(self.ask(first, "GET", "/livez")[0], 200)
         self.assertIn(f'zraft_has_leader{{group="{GROUP}"}} 0', self.ask(first, "GET", "/metrics")[1])

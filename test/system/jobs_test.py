@@ -5,7 +5,7 @@ import subprocess
 import unittest
 
 import wait
-from processes import BIN, SystemTest, free_ports
+from processes import BIN, SystemTest, free_ports, kill_together
 from sqlite_test import Sqlite
 
 KILLS = 3
@@ -115,8 +115,7 @@ class JobsExample(SystemTest):
         for node in nodes:
             self.assertEqual(node.ask("count waiting"), "2")
         self.assertEqual(run_jobs("recover", nodes[2].data).returncode, 1)
-        for node in nodes:
-            node.kill()
+        kill_together(nodes)
         recovered = run_jobs("recover", nodes[2].data)
         self.assertEqual(recovered.returncode, 0, recovered.stderr)
         self.start(nodes[2])

@@ -9,7 +9,7 @@ import subprocess
 import unittest
 
 import wait
-from processes import SystemTest
+from processes import SystemTest, kill_together
 
 
 class Monitoring(SystemTest):
@@ -30,8 +30,7 @@ class Monitoring(SystemTest):
     def test_a_command_that_waits_names_the_members_without_a_majority(self):
         self.start_group()
         left, *lost = self.nodes
-        for node in lost:
-            node.kill()
+        kill_together(lost)
         for command in (("lock", "--wait", "2", "nightly", "--", "true"), ("watch", "key"), ("elect", "boss", "me")):
             failed = self.expect(None, 3, "--timeout", "2", *command)
             self.assertIn(f"These members answer: {left.peer}; these do not: ", failed.stderr)

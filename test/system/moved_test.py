@@ -3,11 +3,10 @@
 # Nodes that change their address under load, one after the other. `zraft replace` puts the new address into the
 # membership. The nodes keep their data.
 import json
-import signal
 import unittest
 
 import wait
-from processes import GROUP, free_ports
+from processes import GROUP, free_ports, kill_together
 from writers import WriterTest
 
 
@@ -40,10 +39,8 @@ class Moved(WriterTest):
         self.wait_for_leader()
         wait.until("all members have applied the same", self.all_applied_the_same)
         old = first.peer
+        kill_together(nodes)
         for node in nodes:
-            node.signal(signal.SIGSTOP)
-        for node in nodes:
-            node.kill()
             node.move(free_ports(1)[0])
         self.expect(None, 0, "recover", GROUP, "--data", first.data, "--data", second.data, "--peer", old, "--apply")
         for node in nodes:

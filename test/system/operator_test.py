@@ -8,7 +8,7 @@ import signal
 import unittest
 
 import wait
-from processes import GROUP, SystemTest
+from processes import GROUP, SystemTest, kill_together
 
 LARGE = "v" * 5000  # a value that the store keeps on disk
 
@@ -26,8 +26,7 @@ class Operator(SystemTest):
             self.expect(None, 0, "--group", group, "put", "after", LARGE)
             asked = ("--group", group, "get", "--stale", "after")
             wait.until("the survivor has it", lambda a=asked: self.zraft(*a, hosts=[survivor.address]).returncode == 0)
-        for node in nodes:
-            node.kill()
+        kill_together(nodes)
         survivor.start()
         file = self.place / "any.bak"
         self.assertIn("--data DIR", self.expect(None, 3, "--timeout", "2", "backup", GROUP, str(file)).stderr)
@@ -142,13 +141,12 @@ class Operator(SystemTest):
         voters[2].kill()
         wait.until("the spare votes", lambda: '"votes":1' in self.zraft("--output", "json", "spares").stdout)
         self.expect(None, 0, "put", "later", "write")
+        kill_together(voters[:2])
         for node in voters[:2]:
-            node.kill()
             shutil.rmtree(node.data)
             node.start()
         hosts = [node.address for node in voters]
         recover = ("recover", GROUP, "--data", voters[2].data, "--apply")
-        # The spare may have won an election between the two kills.
         wait.until("nobody leads", lambda: "leads the group" not in self.zraft(*recover, hosts=hosts).stderr)
         refused = self.zraft(*recover, hosts=hosts)
         self.assertIn(f"{spare.peer} has a newer copy", refused.stderr)

@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -15,9 +16,19 @@ from harness.nodes import Node, die_with_parent, serves_etcd
 from harness.ports import can_bind, free_ports
 from harness.programs import BIN
 
-__all__ = ["BIN", "GROUP", "Node", "SystemTest", "can_bind", "die_with_parent", "free_ports", "serves_etcd"]
+__all__ = ["BIN", "GROUP", "Node", "SystemTest", "can_bind", "die_with_parent", "free_ports", "kill_together",
+           "serves_etcd"]
 
 GROUP = "kv"
+
+
+def kill_together(nodes):
+    """Kills the nodes, and lets none of them take part in the election that follows the death of another."""
+    for node in nodes:
+        if node.is_running():
+            node.signal(signal.SIGSTOP)
+    for node in nodes:
+        node.kill()
 
 
 class SystemTest(unittest.TestCase):

@@ -12,7 +12,7 @@ import urllib.request
 
 import wait
 from admin_port import AdminTest
-from processes import GROUP, die_with_parent, free_ports
+from processes import GROUP, die_with_parent, free_ports, kill_together
 
 DEPLOY = pathlib.Path(__file__).parents[2] / "deploy"
 
@@ -56,8 +56,7 @@ class Prometheus(AdminTest):
         self.expect(None, 0, "store", "--quota", "1M")
         self.assertEqual(self.ask(nodes[0], "PUT", "/v1/kv/large", "v" * 900_000)[0], 200)
         wait.until("the store is reported", lambda: ("ZraftStoreNearlyFull", GROUP) in self.firing())
-        for node in nodes[1:]:
-            node.kill()
+        kill_together(nodes[1:])
         wait.until("the alert fires", lambda: ("ZraftNoLeader", GROUP) in self.firing())
         wait.until("the last node is not ready", lambda: ("ZraftNodeNotReady", None) in self.firing())
         shutil.rmtree(nodes[1].data)

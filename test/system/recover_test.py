@@ -8,7 +8,7 @@ import shutil
 import unittest
 
 import wait
-from processes import GROUP, SystemTest
+from processes import GROUP, SystemTest, kill_together
 
 SHARDS = ("--shards", "3")  # the group may be on any of them
 
@@ -28,8 +28,8 @@ class Recover(SystemTest):
             self.expect("ok\n", 0, "put", f"key{number}", f"value{number}")
 
     def lose(self, nodes):
+        kill_together(nodes)
         for node in nodes:
-            node.kill()
             shutil.rmtree(node.data)
 
     def test_a_group_is_rebuilt_after_the_loss_of_a_majority(self):
@@ -78,8 +78,7 @@ class Recover(SystemTest):
         behind = nodes[2]
         behind.kill()
         wait.until("the others serve", lambda: self.zraft("put", "newest", "here").returncode == 0)
-        for node in nodes[:2]:
-            node.kill()
+        kill_together(nodes[:2])
         data = [word for node in reversed(nodes) for word in ("--data", str(node.data))]
         self.assertIn("has a newer copy", self.recover(5, *data, "--apply", "--peer", behind.peer).stderr)
         done = json.loads(self.recover(0, *data, "--apply", "--output", "json").stdout)

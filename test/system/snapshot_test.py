@@ -17,7 +17,7 @@ import shutil
 import unittest
 
 import wait
-from processes import GROUP
+from processes import GROUP, kill_together
 from writers import WriterTest
 
 STORE_MIB = int(os.environ.get("ZRAFT_STORE_MIB", "64"))
@@ -204,8 +204,7 @@ class Snapshots(SnapshotTest):
 
     def restart_all(self):
         """The members restore from snapshots, because the beginning of the log was removed."""
-        for node in self.nodes:
-            node.kill()
+        kill_together(self.nodes)
         for node in self.nodes:
             node.start()
         self.wait_for_leader()
@@ -250,8 +249,7 @@ class SmallSnapshots(SnapshotTest):
         self.expect(None, 0, "put", "key", "value")
         self.expect(None, 0, "snapshot", "take", GROUP)
         wait.until("all have a snapshot", self.all_have_snapshots)
-        for node in nodes:
-            node.kill()
+        kill_together(nodes)
         for path in nodes[2].data.glob("snapshots/*/snap-*/*"):
             if path.name != "meta":
                 content = path.read_bytes()
@@ -271,8 +269,7 @@ class SmallSnapshots(SnapshotTest):
         self.expect(None, 0, "create", GROUP, "--backend", "rocksdb", *(node.peer for node in nodes))
         self.fill(300, 100)
         self.expect("ok\n", 0, "put", "a", "1")
-        for node in nodes:
-            node.kill()
+        kill_together(nodes)
         for node in nodes:
             node.start()
         self.expect("1\n", 0, "--timeout", "15", "get", "a")

@@ -8,7 +8,7 @@ import subprocess
 import unittest
 
 import wait
-from processes import BIN, Node, SystemTest, die_with_parent, free_ports
+from processes import BIN, Node, SystemTest, die_with_parent, free_ports, kill_together
 
 KILLS = 4
 WRITES = 200  # in each round; they fit into the pipe
@@ -108,8 +108,7 @@ class SqliteExample(SystemTest):
             leader.kill()
             self.assertEqual(writer.read(WRITES - 1), ["ok"] * (WRITES - 1))
             self.start(leader)
-        for node in nodes:
-            node.kill()
+        kill_together(nodes)
         self.start(*nodes)
         for node in nodes:
             self.expect_all_rows_at(node)
@@ -140,8 +139,7 @@ class SqliteExample(SystemTest):
 
         backup = str(self.place / "sql.bak")
         self.admin("backup", "sql", backup)
-        for node in self.nodes:
-            node.kill()
+        kill_together(self.nodes)
         restored = self.add(2)
         self.admin("restore", backup, *(node.peer for node in restored))
         self.write(restored[0])
@@ -154,8 +152,7 @@ class SqliteExample(SystemTest):
         self.assertEqual(nodes[0].read(20), ["ok"] * 20)
         self.write(nodes[0])
         self.expect_all_rows_at(nodes[2])
-        for node in nodes:
-            node.kill()
+        kill_together(nodes)
         self.expect(None, 0, "recover", "sql", "--data", str(nodes[2].data), "--apply")
         nodes[2].peers = []
         self.start(nodes[2])

@@ -14,7 +14,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 import wait
-from processes import GROUP, SystemTest, free_ports
+from processes import GROUP, SystemTest, free_ports, kill_together
 from harness.frames import frame, hello
 
 PEER = 2
@@ -363,8 +363,7 @@ class Tls(SystemTest):
         for group in (GROUP, "_roles"):
             self.expect(None, 0, *patient, "remove", group, nodes[2].peer)
         self.assertIn("zraft role set n3 none", self.expect(None, 0, *patient, "role", "remove", "n3").stderr)
-        for node in nodes:
-            node.kill()
+        kill_together(nodes)
         recovered = self.expect(None, 0, "recover", "_roles", "--data", str(nodes[0].data), "--apply")
         self.assertIn("zraft role set n2 none", recovered.stderr)
 
