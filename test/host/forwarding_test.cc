@@ -283,6 +283,26 @@ TEST_F(Forwarding, WritesWithoutASessionTakeTurnsByConnection) {
   EXPECT_LT(answered.find('B'), 8U) << answered;
 }
 
+// Handle 1 sends commands for a term, `t`, and then another one, `a`. Handle 2 sends `B`.
+TEST_F(Forwarding, EachHandleKeepsItsOrderAndWaitsOnlyForItsOwnBacklog) {
+  std::string answered;
+  const auto note = [&answered](char name) {
+    return [&answered, name](const net::Reply& reply) { answered += reply.error.code == Code::ok ? name : '?'; };
+  };
+  Host& host = world_.host(leader_).host();
+  const net::PeerStatus status = world_.status(leader_);
+  const Bytes large = kv::encode(kv::Command(kv::Put{"key", Bytes(900'000, 'v')}));
+  for (int count = 0; count < 16; ++count) {
+    host.shard(0).propose_in_term("kv", large, {.term = status.term, .group = status.group_id}, Duration::seconds(10),
+                                  note('t'), 1);
+  }
+  host.serve({.timeout_ms = 10'000, .body = net::Propose{"kv", put()}}, roles::Caller::this_node(1), note('a'));
+  host.serve({.timeout_ms = 10'000, .body = net::Propose{"kv", put()}}, roles::Caller::this_node(2), note('B'));
+  world_.run(Duration::seconds(10));
+  EXPECT_LT(answered.find('B'), 8U) << answered;
+  EXPECT_EQ(answered.find('a'), 17U) << answered;
+}
+
 class ForwardedQueries : public testing::Test {
  protected:
   void note(const net::Reply& reply) {

@@ -105,20 +105,6 @@ TEST_F(QueuedWrites, OfALightCallerPassTheBacklogOfAnother) {
   EXPECT_EQ(machine.all, "bbbbbxbbbbbbbbbbccz");
 }
 
-TEST_F(QueuedWrites, OfThisProcessPassNoCommandForATerm) {
-  slow_down();
-  write_each("abcde");
-  write_each("ttt", Duration::seconds(60), {.kind = WriteQueue::in_term});
-  write_each("o", Duration::seconds(60), {.caller = 1, .kind = WriteQueue::own_session});
-  for (int round = 0; round < 2; ++round) apply();
-  EXPECT_EQ(machine.all, "abcdettto");
-
-  write_each("abcdefghi");
-  write_each("o", Duration::seconds(60), {.caller = 1, .kind = WriteQueue::own_session});
-  for (int round = 0; round < 2; ++round) apply();
-  EXPECT_TRUE(machine.all.ends_with('i')) << "it passes others again: " << machine.all;
-}
-
 TEST_F(QueuedWrites, ThatAreLargeDoNotWaitForThousandsOfSmallOnesAtASlowMachine) {
   slow_down();
   slow_down();

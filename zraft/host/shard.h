@@ -41,7 +41,9 @@ class Shard {
   // Answers with Data::index when the member here has applied every write that was acknowledged before the call.
   void read_barrier(const std::string& group, Duration timeout, Answer answer);
   // Proposes a command without a session, if the member here leads in the term of the binding. Errors: not_leader.
-  void propose_in_term(const std::string& group, Bytes command, node::Binding binding, Duration timeout, Answer answer);
+  // `handle`: see roles::Caller.
+  void propose_in_term(const std::string& group, Bytes command, node::Binding binding, Duration timeout, Answer answer,
+                       std::uint64_t handle = 0);
   // Cancels a watch. Events that were sent before may still arrive.
   void unwatch(const std::string& group, session::WatchId watch);
   // `link`: the connection of the message. `sender`: the host that sent it, with its name, its address, and the address

@@ -86,11 +86,13 @@ Answer without_large_results(Answer answer) {
   };
 }
 
-// A write without a session takes its turn with the others of its connection.
+// A write without a session takes its turn with the others of its connection. All writes of a handle have one flow, so
+// that those of its session do not overtake those of propose_in_term().
 Flow flow_of_write(const net::RequestBody& request, const roles::Caller& caller) {
   using Kind = node::WriteQueue::Kind;
+  if (caller.handle() != 0) return {.caller = caller.handle(), .kind = Kind::handle};
   if (std::holds_alternative<net::Propose>(request)) return {.caller = caller.link(), .kind = Kind::link};
-  return {.caller = net::flow_of(request).caller, .kind = caller.is_this_node() ? Kind::own_session : Kind::session};
+  return {.caller = net::flow_of(request).caller, .kind = Kind::session};
 }
 
 // The entry of a SessionWrite, or the first one of a SessionWrites, without its command.
@@ -206,15 +208,16 @@ void Shard::write(Group& group, net::Propose&& body, const Flow& flow, Instant d
 }
 
 void Shard::propose_in_term(const std::string& name, Bytes command, node::Binding binding, Duration timeout,
-                            Answer answer) {
+                            Answer answer, std::uint64_t handle) {
   Group* group = members_.running(name);
   const bool leads = group != nullptr && !group->node().stopped() && group->node().core().is_leader();
   if (!leads || group->node().core().term() != binding.term || group->node().core().config().group != binding.group) {
     return answer(reply_of({Code::not_leader, "this member does not lead in term " +
                                                   std::to_string(binding.term.value) + "; nothing was changed"}));
   }
-  group->writes().propose({.kind = node::WriteQueue::Kind::in_term}, raft::EntryType::command, std::move(command),
-                          loop_.now() + timeout, reply_later(*group, std::move(answer)), {}, std::move(binding));
+  const Flow flow{.caller = handle, .kind = node::WriteQueue::Kind::handle};
+  group->writes().propose(flow, raft::EntryType::command, std::move(command), loop_.now() + timeout,
+                          reply_later(*group, std::move(answer)), {}, std::move(binding));
 }
 
 void Shard::on(Group& group, net::Query&& body, Instant deadline, Answer answer) {

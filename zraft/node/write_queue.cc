@@ -174,13 +174,11 @@ bool WriteQueue::is_overfull() const {
 }
 
 void WriteQueue::keep(const Flow& flow, Waiting write) {
-  write.is_in_term = flow.kind == in_term;
-  if (write.is_in_term) ++in_term_;
   if (is_too_late(write, earliest_answer())) return refuse(std::move(write), too_late);
   const std::size_t bytes = write.bytes;
   const auto cost = static_cast<std::uint64_t>(std::max(lasting_cost_.ns / nanoseconds_for_byte, command_cost_min));
   const std::uint64_t of_machine = cost * std::max<std::size_t>(write.batch.size(), 1);
-  if (flow == after_all || (flow.kind == own_session && in_term_ > 0)) {
+  if (flow == after_all) {
     waiting_.push_last(flow, bytes, std::move(write));
   } else {
     waiting_.push(flow, bytes, std::move(write), of_machine);
@@ -196,7 +194,6 @@ void WriteQueue::count_memory() {
 }
 
 void WriteQueue::refuse(Waiting write, const char* why) {
-  if (write.is_in_term) --in_term_;
   loop_.post([write = std::move(write), why]() mutable {
     if (write.parts == nullptr) {
       write.done(refusal(Code::busy, why));
@@ -218,7 +215,7 @@ void WriteQueue::release() {
     if (is_too_late(first, earliest_answer())) {
       refuse(waiting_.pop_front(), too_late);
     } else if (pass_on(first, room)) {
-      if (waiting_.pop_front().is_in_term) --in_term_;
+      waiting_.pop_front();
     } else {
       break;
     }

@@ -49,13 +49,7 @@ class WriteQueue {
                Binding binding = {});
   void propose_all(const Flow& flow, raft::EntryType type, raft::Batch batch, Instant deadline, Done done);
   // For Flow::kind.
-  enum Kind : std::uint8_t {
-    session,
-    link,
-    in_term,      // the commands of this process that are bound to a term
-    own_session,  // a session of this process; never overtakes `in_term`, because one handle may send both
-    last,
-  };
+  enum Kind : std::uint8_t { session, link, handle, last };
   // The writes of this flow enter the log after all that wait now.
   static constexpr Flow after_all{.kind = last};
 
@@ -79,7 +73,6 @@ class WriteQueue {
     std::size_t proposed = 0;
     std::size_t bytes = data.size() + command.bytes.size() + batch.bytes();
     bool is_vital = false;  // known only once it is late
-    bool is_in_term = false;
   };
 
   // Entries that follow each other in the log.
@@ -117,7 +110,6 @@ class WriteQueue {
   Queue<Run> runs_;                          // the unapplied entries that came through here
   std::size_t in_runs_ = 0;
   FairQueue<Waiting> waiting_;
-  std::size_t in_term_ = 0;  // the writes in `waiting_` of the kind `in_term`
   bool is_release_posted_ = false;
   TimerId timer_;
   Lifetime lifetime_;

@@ -31,7 +31,8 @@ namespace zraft::roles {
 class Caller {
  public:
   // The caller of a request that this process makes for its own work. Such a request is always allowed.
-  [[nodiscard]] static Caller this_node() { return {}; }
+  // `handle`: a number for the LocalMember that makes it; 0: none does.
+  [[nodiscard]] static Caller this_node(std::uint64_t handle = 0) { return Caller(handle); }
   Caller(std::shared_ptr<const node::Principal> sender, net::Requesters requesters, std::uint64_t link = 0)
       : sender_(std::move(sender)), requesters_(std::move(requesters)), link_(link), is_this_node_(false) {}
 
@@ -40,14 +41,16 @@ class Caller {
   [[nodiscard]] const std::shared_ptr<const node::Principal>& sender() const { return sender_; }
   [[nodiscard]] const net::Requesters& requesters() const { return requesters_; }
   [[nodiscard]] std::uint64_t link() const { return link_; }  // the number of the connection; 0: inside this process
+  [[nodiscard]] std::uint64_t handle() const { return handle_; }
   [[nodiscard]] bool is_this_node() const { return is_this_node_; }
 
  private:
-  Caller() = default;
+  explicit Caller(std::uint64_t handle) : handle_(handle) {}
 
   std::shared_ptr<const node::Principal> sender_;
   net::Requesters requesters_;
   std::uint64_t link_ = 0;
+  std::uint64_t handle_ = 0;
   bool is_this_node_ = true;
 };
 

@@ -135,7 +135,7 @@ void LocalRoute::serve(net::Request&& request, net::Requesters requesters, Answe
   if (auto* open = std::get_if<net::OpenSession>(&request.body); open && front_end_ && node.names_nodes) {
     if (open->client.empty()) open->client = node.hello.name;  // as roles::sign() would
   }
-  roles::Caller caller = front_end_ ? roles::Caller(sender_, std::move(requesters)) : roles::Caller::this_node();
+  roles::Caller caller = front_end_ ? roles::Caller(sender_, std::move(requesters)) : roles::Caller::this_node(handle_);
   auto serve = [shard, request = std::move(request), caller = std::move(caller)](Host& host, Answer told) mutable {
     LocalPort::serve(host, shard, std::move(request), caller, std::move(told));
   };

@@ -39,6 +39,8 @@ class LocalRoute final : public client::LocalNode {
   void call(std::size_t shard, MoveOnlyFunction<void(Host&, Answer)> call, Answer answer);
   // Sets the predicate that recognises further addresses of the node, such as its address in the membership.
   void set_own(std::function<bool(const std::string& address)> is_own) { is_own_ = std::move(is_own); }
+  // Marks the requests of this route as those of one LocalMember; see roles::Caller.
+  void set_handle(std::uint64_t handle) { handle_ = handle; }
   [[nodiscard]] LocalPort& port() const { return *port_; }
 
  private:
@@ -56,6 +58,7 @@ class LocalRoute final : public client::LocalNode {
   const std::shared_ptr<Mailbox> mailbox_;
   const node::Allowance at_host_;  // for the requests of a front end that no member serves
   std::function<bool(const std::string& address)> is_own_;
+  std::uint64_t handle_ = 0;
 };
 
 }  // namespace zraft::host
