@@ -166,6 +166,17 @@ TEST_F(QueuedWrites, OfTheLongestBacklogAreRefusedWhenTheMemoryIsFull) {
   EXPECT_EQ(memory_.used(), 0U);
 }
 
+TEST_F(QueuedWrites, ThatFollowAllOthersAreNotRefusedForTheirBacklog) {
+  queue_ = std::make_unique<WriteQueue>(loop, *node, &memory_);
+  slow_down();
+  write_each("abcde");
+  write_large(10);
+  write_each("z", Duration::seconds(60), WriteQueue::after_all);
+  write_large(10);
+  for (int round = 0; round < 4; ++round) apply();
+  EXPECT_EQ(answer_to("z").error, Error{});
+}
+
 TEST_F(QueuedWrites, FormLargerBatchesForASlowCommit) {
   queue_->on_applied(50, unapplied_time_max * 2);
   write_all(Bytes(1'000, 'x'));

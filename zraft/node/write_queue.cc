@@ -4,6 +4,7 @@
 #include "zraft/node/write_queue.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "zraft/node/refusals.h"
@@ -179,12 +180,27 @@ void WriteQueue::keep(const Flow& flow, Waiting write) {
   const auto cost = static_cast<std::uint64_t>(std::max(lasting_cost_.ns / nanoseconds_for_byte, command_cost_min));
   const std::uint64_t of_machine = cost * std::max<std::size_t>(write.batch.size(), 1);
   if (flow == after_all) {
+    write.is_after_all = true;
     waiting_.push_last(flow, bytes, std::move(write));
   } else {
     waiting_.push(flow, bytes, std::move(write), of_machine);
   }
-  for (release(); is_overfull(); count_memory()) refuse(waiting_.pop_back(), too_many);
+  release();
+  refuse_excess();
   arm();
+}
+
+// A write of `after_all` stands behind the longest backlog, but is no part of it, and so is not refused.
+void WriteQueue::refuse_excess() {
+  std::vector<Waiting> spared;
+  for (; is_overfull(); count_memory()) {
+    Waiting write = waiting_.pop_back();
+    write.is_after_all ? spared.push_back(std::move(write)) : refuse(std::move(write), too_many);
+  }
+  for (Waiting& write : spared | std::views::reverse) {
+    const std::size_t bytes = write.bytes;
+    waiting_.push_last(after_all, bytes, std::move(write));
+  }
 }
 
 void WriteQueue::count_memory() {

@@ -50,7 +50,7 @@ class WriteQueue {
   void propose_all(const Flow& flow, raft::EntryType type, raft::Batch batch, Instant deadline, Done done);
   // For Flow::kind.
   enum Kind : std::uint8_t { session, link, handle, last };
-  // The writes of this flow enter the log after all that wait now.
+  // The writes of this flow enter the log after all that wait now. A full queue does not refuse them.
   static constexpr Flow after_all{.kind = last};
 
   // The state machine has applied a batch with so many commands. May be called inside a callback of the node.
@@ -73,6 +73,7 @@ class WriteQueue {
     std::size_t proposed = 0;
     std::size_t bytes = data.size() + command.bytes.size() + batch.bytes();
     bool is_vital = false;  // known only once it is late
+    bool is_after_all = false;
   };
 
   // Entries that follow each other in the log.
@@ -90,6 +91,7 @@ class WriteQueue {
   void note_next_entries(std::size_t count, std::size_t bytes);
   void forget_applied();
   void keep(const Flow& flow, Waiting write);
+  void refuse_excess();
   void count_memory();
   void refuse(Waiting write, const char* why);
   void release();
