@@ -85,8 +85,10 @@ class FakeTransport final : public Transport {
   }
 
   [[nodiscard]] bool may_campaign() override { return !has_elections; }
+  [[nodiscard]] bool is_gone(raft::NodeId member) const override { return member == gone; }
 
   std::vector<raft::Message> sent;
+  raft::NodeId gone;
   bool has_elections = false;               // too many of them
   std::map<raft::NodeId, Instant> watched;  // by member: when it was last heard
 

@@ -90,6 +90,31 @@ TEST_F(NodeLimits, WaitingRequestsKeepOutNoChangeOfMembersAndNoTransfer) {
   EXPECT_FALSE(sent<raft::TimeoutNow>().empty());
 }
 
+TEST_F(NodeLimits, ALeaderThatHandsOverCannotBeChosenToStay) {
+  make();
+  lead();
+  const Instant deadline = loop.now() + Duration::seconds(1);
+  const auto choose_self = [&](const std::string& who) {
+    node->transfer(raft::NodeId{1}, deadline, [this, who](Reply reply) { note(who, std::move(reply)); }, true);
+    loop.run();
+    return answer_to(who).error.code;
+  };
+  node->transfer(raft::NodeId{2}, deadline, [](const Reply&) {});
+  EXPECT_EQ(choose_self("in the same turn"), Code::busy);
+  EXPECT_EQ(choose_self("later"), Code::busy);
+  EXPECT_EQ(node->choice(), Node::Choice::none);
+}
+
+TEST_F(NodeLimits, ATransferToAMemberThatIsGoneStopsNoWrite) {
+  make();
+  lead();
+  transport.gone = {2};
+  node->transfer(raft::NodeId{2}, Instant::never(), [this](Reply reply) { note("transfer", std::move(reply)); });
+  loop.run();
+  EXPECT_EQ(answer_to("transfer").error.code, Code::timeout);
+  EXPECT_FALSE(std::get<raft::Leader>(node->core().role()).handover);
+}
+
 TEST_F(NodeLimits, ASnapshotForAnotherMemberIsRetriedOnlyWhileThatOneAsks) {
   machine.syncs = true;
   machine.refuses_in_task = Error{Code::no_space, "the disk is full"};

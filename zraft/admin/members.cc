@@ -467,10 +467,12 @@ class Transferring final : public Looking {
     const raft::Member* target = member_at(leader.status.membership, peer_);
     if (!peer_.empty() && target == nullptr) return end({Code::bad_request, peer_ + " is not a member of " + group_});
     const bool is_done = peer_.empty() ? is_asked_ && leader.peer != first_leader_ : leader.peer == peer_;
-    if (is_done && !is_asked_ && leader.status.version >= versions::v14) {
+    if (is_done && target != nullptr && !has_transferred_ && leader.status.version >= versions::v14) {
       // The leader must learn that it was chosen, or it may hand over for the balance of the nodes.
-      return ask(leader.address, net::TransferLeadership{group_, target->id},
-                 [this](const net::Reply& /*reply*/) { std::exchange(done_, nullptr)(peer_); });
+      return ask(leader.address, net::TransferLeadership{group_, target->id}, [this](const net::Reply& reply) {
+        const bool may_move = reply.error.code == Code::busy || reply.error.code == Code::not_leader;
+        may_move ? look_again(reply.error.text) : std::exchange(done_, nullptr)(peer_);
+      });
     }
     if (is_done) return std::exchange(done_, nullptr)(leader.peer);
     const raft::Membership& members = leader.status.membership;
@@ -485,7 +487,8 @@ class Transferring final : public Looking {
         [this, asked = loop_.now()](const net::Reply& reply) {
           const Code code = reply.error.code;
           if (code == Code::bad_request || code == Code::denied) return end(reply.error);
-          if (code == Code::ok) return look_again("the new leader is being elected");
+          has_transferred_ = code == Code::ok;
+          if (has_transferred_) return look_again("the new leader is being elected");
           // The leader takes no writes during an attempt, so it gets time for them before the next one.
           const Duration pause = code == Code::timeout ? (loop_.now() - asked) * 3 : Duration{};
           look_again(reply.error.text, std::max(pause, pause_between_looks));
@@ -496,6 +499,7 @@ class Transferring final : public Looking {
   const std::string peer_;
   MoveOnlyFunction<void(Result<std::string>)> done_;
   bool is_asked_ = false;
+  bool has_transferred_ = false;  // the last request for a transfer has succeeded
   std::string first_leader_;
 };
 

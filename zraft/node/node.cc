@@ -235,9 +235,21 @@ void Node::reconfigure(raft::Reconfigure change, Instant deadline, Done done) {
 }
 
 void Node::transfer(std::optional<raft::NodeId> target, Instant deadline, Done done, bool is_chosen) {
-  if (is_chosen && target == core_.config().self && core_.is_leader() && !stopped_) {
+  const auto answer = [&](Reply reply) {
+    seams_.loop.post([done = std::move(done), reply = std::move(reply)]() mutable { done(std::move(reply)); });
+  };
+  const auto* const role = stopped_ ? nullptr : std::get_if<raft::Leader>(&core_.role());
+  if (role != nullptr && is_chosen && target == core_.config().self) {
+    const auto is_transfer = [](const raft::Input& input) { return std::holds_alternative<raft::Transfer>(input); };
+    if (role->handover || std::ranges::any_of(inputs_, is_transfer)) {
+      return answer(refusal(Code::busy, "another transfer is in progress: try again"));
+    }
     choice_.of_this_member = core_.term();
-    return seams_.loop.post([done = std::move(done)]() mutable { done({}); });
+    return answer({});
+  }
+  // An attempt would stop all writes for an election timeout.
+  if (role != nullptr && target && seams_.transport.is_gone(*target)) {
+    return answer(refusal(Code::timeout, "the chosen member does not run: start its node, or choose another one"));
   }
   const raft::RequestId id = ask({.done = std::move(done), .deadline = deadline, .bypasses_requests_max = true});
   if (is_chosen && !requests_.contains({Stage::core, {}, choice_.request})) choice_.request = id;
