@@ -73,8 +73,8 @@ struct Recovered {
   SnapshotMeta snapshot;        // the newest one; the state machine was restored from it
   Index applied;                // last entry that a state machine on disk has applied; 0: none
   // This member has run before. It may have answered a heartbeat just before it stopped, and so have promised not to
-  // elect another leader for an election timeout. It keeps this promise, whatever its own lease_reads is (thesis
-  // 6.4.1).
+  // elect another leader for an election timeout. It waits that long (thesis 6.4.1). Only an early election ends the
+  // wait, and none begins while Config::lease_reads or Config::promised_until stands for the promise.
   bool is_restarted = false;
   // If the disk has lost an old segment, or the newest writes, which made the old entries unnecessary: the entries
   // after a gap that a snapshot covers. `entries` is empty then.
