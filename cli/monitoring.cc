@@ -26,6 +26,8 @@ namespace {
 using SteadyClock = std::chrono::steady_clock;
 
 constexpr Duration answer_timeout = Duration::seconds(1);  // short, so that a failed node does not delay the output
+constexpr std::chrono::seconds wait_for_starting_node{2};
+constexpr std::chrono::milliseconds pause_between_checks{100};
 constexpr const char* clear_screen = "\x1b[H\x1b[2J";
 
 // The height of the terminal without the line of the cursor; 0: stdout is not a terminal.
@@ -67,9 +69,21 @@ std::string node_naming(const client::ClusterStatus& cluster, const std::string&
 
 }  // namespace
 
+// A node that has just got its first member is not ready until it has asked the others for its groups. A check right
+// after `zraft create` must not fail for that, so it looks again for a moment.
 Outcome run_health(const Command& command, client::Client& client) {
-  const client::ClusterStatus cluster = examine(command, client);
-  const auto problems = health::problems_of(cluster, {etcd::first_term_of, etcd::public_id_of});
+  const auto is_of_starting_node = [](const health::Problem& problem) {
+    return problem.group.empty() && problem.advice.action == health::Advice::Action::wait;
+  };
+  client::ClusterStatus cluster;
+  std::vector<health::Problem> problems;
+  const auto end = SteadyClock::now() + wait_for_starting_node;
+  while (true) {
+    cluster = examine(command, client);
+    problems = health::problems_of(cluster, {etcd::first_term_of, etcd::public_id_of});
+    if (problems.empty() || !std::ranges::all_of(problems, is_of_starting_node) || end <= SteadyClock::now()) break;
+    std::this_thread::sleep_for(pause_between_checks);
+  }
   const auto spares = health::spares_of(cluster);
   const bool is_json = command.format == Format::json;
   return {problems.empty() ? Exit::done : Exit::none,
