@@ -105,6 +105,16 @@ TEST_F(QueuedWrites, OfALightCallerPassTheBacklogOfAnother) {
   EXPECT_EQ(machine.all, "bbbbbxbbbbbbbbbbccz");
 }
 
+TEST_F(QueuedWrites, OfALightCallerPassABacklogFromBeforeTheMachineWasSlow) {
+  write_each(Bytes(500, 'b'));
+  slow_down();
+  slow_down();
+  write_each("x", Duration::seconds(60), {.caller = 1});
+  loop.advance(Duration::milliseconds(20));
+  for (int round = 0; round < 3; ++round) apply();
+  EXPECT_TRUE(is_answered("x"));
+}
+
 TEST_F(QueuedWrites, ThatAreLargeDoNotWaitForThousandsOfSmallOnesAtASlowMachine) {
   slow_down();
   slow_down();

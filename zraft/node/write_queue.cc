@@ -17,6 +17,7 @@ constexpr std::size_t allowance_growth = 4;  // for each applied command
 // A command's cost in the FairQueue includes its time in the state machine: 1 ms counts as much as 100 KB.
 constexpr std::int64_t nanoseconds_for_byte = 10;
 constexpr std::int64_t command_cost_min = 64;
+constexpr std::uint64_t price_rise_max = 4;  // beyond this factor, the waiting writes are sorted again
 constexpr std::size_t waiting_bytes_least = std::size_t{64}
                                             << 10;  // may wait even if other groups have used up the memory
 constexpr Duration waiting_sweep_interval = Duration::milliseconds(20);
@@ -176,18 +177,24 @@ bool WriteQueue::is_overfull() const {
 
 void WriteQueue::keep(const Flow& flow, Waiting write) {
   if (is_too_late(write, earliest_answer())) return refuse(std::move(write), too_late);
-  const std::size_t bytes = write.bytes;
-  const auto cost = static_cast<std::uint64_t>(std::max(lasting_cost_.ns / nanoseconds_for_byte, command_cost_min));
-  const std::uint64_t of_machine = cost * std::max<std::size_t>(write.batch.size(), 1);
-  if (flow == after_all) {
-    write.is_after_all = true;
-    waiting_.push_last(flow, bytes, std::move(write));
-  } else {
-    waiting_.push(flow, bytes, std::move(write), of_machine);
-  }
+  write.flow = flow;
+  enqueue(std::move(write));
   release();
   refuse_excess();
   arm();
+}
+
+std::uint64_t WriteQueue::command_price() const {
+  return static_cast<std::uint64_t>(std::max(lasting_cost_.ns / nanoseconds_for_byte, command_cost_min));
+}
+
+void WriteQueue::enqueue(Waiting write) {
+  const Flow flow = write.flow;
+  const std::size_t bytes = write.bytes;
+  const std::uint64_t of_machine = command_price() * std::max<std::size_t>(write.batch.size(), 1);
+  lowest_price_ = waiting_.empty() ? command_price() : std::min(lowest_price_, command_price());
+  flow == after_all ? waiting_.push_last(flow, bytes, std::move(write))
+                    : waiting_.push(flow, bytes, std::move(write), of_machine);
 }
 
 // A write of `after_all` stands behind the longest backlog, but is no part of it, and so is not refused.
@@ -195,12 +202,9 @@ void WriteQueue::refuse_excess() {
   std::vector<Waiting> spared;
   for (; is_overfull(); count_memory()) {
     Waiting write = waiting_.pop_back();
-    write.is_after_all ? spared.push_back(std::move(write)) : refuse(std::move(write), too_many);
+    write.flow == after_all ? spared.push_back(std::move(write)) : refuse(std::move(write), too_many);
   }
-  for (Waiting& write : spared | std::views::reverse) {
-    const std::size_t bytes = write.bytes;
-    waiting_.push_last(after_all, bytes, std::move(write));
-  }
+  for (Waiting& write : spared | std::views::reverse) enqueue(std::move(write));
 }
 
 void WriteQueue::count_memory() {
@@ -276,6 +280,9 @@ void WriteQueue::sweep() {
   const Instant earliest = earliest_answer();
   const auto is_late = [&](Waiting& write) { return is_too_late(write, earliest); };
   for (Waiting& write : waiting_.take_if(is_late)) refuse(std::move(write), too_late);
+  // A backlog from the time when the machine was fast looks cheap, and would stay ahead of all later writes.
+  if (command_price() <= lowest_price_ * price_rise_max) return;
+  for (Waiting& write : waiting_.take_all()) enqueue(std::move(write));
 }
 
 }  // namespace zraft::node

@@ -73,7 +73,7 @@ class WriteQueue {
     std::size_t proposed = 0;
     std::size_t bytes = data.size() + command.bytes.size() + batch.bytes();
     bool is_vital = false;  // known only once it is late
-    bool is_after_all = false;
+    Flow flow = {};
   };
 
   // Entries that follow each other in the log.
@@ -91,6 +91,8 @@ class WriteQueue {
   void note_next_entries(std::size_t count, std::size_t bytes);
   void forget_applied();
   void keep(const Flow& flow, Waiting write);
+  [[nodiscard]] std::uint64_t command_price() const;  // what the time of one command counts in `waiting_`, in bytes
+  void enqueue(Waiting write);
   void refuse_excess();
   void count_memory();
   void refuse(Waiting write, const char* why);
@@ -112,6 +114,7 @@ class WriteQueue {
   Queue<Run> runs_;                          // the unapplied entries that came through here
   std::size_t in_runs_ = 0;
   FairQueue<Waiting> waiting_;
+  std::uint64_t lowest_price_ = 0;  // the lowest command_price() at which a write has entered `waiting_`
   bool is_release_posted_ = false;
   TimerId timer_;
   Lifetime lifetime_;
