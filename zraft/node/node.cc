@@ -121,7 +121,7 @@ void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done
   if (!admitted) {
     Reply reply = refusal(admitted.error().code, std::move(admitted.error().text));
     reply.is_of_machine = is_of_machine;
-    seams_.loop.post([done = std::move(done), reply = std::move(reply)]() mutable { done(std::move(reply)); });
+    answer_later(std::move(done), std::move(reply));
     return;
   }
   const Instant now = seams_.loop.turn_time();
@@ -145,7 +145,7 @@ void Node::propose_all(raft::EntryType type, raft::Batch batch, Instant deadline
     }
   }
   if (count == 0) {
-    return seams_.loop.post([done = std::move(done)]() mutable { done({.each = std::vector<Settled>()}); });
+    return answer_later(std::move(done), {.each = std::vector<Settled>()});
   }
   const raft::RequestId id =
       ask({.done = std::move(done), .deadline = deadline, .arrived = seams_.loop.turn_time(), .count = count});
@@ -235,21 +235,19 @@ void Node::reconfigure(raft::Reconfigure change, Instant deadline, Done done) {
 }
 
 void Node::transfer(std::optional<raft::NodeId> target, Instant deadline, Done done, bool is_chosen) {
-  const auto answer = [&](Reply reply) {
-    seams_.loop.post([done = std::move(done), reply = std::move(reply)]() mutable { done(std::move(reply)); });
-  };
   const auto* const role = stopped_ ? nullptr : std::get_if<raft::Leader>(&core_.role());
   if (role != nullptr && is_chosen && target == core_.config().self) {
     const auto is_transfer = [](const raft::Input& input) { return std::holds_alternative<raft::Transfer>(input); };
     if (role->handover || std::ranges::any_of(inputs_, is_transfer)) {
-      return answer(refusal(Code::busy, "another transfer is in progress: try again"));
+      return answer_later(std::move(done), refusal(Code::busy, "another transfer is in progress: try again"));
     }
     choice_.of_this_member = core_.term();
-    return answer({});
+    return answer_later(std::move(done), {});
   }
   // An attempt would stop all writes for an election timeout.
   if (role != nullptr && target && seams_.transport.is_gone(*target)) {
-    return answer(refusal(Code::timeout, "the chosen member does not run: start its node, or choose another one"));
+    Reply reply = refusal(Code::timeout, "the chosen member does not run: start its node, or choose another one");
+    return answer_later(std::move(done), std::move(reply));
   }
   const raft::RequestId id = ask({.done = std::move(done), .deadline = deadline, .bypasses_requests_max = true});
   if (is_chosen && !requests_.contains({Stage::core, {}, choice_.request})) choice_.request = id;
@@ -265,8 +263,12 @@ bool Node::admits(Request& request) {
     refused = refusal(Code::busy, "too many requests are in progress (requests_max): try again later");
   }
   if (!refused) return true;
-  seams_.loop.post([done = std::move(request.done), reply = std::move(*refused)]() mutable { done(std::move(reply)); });
+  answer_later(std::move(request.done), std::move(*refused));
   return false;
+}
+
+void Node::answer_later(Done done, Reply reply) {
+  seams_.loop.post([done = std::move(done), reply = std::move(reply)]() mutable { done(std::move(reply)); });
 }
 
 // Stores the request. Returns the id 0 if it has refused and answered it.

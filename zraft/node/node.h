@@ -323,6 +323,7 @@ class Node final : private MachineRunner::Owner {
   void sweep();
   void tell_times(const Request& request, RequestTimes times) const;
   [[nodiscard]] bool admits(Request& request);
+  void answer_later(Done done, Reply reply);
   [[nodiscard]] bool is_nearly_full() const { return core_.log().bytes() > core_.config().log_bytes_max / 8 * 7; }
   [[nodiscard]] raft::RequestId ask(Request&& request);
   void keep(Place place, Request&& request);
