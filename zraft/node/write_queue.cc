@@ -82,12 +82,13 @@ void WriteQueue::propose(const Flow& flow, raft::EntryType type, Bytes data, Ins
     node_.propose(type, std::move(data), deadline, std::move(done), std::move(command), std::move(binding));
     return;
   }
-  keep(flow, {.type = type,
-              .data = std::move(data),
-              .deadline = deadline,
-              .done = std::move(done),
-              .command = std::move(command),
-              .binding = std::move(binding)});
+  keep({.flow = flow,
+        .type = type,
+        .data = std::move(data),
+        .deadline = deadline,
+        .done = std::move(done),
+        .command = std::move(command),
+        .binding = std::move(binding)});
 }
 
 void WriteQueue::propose_all(const Flow& flow, raft::EntryType type, raft::Batch batch, Instant deadline, Done done) {
@@ -96,7 +97,7 @@ void WriteQueue::propose_all(const Flow& flow, raft::EntryType type, raft::Batch
     node_.propose_all(type, std::move(batch), deadline, std::move(done));
     return;
   }
-  keep(flow, {.type = type, .deadline = deadline, .done = std::move(done), .batch = std::move(batch)});
+  keep({.flow = flow, .type = type, .deadline = deadline, .done = std::move(done), .batch = std::move(batch)});
 }
 
 // Two batches are always allowed. Otherwise a machine with a slow commit() would never get larger ones.
@@ -175,9 +176,8 @@ bool WriteQueue::is_overfull() const {
          (memory_ != nullptr && bytes > waiting_bytes_least && memory_->used() > memory_->size());
 }
 
-void WriteQueue::keep(const Flow& flow, Waiting write) {
+void WriteQueue::keep(Waiting write) {
   if (is_too_late(write, earliest_answer())) return refuse(std::move(write), too_late);
-  write.flow = flow;
   enqueue(std::move(write));
   release();
   refuse_excess();

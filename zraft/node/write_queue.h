@@ -61,6 +61,7 @@ class WriteQueue {
  private:
   class Parts;
   struct Waiting {
+    Flow flow;
     raft::EntryType type = raft::EntryType::command;
     Bytes data = {};
     Instant deadline = {};
@@ -73,7 +74,6 @@ class WriteQueue {
     std::size_t proposed = 0;
     std::size_t bytes = data.size() + command.bytes.size() + batch.bytes();
     bool is_vital = false;  // known only once it is late
-    Flow flow = {};
   };
 
   // Entries that follow each other in the log.
@@ -90,7 +90,7 @@ class WriteQueue {
   [[nodiscard]] bool is_too_late(Waiting& write, Instant earliest) const;
   void note_next_entries(std::size_t count, std::size_t bytes);
   void forget_applied();
-  void keep(const Flow& flow, Waiting write);
+  void keep(Waiting write);
   [[nodiscard]] std::uint64_t command_price() const;  // what the time of one command counts in `waiting_`, in bytes
   void enqueue(Waiting write);
   void refuse_excess();

@@ -41,6 +41,7 @@ class LocalRoute final : public client::LocalNode {
   void set_own(std::function<bool(const std::string& address)> is_own) { is_own_ = std::move(is_own); }
   // Marks the requests of this route as those of one LocalMember; see roles::Caller.
   void set_handle(std::uint64_t handle) { handle_ = handle; }
+  [[nodiscard]] std::uint64_t handle() const { return handle_; }
   [[nodiscard]] LocalPort& port() const { return *port_; }
 
  private:

@@ -55,8 +55,7 @@ struct LocalMember::State::Pipeline : std::enable_shared_from_this<Pipeline> {
   const std::size_t shard;
   node::Loop& loop;
   Random random;
-  const std::uint64_t id = random.next() | 1;  // for roles::Caller::handle()
-  std::shared_ptr<LocalRoute> route;           // null before the first proposal, like the next two
+  std::shared_ptr<LocalRoute> route;  // null before the first proposal, like the next two
   std::unique_ptr<client::AsyncClient> client;
   std::unique_ptr<client::Proposer> proposer;
   std::vector<Batch> taken;
@@ -261,7 +260,7 @@ void LocalMember::State::begin_proposals(Pipeline& pipeline) {
   lock.unlock();
   if (pipeline.proposer == nullptr) {
     pipeline.route = std::make_shared<LocalRoute>(hub_.port().shared_from_this(), pipeline.loop);
-    pipeline.route->set_handle(pipeline.id);
+    pipeline.route->set_handle(pipeline.random.next() | 1);
     pipeline.client = client_of_handle(pipeline.loop, *hub_.port().facts().shards[pipeline.shard].network,
                                        pipeline.route, group_, pipeline.random.fork());
     pipeline.proposer = std::make_unique<client::Proposer>(pipeline.loop, *pipeline.client, pipeline.random.fork(),
@@ -313,7 +312,7 @@ void LocalMember::State::begin_one(Pipeline& pipeline, Batch& batch, std::uint64
 void LocalMember::State::propose_in_term(Pipeline& pipeline, Batch& batch) {
   const std::size_t shard = hub_.port().shard_of(group_);
   const std::uint64_t number = batch.first;
-  auto propose = [shard, id = pipeline.id, group = group_, batch = std::move(batch)](
+  auto propose = [shard, id = pipeline.route->handle(), group = group_, batch = std::move(batch)](
                      Host& host, LocalRoute::Answer answer) mutable {
     host.shard(shard).propose_in_term(group, std::move(batch.data), std::move(*batch.binding),
                                       batch.deadline - host.shard(shard).loop().now(), std::move(answer), id);
