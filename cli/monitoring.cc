@@ -69,8 +69,8 @@ std::string node_naming(const client::ClusterStatus& cluster, const std::string&
 
 }  // namespace
 
-// A node that has just got its first member is not ready until it has asked the others for its groups. A check right
-// after `zraft create` must not fail for that, so it looks again for a moment.
+// A node that has just got its first member is not ready until it has asked the others for its groups. `zraft health`
+// right after `zraft create` must not fail for that, so it repeats the check for up to `wait_for_starting_node`.
 Outcome run_health(const Command& command, client::Client& client) {
   const auto is_of_starting_node = [](const health::Problem& problem) {
     return problem.group.empty() && problem.advice.action == health::Advice::Action::wait;

@@ -97,7 +97,7 @@ class FairQueue {
   };
   using Entries = std::multimap<std::uint64_t, Entry>;  // by virtual time, and then by arrival
 
-  // The cost is multiplied by the number of flows in the item's group, so that a group with many flows gets no more.
+  // The cost is multiplied by the number of flows in the item's group, so that all groups get equal shares.
   void push_after(std::uint64_t time, Entry entry) {
     Backlog& backlog = flows_[entry.flow];
     std::size_t& flows_of_group = groups_[entry.flow.group];

@@ -445,7 +445,7 @@ std::optional<Duration> AsyncClient::judge_refusal(const std::string& host, net:
       return Duration{};
     case Code::timeout_unknown_outcome:
       if (!reply.leader.empty()) hosts_.follow(host, reply.leader);
-      // The local node holds a retry until it knows the next leader (host/leader_waits.h), so the first needs no pause.
+      // The first retry needs no pause: the local node keeps it until there is a leader (host/leader_waits.h).
       return host == home_ && failures.refusals == 1 ? Duration{} : pause_after(failures.refusals);
     case Code::busy:
     case Code::loading:

@@ -59,7 +59,7 @@ class CountedLeader {
   const Group& group_;
   bool is_counted_ = false;
   bool has_left_on_request_ = false;
-  std::uint32_t requests_ = 0;  // for transfers, not answered yet
+  std::uint32_t requests_ = 0;  // requests for a transfer that have no answer yet
 };
 
 // One for each shard. Runs on its loop.

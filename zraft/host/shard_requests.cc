@@ -86,8 +86,8 @@ Answer without_large_results(Answer answer) {
   };
 }
 
-// A write without a session takes its turn with the others of its connection. All writes of a handle have one flow, so
-// that those of its session do not overtake those of propose_in_term().
+// Returns the flow of a write: its LocalMember, or else its session, or else its connection. A LocalMember has only one
+// flow, so that a command of propose() does not overtake an earlier command of propose_in_term().
 Flow flow_of_write(const net::RequestBody& request, const roles::Caller& caller) {
   using Kind = node::WriteQueue::Kind;
   if (caller.handle() != 0) return {.caller = caller.handle(), .kind = Kind::handle};

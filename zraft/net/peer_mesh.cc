@@ -404,7 +404,8 @@ void PeerMesh::HostLink::send(PeerFrame&& frame) {
   for (; !held_.empty() && !has_room(lane, 0); ++status_.dropped) held_.pop_back();
 }
 
-// Sends held entries before held requests. The forwarder cannot starve: it may always have `backlog_max` in flight.
+// Sends the Raft messages that wait for the lane, and then the forwarded requests that wait. The requests do not
+// starve: the Forwarder sends on a full lane too, while its unanswered requests have at most `backlog_max` bytes.
 void PeerMesh::HostLink::release() {
   while (!held_.empty() && !is_behind()) {
     const PeerFrame frame = held_.pop_front();

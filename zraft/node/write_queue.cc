@@ -17,9 +17,10 @@ constexpr std::size_t allowance_growth = 4;  // for each applied command
 // A command's cost in the FairQueue includes its time in the state machine: 1 ms counts as much as 100 KB.
 constexpr std::int64_t nanoseconds_for_byte = 10;
 constexpr std::int64_t command_cost_min = 64;
-constexpr std::uint64_t price_rise_max = 4;  // beyond this factor, the waiting writes are sorted again
-constexpr std::size_t waiting_bytes_least = std::size_t{64}
-                                            << 10;  // may wait even if other groups have used up the memory
+// If command_cost() rises by more than this factor, sweep() sorts the waiting writes again.
+constexpr std::uint64_t cost_rise_max = 4;
+// Writes of this total size may wait even if other groups have used up the memory for waiting writes.
+constexpr std::size_t waiting_bytes_least = std::size_t{64} << 10;
 constexpr Duration waiting_sweep_interval = Duration::milliseconds(20);
 constexpr const char* too_late =
     "the leader cannot apply the earlier writes in time, and nothing was written: send less";
@@ -184,20 +185,21 @@ void WriteQueue::keep(Waiting write) {
   arm();
 }
 
-std::uint64_t WriteQueue::command_price() const {
+std::uint64_t WriteQueue::command_cost() const {
   return static_cast<std::uint64_t>(std::max(lasting_cost_.ns / nanoseconds_for_byte, command_cost_min));
 }
 
 void WriteQueue::enqueue(Waiting write) {
   const Flow flow = write.flow;
   const std::size_t bytes = write.bytes;
-  const std::uint64_t of_machine = command_price() * std::max<std::size_t>(write.batch.size(), 1);
-  lowest_price_ = waiting_.empty() ? command_price() : std::min(lowest_price_, command_price());
+  const std::uint64_t of_machine = command_cost() * std::max<std::size_t>(write.batch.size(), 1);
+  lowest_command_cost_ = waiting_.empty() ? command_cost() : std::min(lowest_command_cost_, command_cost());
   flow == after_all ? waiting_.push_last(flow, bytes, std::move(write))
                     : waiting_.push(flow, bytes, std::move(write), of_machine);
 }
 
-// A write of `after_all` stands behind the longest backlog, but is no part of it, and so is not refused.
+// Refuses writes from the back of the queue, where the longest backlog ends. A write of `after_all` may be there too.
+// Its caller has no backlog, so that write stays.
 void WriteQueue::refuse_excess() {
   std::vector<Waiting> spared;
   for (; is_overfull(); count_memory()) {
@@ -280,8 +282,8 @@ void WriteQueue::sweep() {
   const Instant earliest = earliest_answer();
   const auto is_late = [&](Waiting& write) { return is_too_late(write, earliest); };
   for (Waiting& write : waiting_.take_if(is_late)) refuse(std::move(write), too_late);
-  // A backlog from the time when the machine was fast looks cheap, and would stay ahead of all later writes.
-  if (command_price() <= lowest_price_ * price_rise_max) return;
+  // Writes that arrived while the state machine was fast have low costs, and would stay ahead of all later writes.
+  if (command_cost() <= lowest_command_cost_ * cost_rise_max) return;
   for (Waiting& write : waiting_.take_all()) enqueue(std::move(write));
 }
 

@@ -91,7 +91,8 @@ class WriteQueue {
   void note_next_entries(std::size_t count, std::size_t bytes);
   void forget_applied();
   void keep(Waiting write);
-  [[nodiscard]] std::uint64_t command_price() const;  // what the time of one command counts in `waiting_`, in bytes
+  // Returns the time of the state machine for one command, converted to bytes for the FairQueue.
+  [[nodiscard]] std::uint64_t command_cost() const;
   void enqueue(Waiting write);
   void refuse_excess();
   void count_memory();
@@ -114,7 +115,7 @@ class WriteQueue {
   Queue<Run> runs_;                          // the unapplied entries that came through here
   std::size_t in_runs_ = 0;
   FairQueue<Waiting> waiting_;
-  std::uint64_t lowest_price_ = 0;  // the lowest command_price() at which a write has entered `waiting_`
+  std::uint64_t lowest_command_cost_ = 0;  // of the writes that have entered `waiting_` since it was empty
   bool is_release_posted_ = false;
   TimerId timer_;
   Lifetime lifetime_;

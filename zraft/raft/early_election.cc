@@ -43,7 +43,7 @@ void Core::on(const LookForLeader& /*input*/) {
   look_for_leader();
 }
 
-// Notes that the voter has no leader. It may have started after this member asked it, so this member asks it again.
+// Notes that `voter` has no leader. Repeats this member's request for a leader, because `voter` may have been down.
 void Core::note_leaderless(NodeId voter) {
   if (!leaderless_voters_ || !membership().is_voter(voter) || std::ranges::contains(*leaderless_voters_, voter)) return;
   leaderless_voters_->push_back(voter);

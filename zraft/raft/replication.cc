@@ -273,7 +273,7 @@ void Core::on(Leader& role, const Message& message, const HeartbeatReply& body) 
   note_pace(role, *progress, body.applied);
   if (role.handover && !role.handover->is_told) drive_handover(role);
   if (body.quiesces) return take_agreement(role, message.from, body.sent);
-  std::erase(role.agreed, message.from);  // its election timer runs again
+  std::erase(role.agreed, message.from);  // the follower's election timer runs again
   if (progress->match() < log_.last().index) repeat_what_is_lost(*progress);
 }
 

@@ -31,7 +31,7 @@ namespace zraft::roles {
 class Caller {
  public:
   // The caller of a request that this process makes for its own work. Such a request is always allowed.
-  // `handle`: a number for the LocalMember that makes it; 0: none does.
+  // `handle` identifies the LocalMember that sends the request, and is 0 for other requests.
   [[nodiscard]] static Caller this_node(std::uint64_t handle = 0) { return Caller(handle); }
   Caller(std::shared_ptr<const node::Principal> sender, net::Requesters requesters, std::uint64_t link = 0)
       : sender_(std::move(sender)), requesters_(std::move(requesters)), link_(link), is_this_node_(false) {}

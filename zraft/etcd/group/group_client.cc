@@ -162,7 +162,8 @@ void GroupClient::write_patiently_once_sent(const Answers& caller, const kv::Rev
   send_patiently(&caller, callers_.identify(&caller), encode(command), std::move(then));
 }
 
-// The charge is twice the command's size, because a retry needs both the command and its signed form.
+// Charges the write to GroupOptions::patient_bytes until it ends. A retry needs both the command and its signed form,
+// so the command counts twice.
 void GroupClient::send_patiently(const Answers* caller, Sender&& who, Bytes&& command,
                                  Then<kv::RevisionOutcome>&& then) {
   auto charge = std::make_unique<node::Allowance::Charge>(options_.patient_bytes, (2 * command.size()) + write_bytes);

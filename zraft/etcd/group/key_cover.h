@@ -21,7 +21,7 @@ class KeyCover {
 
   // Returns false if the cover had all these keys already.
   bool add(const kv::KeyRange& keys);
-  // Returns the most bytes that these keys add to an encoded query that lists ranges().
+  // Returns an upper bound of the bytes by which add(keys) enlarges the encoded form of ranges().
   [[nodiscard]] static std::size_t bytes_for(const kv::KeyRange& keys);
   // The ranges ascend, do not overlap, and each has an end.
   [[nodiscard]] const std::vector<kv::KeyRange>& ranges() const { return ranges_; }

@@ -148,7 +148,8 @@ class WatchHub {
   };
   // One pass over the history. Its watches stay until they pause, end or join the feed.
   struct Reader {
-    // A large cover makes each read large. A small one needs more readers, and each of them scans all changes.
+    // Each query of a reader lists its key ranges; this limits the encoded list. A lower limit needs more readers, and
+    // each reader scans all changes.
     static constexpr std::size_t cover_bytes_max = std::size_t{1} << 20;
 
     Cursor cursor;  // no watch needs an earlier revision; some may begin later
@@ -156,7 +157,7 @@ class WatchHub {
     Numbers watches = {};
     Ranges ranges = {};
     std::vector<kv::KeyRange> cover = {};  // of `ranges`; empty: they have changed since the last read
-    std::size_t cover_bytes = 0;           // an upper bound of its encoded size; never falls
+    std::size_t cover_bytes = 0;           // an upper bound of the encoded size of `cover`; never falls
   };
   struct Watch {
     Subscription wanted;

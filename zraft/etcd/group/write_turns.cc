@@ -36,7 +36,7 @@ Result<> WriteTurns::check(const Write& write, Duration time_needed) const {
   return {};
 }
 
-// `go_on` may call on_ended(), and so this function, if it refuses the write after all.
+// Sends waiting writes while the window has room. Returns at once if Write::go_on calls it again, through on_ended().
 void WriteTurns::release(Duration time_needed) {
   if (std::exchange(is_releasing_, true)) return;
   while (!waiting_.empty() && window_.has_room_for(waiting_.front().bytes, bytes_in_flight_)) {

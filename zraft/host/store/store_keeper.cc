@@ -142,8 +142,8 @@ void StoreKeeper::warn_of_reserve() {
   say(LogLevel::warning, client::problem_of_reserve(member_.shard.options.name));
 }
 
-// Subtracts what the other stores of the node have reserved. A store with a chosen quota takes twice the room that it
-// is told, so it is told only half.
+// Subtracts what the other stores of the node have reserved. A store with a chosen quota may use twice its default
+// quota, so the result is halved for such a store.
 std::optional<node::Room> StoreKeeper::without_reserve_of_others(std::optional<node::Room> room) const {
   if (!room || room->claimed <= claimed_) return room;
   const std::uint64_t reserved = std::min<std::uint64_t>(room->reserved, room_max);

@@ -45,8 +45,8 @@ struct SharedRoom {
   std::atomic<std::int64_t> used = 0;
   std::atomic<std::int64_t> doubled = 0;   // the part of it in stores with a chosen quota
   std::atomic<std::int64_t> claimed = 0;   // by the stores that reserve memory
-  std::atomic<std::int64_t> unfilled = 0;  // the part of `claimed` that they do not use yet
-  std::atomic<int> stores = 0;             // their number, without the store of the roles
+  std::atomic<std::int64_t> unfilled = 0;  // the part of `claimed` that is not used yet
+  std::atomic<int> stores = 0;             // the number of stores, without the store of the roles
 };
 
 // Returns a command that the node itself proposes to its store: signed, if the store checks users.
