@@ -39,7 +39,7 @@ constexpr std::initializer_list<Details> texts_of_commands = {
     {"health", nullptr, R"(
   Fails if there is no group, a group has no leader, a voter does not answer, or a member reports
   a problem. Also fails if writes are refused, if a disk is nearly full, if a spare does not answer,
-  and for two different groups with one name.
+  and for two different groups with one name. If only a node is not ready, it checks again for 2 s.
 )"},
     {"spares", nullptr, R"(
   A paused spare takes no voter's place, also after a restart, until you resume it.
