@@ -69,7 +69,13 @@ Cluster::Cluster(const Scenario& scenario, World::Narrator narrator)
     nemesis_->overhear(sender, body);
     const host::Group* peer = sender.peer(frame->group, frame->message.from);
     if (checker == checkers_.end() || peer == nullptr) return;
-    checker->second.on_sent(frame->message, peer->node().core(), sender.moment());
+    // With several groups, entries wait in the mesh while a link is behind. They then pass this tap long after the core
+    // has sent them. Heartbeats never wait, so they still show a leader that goes on without a majority.
+    const raft::Body& sent = frame->message.body;
+    const bool may_wait = std::holds_alternative<raft::Append>(sent) || std::holds_alternative<raft::Committed>(sent);
+    RaftChecker::Moment moment = sender.moment();
+    moment.is_timely = moment.is_timely && (!may_wait || checkers_.size() == 1);
+    checker->second.on_sent(frame->message, peer->node().core(), moment);
   });
 }
 
