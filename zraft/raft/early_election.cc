@@ -14,10 +14,17 @@
 // only the best voter asks for votes. If a message is lost, the timers decide as usual.
 #include <algorithm>
 #include <tuple>
+#include <vector>
 
 #include "zraft/raft/core.h"
 
 namespace zraft::raft {
+namespace {
+
+// The core also builds with MinGW's GCC 12, which lacks std::ranges::contains.
+bool is_among(const std::vector<NodeId>& ids, NodeId id) { return std::ranges::find(ids, id) != ids.end(); }
+
+}  // namespace
 
 bool Core::is_in_early_election() const { return early_election_ && now_ < early_election_->end; }
 
@@ -45,12 +52,11 @@ void Core::on(const LookForLeader& /*input*/) {
 
 // Notes that `voter` has no leader. Repeats this member's request for a leader, because `voter` may have been down.
 void Core::note_leaderless(NodeId voter) {
-  if (!leaderless_voters_ || !membership().is_voter(voter) || std::ranges::contains(*leaderless_voters_, voter)) return;
+  if (!leaderless_voters_ || !membership().is_voter(voter) || is_among(*leaderless_voters_, voter)) return;
   leaderless_voters_->push_back(voter);
   if (const auto request = request_for_leader()) send(voter, *request);
   const auto may_lead = [this](const Member& member) {
-    return member.id != config_.self && membership().is_voter(member.id) &&
-           !std::ranges::contains(*leaderless_voters_, member.id);
+    return member.id != config_.self && membership().is_voter(member.id) && !is_among(*leaderless_voters_, member.id);
   };
   if (std::ranges::none_of(membership().members, may_lead) && begin_early_election({})) leaderless_voters_.reset();
 }
@@ -78,7 +84,7 @@ bool Core::compete_with(NodeId rival, const RequestPreVote& request) {
   }
   if (role == nullptr) ask_again_early();
   // Ask the rival again: it may have refused the first request before its own early election began.
-  if (asks_for_pre_votes && !std::ranges::contains(role->granted, rival)) send(rival, request_for_pre_vote());
+  if (asks_for_pre_votes && !is_among(role->granted, rival)) send(rival, request_for_pre_vote());
   return true;
 }
 
