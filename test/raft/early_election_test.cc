@@ -197,6 +197,42 @@ TEST(EarlyElection, BeginsWhenTheLastVoterHasStarted) {
   }
 }
 
+// Requests cross, so two members may ask for votes. The loser asks for pre-votes again before it hears the winner.
+TEST(EarlyElection, ItsWinnerStaysWhateverTheDelays) {
+  for (std::uint64_t seed = 1; seed <= 1'000; ++seed) {
+    Random random(seed);
+    const bool is_start = seed % 2 == 0;
+    const std::uint64_t voters = is_start ? 3 : 5;
+    CoreCluster::Options options = slow_timers(voters, seed);
+    options.network = ms(1);
+    options.disk = ms(random.between(1, 20));
+    CoreCluster cluster(options);
+    if (!is_start) {
+      elect_first(cluster);
+      crash_first(cluster);
+    }
+    for (int count = 0; count < 3; ++count) {
+      cluster.add_rule({.kind = CoreCluster::Rule::Kind::delay,
+                        .message = {},
+                        .from = {1 + random.below(voters)},
+                        .to = {1 + random.below(voters)},
+                        .by = ms(random.between(1, 15)),
+                        .times = 1'000});
+    }
+    for (std::uint64_t id = is_start ? 1 : 2; id <= voters; ++id) {
+      cluster.step({id}, {is_start ? Input(LookForLeader{}) : Input(Gone{{1}})});
+      cluster.advance(ms(random.between(0, 3)));
+    }
+    for (int waited = 0; !cluster.leader() && waited < 300; ++waited) cluster.advance(ms(1));
+    const std::optional<NodeId> winner = cluster.leader();
+    EXPECT_TRUE(winner) << "seed " << seed;
+    if (!winner) continue;
+    const Term term = cluster.core(*winner).term();
+    cluster.advance(ms(300));
+    EXPECT_EQ(cluster.core(*winner).term(), term) << "seed " << seed;
+  }
+}
+
 TEST(EarlyElection, IsWonByTheLongestLogAlthoughItsTermIsOld) {
   CoreCluster cluster(slow_timers(3));
   cluster.set_log({1}, {1, 2, 2}, {.term = {2}});

@@ -187,10 +187,18 @@ void Core::on(const Message& message, const RequestPreVote& body) {
   const bool has_leader_resigned = leader() == message.from && hard_.term <= message.term && body.proposed != Term{};
   if (has_leader_resigned && begin_early_election({})) become(BecomeFollower{std::nullopt, "its leader campaigns"});
   note_leaderless(message.from);
-  const bool takes_its_place = compete_with(message.from, body);
+  // The loser of an early election asks again at once. It must not depose a winner that nobody has heard yet.
+  const auto* const candidate = std::get_if<Candidate>(&role_);
+  const bool has_voted_for_third = hard_.vote && *hard_.vote != config_.self && *hard_.vote != message.from;
+  const bool awaits_result =
+      is_in_early_election() && hard_.term < body.proposed && log_.last().term < hard_.term &&
+      (candidate != nullptr ? candidate->phase == Candidate::Phase::vote
+                            : has_voted_for_third && *hard_.vote != early_election_->gone);
+  const bool takes_its_place = !awaits_result && compete_with(message.from, body);
   if (body.proposed == Term{}) return;
   auto [why, is_incomplete] = objection_to(message, body.last);
   if (why == nullptr && body.proposed <= hard_.term) why = "its term is out of date";
+  if (why == nullptr && awaits_result) why = "the election of this term has no result yet";
   if (why == nullptr && takes_its_place) why = "this member campaigns first";
   tell(why == nullptr ? Event::Kind::grants_pre_vote : Event::Kind::refuses_pre_vote, message.from, body.last,
        why == nullptr ? "" : why);
