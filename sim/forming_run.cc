@@ -219,8 +219,8 @@ class FormingRun {
 
   void begin_faults() {
     for (const auto& host : hosts_) {
-      after(draw_between(random_, {}, plan_.start_spread), [&host] {
-        if (!host->is_up()) static_cast<void>(host->start());
+      after(draw_between(random_, {}, plan_.start_spread), [this, &host] {
+        if (!host->is_up() && host.get() != dead_) static_cast<void>(host->start());
       });
     }
     nemesis_->begin();
