@@ -4,6 +4,7 @@
 #include "zraft/etcd/group/key_cover.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <iterator>
 #include <utility>
 
