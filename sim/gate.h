@@ -15,6 +15,7 @@ class Gate {
  public:
   explicit Gate(World& world) : world_(world) {}
 
+  [[nodiscard]] bool has_waiting_tasks() const { return !held_.empty(); }
   void close() { is_closed_ = true; }
   void open() {
     is_closed_ = false;

@@ -356,7 +356,8 @@ void Nemesis::slow_disk() {
 }
 
 void Nemesis::lose_batches() {
-  if (incomplete_ != nullptr && !incomplete_->is_complete()) return;
+  // Only one disk is damaged at a time. A repair is over when its last write is durable, which a hung log prevents.
+  if (incomplete_ != nullptr && (!incomplete_->is_complete() || incomplete_->disk().gate().has_waiting_tasks())) return;
   SimHost& host = any_host();
   if (!host.is_loaded() || host.has_died()) return;
   if (host.lose_newest_batches(random_.below(5) + 1)) {
