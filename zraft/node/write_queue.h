@@ -49,9 +49,9 @@ class WriteQueue {
                Binding binding = {});
   void propose_all(const Flow& flow, raft::EntryType type, raft::Batch batch, Instant deadline, Done done);
   // For Flow::kind.
-  enum Kind : std::uint8_t { session, link, handle, last };
+  enum Kind : std::uint8_t { session, link, handle, barrier };
   // The writes of this flow enter the log after all that wait now. A full queue does not refuse them.
-  static constexpr Flow after_all{.kind = last};
+  static constexpr Flow after_all{.kind = barrier};
 
   // The state machine has applied a batch with so many commands. May be called inside a callback of the node.
   void on_applied(std::size_t commands, Duration took);
