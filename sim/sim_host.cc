@@ -178,8 +178,13 @@ host::Options SimHost::with_drawn_timers() {
 }
 
 bool SimHost::is_complete() const {
-  return is_loaded() && std::ranges::none_of(host_->peers(), [](const auto& peer) {
-           return peer.second->node().core().hard_state().is_incomplete;
+  const auto may_lack_entries = [](const auto& row) {
+    const host::MemberRow& member = row.second;
+    if (member.group != nullptr) return member.group->node().core().hard_state().is_incomplete;
+    return member.is<host::members::Damaged, host::members::Loading>();
+  };
+  return is_loaded() && std::ranges::none_of(host_->shards(), [&](const auto& shard) {
+           return std::ranges::any_of(shard->members().all(), may_lack_entries);
          });
 }
 
