@@ -145,6 +145,7 @@ std::vector<Sample> requests() {
       {"ensure_group", request(lasting_group())},
       {"get_node_status", request(GetNodeStatus{})},
       {"pause_spare", request(PauseSpare{.is_paused = false, .spare = "d@h:4"})},
+      {"read_log", request(ReadLog{.group = "kv", .group_id = group, .after = Index{1}, .bytes_max = 4096})},
       {"destroy_checked", request(DestroyPeer{.group = "kv", .group_id = group, .self = {2}, .is_checked = true})},
       {"destroy_last", request(DestroyPeer{.group = "kv", .group_id = group, .self = NodeId{2}, .ends_group = true})},
       {"save_current", request(SaveSnapshot{.group = "kv", .is_current = true})},

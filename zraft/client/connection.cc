@@ -77,6 +77,7 @@ std::uint16_t AsyncClient::Connection::version_for(const net::RequestBody& body)
   if (change != nullptr && change->lost != raft::NodeId{}) return versions::v14;
   if (std::holds_alternative<net::GetNodeStatus>(body) || std::holds_alternative<net::PauseSpare>(body))
     return versions::v14;
+  if (std::holds_alternative<net::ReadLog>(body)) return versions::v14;
   if (std::holds_alternative<net::QueryChanges>(body)) return versions::v5;
   if (std::holds_alternative<net::EnsureGroup>(body)) return versions::v13;
   if (std::holds_alternative<net::AwaitStatus>(body)) return versions::v11;

@@ -610,6 +610,11 @@ void Group::query_changes(raft::Index after, Bytes query, Instant deadline, node
   });
 }
 
+void Group::read_log(std::uint64_t link, const net::ReadLog& wanted, Answer answer) {
+  if (log_reads_ == nullptr) log_reads_ = std::make_unique<LogReads>(shard_, node_.core(), *parts_.log);
+  log_reads_->read(link, wanted, std::move(answer));
+}
+
 void Group::answer_waiting() {
   node_.set_awaited(role_reader_ != nullptr);
   for (Waiting& one : std::exchange(waiting_, {})) {

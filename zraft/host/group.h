@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "zraft/host/host_memory.h"
+#include "zraft/host/log_reads.h"
 #include "zraft/host/machine_rules.h"
 #include "zraft/host/member_condition.h"
 #include "zraft/host/members/removal_probe.h"
@@ -111,6 +112,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void await(raft::Index index, Instant deadline, MoveOnlyFunction<void()> then);
   // See net::QueryChanges.
   void query_changes(raft::Index after, Bytes query, Instant deadline, node::Done done);
+  void read_log(std::uint64_t link, const net::ReadLog& wanted, Answer answer);
   [[nodiscard]] std::size_t watches() const { return watches_.size(); }
   [[nodiscard]] GroupView view() const;
   [[nodiscard]] net::PeerStatus status(Instant now) const;
@@ -204,6 +206,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
                                                                         *parts_.machine, rules_->usage(), watches_);
   std::unique_ptr<roles::RoleReader> role_reader_;  // null: this is not the group `_roles`
   std::unique_ptr<RemovalProbe> probe_;             // null: the node has not stopped
+  std::unique_ptr<LogReads> log_reads_;             // null: there was none yet
   raft::Index asked_to_free_;
   std::map<raft::NodeId, Instant> to_delete_;  // until then
   bool leads_ = false;

@@ -126,8 +126,11 @@ void Shard::execute(Admitted&& call, const roles::Caller& caller) {
       [&](auto& body) {
         constexpr bool is_watch = std::is_same_v<std::decay_t<decltype(body)>, net::Watch>;
         constexpr bool is_write = requires(Group& group) { write(group, std::move(body), Flow{}, deadline, nullptr); };
-        if constexpr (is_watch || is_write ||
-                      requires(Group& group) { on(group, std::move(body), deadline, nullptr); }) {
+        if constexpr (std::is_same_v<std::decay_t<decltype(body)>, net::ReadLog>) {
+          Group* const group = member_for(call.request.body);
+          group == nullptr ? answer(refusal(body.group)) : group->read_log(caller.link(), body, std::move(answer));
+        } else if constexpr (is_watch || is_write ||
+                             requires(Group& group) { on(group, std::move(body), deadline, nullptr); }) {
           Group* const group = members_.running(body.group);
           if (group == nullptr) return answer(refusal(body.group));
           if constexpr (is_watch) {

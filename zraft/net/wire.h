@@ -309,10 +309,20 @@ struct PauseSpare {
   std::string spare = {};  // as the settings of the asked node name it; empty: the asked node itself
 };
 
+// Since version 14. Reads committed entries after `after` at the contacted member, which keeps none for the caller.
+// Answered by Data: whole records (raft/record.h), the member's commit index and term, and a leader's cluster time.
+// One record may exceed `bytes_max` only if that is 4 MiB or more. Errors: too_large, compacted (they are gone), busy.
+struct ReadLog {
+  std::string group;
+  raft::GroupId group_id;
+  raft::Index after;
+  std::uint32_t bytes_max = 0;
+};
+
 using AnyRequest = std::variant<Propose, Query, GetStatus, CheckPeer, StartPeer, UndoPeer, ChangeMembers,
                                 TransferLeadership, DestroyPeer, SaveSnapshot, OpenSession, SessionWrite, KeepAlive,
                                 CloseSession, Watch, CancelWatch, RestorePeer, UpgradeGroup, QueryChanges, AwaitStatus,
-                                SessionWrites, EnsureGroup, GetNodeStatus, PauseSpare>;
+                                SessionWrites, EnsureGroup, GetNodeStatus, PauseSpare, ReadLog>;
 // A type of its own, so that public headers can name it without this one.
 struct RequestBody : AnyRequest {
   using AnyRequest::AnyRequest;
@@ -417,7 +427,7 @@ struct Reply {
   }
 };
 
-// What an operator has destroyed. A node tells it in the body of its answer not_found to a GetStatus.
+// What an operator has destroyed. The body of not_found to a GetStatus tells it; since 14 with the group id as index.
 enum class Destroyed : std::uint8_t { nothing, member, group };
 [[nodiscard]] inline ReplyBody body_of(Destroyed what) {
   return what == Destroyed::nothing ? ReplyBody() : Data{what == Destroyed::group ? "group" : ""};

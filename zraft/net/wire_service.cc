@@ -27,7 +27,7 @@ static_assert(is_alternative<1, AnyRequest, Propose> && is_alternative<2, AnyReq
               is_alternative<19, AnyRequest, QueryChanges> && is_alternative<20, AnyRequest, AwaitStatus> &&
               is_alternative<21, AnyRequest, SessionWrites> && is_alternative<22, AnyRequest, EnsureGroup> &&
               is_alternative<23, AnyRequest, GetNodeStatus> && is_alternative<24, AnyRequest, PauseSpare> &&
-              std::variant_size_v<AnyRequest> == 24);
+              is_alternative<25, AnyRequest, ReadLog> && std::variant_size_v<AnyRequest> == 25);
 static_assert(is_alternative<1, ReplyBody, Nothing> && is_alternative<2, ReplyBody, Data> &&
               is_alternative<3, ReplyBody, Status> && is_alternative<4, ReplyBody, SessionOpened> &&
               is_alternative<5, ReplyBody, Watching> && is_alternative<6, ReplyBody, Results> &&
@@ -165,6 +165,9 @@ struct ServiceFields {
   static void list(Is<CancelWatch> auto& self, auto& fields) { fields(self.watch); }
   static void list(Is<GetNodeStatus> auto&, auto&) {}
   static void list(Is<PauseSpare> auto& self, auto& fields) { fields(self.is_paused, self.spare); }
+  static void list(Is<ReadLog> auto& self, auto& fields) {
+    fields(self.group, self.group_id, self.after, self.bytes_max);
+  }
 
   // --- requests that belong to a client ---
 

@@ -29,7 +29,7 @@ constexpr auto rights_of_messages = [] {
                              "UndoPeer",      "ChangeMembers", "TransferLeadership", "DestroyPeer",  "SaveSnapshot",
                              "OpenSession",   "SessionWrite",  "KeepAlive",          "CloseSession", "Watch",
                              "CancelWatch",   "RestorePeer",   "UpgradeGroup",       "QueryChanges", "AwaitStatus",
-                             "SessionWrites", "EnsureGroup",   "GetNodeStatus",      "PauseSpare"};
+                             "SessionWrites", "EnsureGroup",   "GetNodeStatus",      "PauseSpare",   "ReadLog"};
   static_assert(names.size() == std::variant_size_v<net::AnyRequest>, "add the message here and to rights_table.h");
   std::array<Right, names.size()> rows{};
   std::ranges::transform(names, rows.begin(), [](const char* name) { return right_of(Port::listen, name); });
@@ -187,6 +187,7 @@ std::string verb_of(const net::RequestBody& request) {
         if constexpr (std::is_same_v<Body, net::Query>) return "read";
         if constexpr (std::is_same_v<Body, net::Watch> || std::is_same_v<Body, net::QueryChanges>) return "watch";
         if constexpr (std::is_same_v<Body, net::SaveSnapshot>) return "write a snapshot";
+        if constexpr (std::is_same_v<Body, net::ReadLog>) return "read the log";
         if constexpr (std::is_same_v<Body, net::UpgradeGroup>) return "raise the version";
         if constexpr (std::is_same_v<Body, net::ChangeMembers>) return "change the members";
         if constexpr (std::is_same_v<Body, net::TransferLeadership>) return "transfer the leadership";

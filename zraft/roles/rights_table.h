@@ -64,6 +64,7 @@ inline constexpr Right rights_table[] = {
     {Port::listen, "CloseSession", Need::write_part, User::any},
     {Port::listen, "SaveSnapshot", Need::read_group, User::root},
     {Port::listen, "FetchSnapshot", Need::read_all, User::root},
+    {Port::listen, "ReadLog", Need::read_all, User::root},
     {Port::listen, "CheckPeer", Need::repair, User::root},
     {Port::listen, "StartPeer", Need::repair, User::root},
     {Port::listen, "UndoPeer", Need::repair, User::root},

@@ -189,6 +189,7 @@ void Formations::add_status(const std::string& group, net::Reply& reply) const {
   if (const auto destroyed = destroyed_.find(group); destroyed && reply.error.code == Code::not_found) {
     const bool is_whole = destroyed->first != raft::GroupId{} && destroyed->second == raft::NodeId{};
     reply.body = net::body_of(is_whole ? net::Destroyed::group : net::Destroyed::member);
+    std::get<net::Data>(reply.body).index = {destroyed->first.value};
   }
   auto* status = std::get_if<net::Status>(&reply.body);
   if (status == nullptr || first == last) return;

@@ -27,7 +27,9 @@ net::Reply too_many_large_answers() {
 }
 
 LargeAnswers::Asked LargeAnswers::note(const net::Request& request, bool is_of_host) const {
-  Asked asked{.is_of_host = is_of_host, .is_query = std::holds_alternative<net::Query>(request.body)};
+  Asked asked{.is_of_host = is_of_host,
+              .is_query = std::holds_alternative<net::Query>(request.body) ||
+                          std::holds_alternative<net::ReadLog>(request.body)};
   if (is_of_host && asked.is_query && request.timeout_ms != 0) {
     asked.deadline = loop_.now() + Duration::milliseconds(request.timeout_ms);
   }

@@ -9,6 +9,7 @@
 #include <variant>
 
 #include "zraft/host/host_memory.h"
+#include "zraft/host/log_reads.h"
 #include "zraft/net/frame.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/roles/access.h"
@@ -29,6 +30,9 @@ std::size_t data_bytes_of(const net::RequestBody& request) {
   if (const auto* proposal = std::get_if<net::Propose>(&request)) return proposal->data.size();
   if (const auto* query = std::get_if<net::Query>(&request)) return query->data.size();
   if (const auto* changes = std::get_if<net::QueryChanges>(&request)) return changes->data.size();
+  if (const auto* read = std::get_if<net::ReadLog>(&request)) {
+    return std::min<std::size_t>(read->bytes_max, LogReads::answer_bytes_max);  // of its answer
+  }
   const auto* watch = std::get_if<net::Watch>(&request);
   return watch == nullptr ? 0 : 2 * watch->query.size() + watch->watchable.size() * request_overhead_bytes;
 }
