@@ -12,9 +12,11 @@
 #include "zraft/directories/member_files.h"
 #include "zraft/node/guarded.h"
 #include "zraft/session/records_check.h"
+#include "zraft/session/replay.h"
 #include "zraft/snapshots/machine_files.h"
 #include "zraft/snapshots/machine_mark.h"
 #include "zraft/snapshots/peer_snapshots.h"
+#include "zraft/snapshots/replay_saver.h"
 #include "zraft/storage/recovery.h"
 
 namespace zraft::host {
@@ -52,8 +54,15 @@ class MachineStart {
                const Options& options, const storage::Cancelled& is_cancelled, PreparedPeer& peer)
       : files_(files), entry_(entry), factory_(factory), options_(options), is_cancelled_(is_cancelled), peer_(peer) {}
 
-  Result<> run(bool doubts_values) {
-    doubts_values_ = doubts_values;
+  Result<> run(StartKind kind) {
+    doubts_values_ = kind == StartKind::after_failure;
+    if (kind == StartKind::restore && has_entries_to_apply()) {
+      const Result<bool> is_saved = apply_entries();
+      if (!is_saved) return fail(is_saved);
+      peer_.recovered.base = peer_.snapshots.back().meta;
+      peer_.recovered.snapshot = peer_.recovered.base;
+      if (!*is_saved) return {};
+    }
     if (Result<> made = renew(); !made) return made;
     if (peer_.machine->can_sync() && continues_from_disk()) return mark(snapshots::MachineMark::whole);
     if (mark_ == snapshots::MachineMark::whole) {
@@ -63,6 +72,27 @@ class MachineStart {
   }
 
  private:
+  [[nodiscard]] bool has_entries_to_apply() const {
+    if (peer_.snapshots.empty()) return false;
+    return std::ranges::any_of(peer_.snapshots.back().files,
+                               [](const storage::SnapshotFile& file) { return session::is_entries_file(file.name); });
+  }
+
+  // Returns true if the resulting state is in a new snapshot, from which the member then starts like the others.
+  Result<bool> apply_entries() {
+    if (Result<> made = renew(); !made) return fail(made);
+    const storage::SnapshotManifest& uploaded = peer_.snapshots.back();
+    snapshots::ReplaySaver saver(files_.snapshots, directory_, uploaded, *peer_.machine, is_cancelled_);
+    const auto reader = storage::open_snapshot(files_.snapshots, directory_, uploaded.meta.last, is_cancelled_);
+    if (!reader) return fail(reader);
+    const Result<> applied =
+        session::replay(*peer_.machine, **reader, std::bind_front(&snapshots::ReplaySaver::after_batch, &saver));
+    const auto saved = applied ? saver.finish() : fail(applied);
+    if (!saved) return fail(saved.error().code, "the group " + entry_.group + ": " + saved.error().text);
+    if (*saved) peer_.snapshots = {**saved};
+    return saved->has_value();
+  }
+
   // A new DiskStateMachine is opened twice, because its bookmark might be only in its memory.
   Result<> renew() {
     Result<> made = open(/*may_have_history=*/true);
@@ -267,7 +297,7 @@ class MachineStart {
 };
 
 Result<> make_ready(PeerFiles files, const directories::CatalogueEntry& entry, const Factory& factory,
-                    const Options& options, const storage::Cancelled& is_cancelled, bool doubts_values,
+                    const Options& options, const storage::Cancelled& is_cancelled, StartKind kind,
                     PreparedPeer& peer) {
   for (const raft::Record& record : peer.recovered.entries) {
     if (record.type() != raft::EntryType::version) continue;
@@ -278,7 +308,7 @@ Result<> make_ready(PeerFiles files, const directories::CatalogueEntry& entry, c
     if (Result<> known = session::check_program_version(of_program, options.program_version); !known) return known;
   }
   if (Result<> found = find(files.snapshots, snapshots::snapshot_directory_of(entry.log), peer); !found) return found;
-  Result<> started = MachineStart(files, entry, factory, options, is_cancelled, peer).run(doubts_values);
+  Result<> started = MachineStart(files, entry, factory, options, is_cancelled, peer).run(kind);
   if (!started) return started;
   if (Result<> good = raft::check(peer.recovered); !good) {
     peer.lacks_snapshot = peer.recovered.hard_state.is_incomplete && peer.recovered.applied != raft::Index{};
@@ -292,12 +322,12 @@ Result<> make_ready(PeerFiles files, const directories::CatalogueEntry& entry, c
 
 PreparedPeer prepare_peer(PeerFiles files, const directories::CatalogueEntry& entry, const Factory& factory,
                           const Options& options, raft::Recovered recovered, const storage::Cancelled& is_cancelled,
-                          bool doubts_values) {
+                          StartKind kind) {
   PreparedPeer peer;
   peer.recovered = std::move(recovered);
   // Calls the user's factory, and functions of the state machine.
   const Result<> ready =
-      node::guarded([&] { return make_ready(files, entry, factory, options, is_cancelled, doubts_values, peer); });
+      node::guarded([&] { return make_ready(files, entry, factory, options, is_cancelled, kind, peer); });
   if (!ready) {
     peer.problem = ready.error();
     peer.machine.reset();

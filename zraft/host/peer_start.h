@@ -38,13 +38,18 @@ struct PeerFiles {
   storage::Files& snapshots;
 };
 
+enum class StartKind : std::uint8_t {
+  usual,
+  after_failure,  // a store's snapshot is verified whole, although its restoration reads no values
+  restore,        // the snapshot is new, and may have entries to apply (session/replay.h). They move the log's base
+};
+
 // Blocks; may run on any thread. `recovered`: from the log. Once `is_cancelled` returns true, the state machine gets no
-// more data of a snapshot. With `doubts_values`, a store's snapshot is verified whole, although its restoration reads
-// no values. Problems: corrupt (the files do not match, or no snapshot
-// can be restored), unsupported, io, and those of the machine.
+// more data of a snapshot. Problems: corrupt (the files do not match, or no snapshot can be restored), unsupported, io,
+// and those of the machine.
 [[nodiscard]] PreparedPeer prepare_peer(PeerFiles files, const directories::CatalogueEntry& entry,
                                         const Factory& factory, const Options& options, raft::Recovered recovered,
-                                        const storage::Cancelled& is_cancelled, bool doubts_values = false);
+                                        const storage::Cancelled& is_cancelled, StartKind kind = StartKind::usual);
 
 // Removes the files of this member. After an error, the next start of the host removes the rest. Blocks.
 void remove_peer(PeerFiles files, const directories::CatalogueEntry& entry);

@@ -32,7 +32,7 @@ void Outcomes::add_effects(Outcome& outcome) {
 }
 
 void Outcomes::check_limits() {
-  const Instant now = clock_->now();
+  const Instant now = clock_ == nullptr ? limits_.begun : clock_->now();
   untimed_ = now - std::exchange(read_, now) <= quick_entries ? untimed_max : 0;
   if (bytes_ >= bytes_max || limits_.begun + limits_.time < now) limits_.last = next_;
 }

@@ -80,6 +80,9 @@ class Outcomes {
     results.reserve(limits.last - limits.first + 1);
   }
 
+  // For a job that may take any time.
+  Outcomes(raft::Index first, raft::Index last) : limits_{.first = first, .last = last}, next_(first) {}
+
   [[nodiscard]] const raft::Index& next() const { return next_; }  // the entry to apply
   [[nodiscard]] bool is_complete() const { return limits_.last < next_; }
   [[nodiscard]] bool is_on_loop() const { return limits_.is_on_loop; }
@@ -112,7 +115,7 @@ class Outcomes {
   void add_effects(Outcome& outcome);
   void check_limits();
 
-  const Loop* clock_;
+  const Loop* clock_ = nullptr;
   Limits limits_;
   raft::Index next_;
   Instant read_;     // from the clock

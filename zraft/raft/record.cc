@@ -140,6 +140,11 @@ Result<Record> Record::parse_header(BytesView bytes) {
   return record;
 }
 
+Result<std::size_t> Record::size_in(BytesView bytes) {
+  const auto length = Record().read_header(bytes);
+  return length ? record_header_size + *length : length;
+}
+
 // Returns the length of the payload.
 Result<std::size_t> Record::read_header(BytesView bytes) {
   if (bytes.size() < record_header_size) return fail(Code::corrupt, "record: shorter than its header");

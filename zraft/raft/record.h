@@ -78,6 +78,8 @@ class Record {
 
   // Parses the header alone. It remains readable if the payload is corrupt.
   static Result<Record> parse_header(BytesView bytes);
+  // Returns the size of the record whose header is at the start of `bytes`. Errors: those of parse().
+  static Result<std::size_t> size_in(BytesView bytes);
 
   [[nodiscard]] GroupId group() const { return group_; }
   [[nodiscard]] Position position() const { return position_; }  // of the first entry, like index()

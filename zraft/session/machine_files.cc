@@ -27,6 +27,7 @@ std::vector<std::string> MachineFiles::files() const {
   std::vector<std::string> names = all_.files();
   std::erase(names, sessions_file);
   std::erase(names, node::bookmark_file);
+  std::erase_if(names, is_entries_file);
   return names;
 }
 

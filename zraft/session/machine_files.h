@@ -12,6 +12,10 @@ namespace zraft::session {
 
 constexpr const char* sessions_file = "zraft.sessions";
 
+// Files whose names begin so have entries that follow the state of the snapshot (replay.h).
+constexpr BytesView entries_file_prefix = "zraft.entries-";
+[[nodiscard]] inline bool is_entries_file(const std::string& name) { return name.starts_with(entries_file_prefix); }
+
 // Returns a task that runs `task`, and then writes one more file.
 [[nodiscard]] node::SnapshotTask with_file(node::SnapshotTask task, const char* name, Bytes content);
 

@@ -11,6 +11,7 @@
 #include "zraft/base/digest.h"
 #include "zraft/base/versions.h"
 #include "zraft/node/new_life.h"
+#include "zraft/session/replay.h"
 #include "zraft/session/session_records.h"
 
 namespace zraft::session {
@@ -431,6 +432,13 @@ Result<node::SnapshotTask> SessionMachine::snapshot() {
 }
 
 Result<> SessionMachine::restore(node::SnapshotReader& reader) {
+  if (std::ranges::none_of(reader.files(), is_entries_file)) return restore_state(reader);
+  const Result<> replayed = replay(*this, reader);
+  digest_.begin_anew();
+  return replayed;
+}
+
+Result<> SessionMachine::restore_state(node::SnapshotReader& reader) {
   Result<SessionTable> table = read_table(reader, storage_->takes_records());
   if (!table) return fail(table);
   if (Result<> supported = check_versions(table->version(), table->program_version()); !supported) return supported;

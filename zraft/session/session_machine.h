@@ -54,6 +54,8 @@ class SessionMachine final : public node::Machine {
   // Encodes the table immediately: about 80 bytes per session, plus the unacknowledged replies.
   Result<node::SnapshotTask> snapshot() override;
   Result<> restore(node::SnapshotReader& reader) override;
+  // The same without the entries that may follow the state (replay.h).
+  Result<> restore_state(node::SnapshotReader& reader);
   Result<> commit(raft::Index applied) override { return storage_->end_batch(applied, table_); }
   void after_job() noexcept override { machine_->after_batch_of_calls(); }
   [[nodiscard]] bool can_sync() const override { return storage_->can_sync(); }

@@ -258,7 +258,7 @@ void Creations::start(MemberRow& member, raft::Recovered first) {
     if (it.restored_to) {
       raft::Recovered& log = prepared.recovered;
       log.entries = end_of_sessions(it.entry.group_id, log.base, prepared.machine->table());
-      if (!log.entries.empty()) it.restored_to = log.entries.back().index();
+      it.restored_to = log.base.last.index + log.entries.size();
     }
     const raft::Recovered log = prepared.recovered;
     auto written = [this, &it, prepared = std::move(prepared)](const Result<>& how) mutable {

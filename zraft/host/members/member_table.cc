@@ -180,11 +180,15 @@ void MemberTable::prepare(const MemberRow& member, raft::Recovered recovered, Pr
   auto begin = [this, recovered = std::move(recovered), then = std::move(then)](const MemberRow& it) mutable {
     if (it.is<members::Removed, members::Ending>()) return;
     machines_.begin_opening(it.entry.group);
+    const bool is_restored = it.is<members::Creating>() && it.restored_to;
+    const StartKind kind = is_restored       ? StartKind::restore
+                           : it.last_failure ? StartKind::after_failure
+                                             : StartKind::usual;
     auto work = [files = files_of(shard_), entry = it.current_entry(), &host = shard_.host, is_closed = is_closed_,
-                 recovered = std::move(recovered), doubts_values = it.last_failure.has_value()]() mutable {
+                 recovered = std::move(recovered), kind]() mutable {
       const auto is_cancelled = [&is_closed] { return is_closed->load(); };
       return prepare_peer(files, entry, host.backends.at(entry.backend), host.options, std::move(recovered),
-                          is_cancelled, doubts_values);
+                          is_cancelled, kind);
     };
     auto end = [this, group = it.entry.group, then = with_member(it, std::move(then))](PreparedPeer prepared) mutable {
       machines_.end_opening(group, prepared.machine);
