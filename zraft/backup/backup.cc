@@ -182,10 +182,8 @@ Result<Backup> take_backup_of_disk(const DiskBackupOptions& options) {
 Result<Backup> describe_backup(const std::string& file) {
   const auto place = place_of(file);
   const auto opened = place ? place->files->open(place->name, storage::OpenMode::read) : fail(place);
-  const auto head = opened ? (*opened)->read(0, backup_head_size) : fail(opened);
-  const auto length = head ? backup_header_length(*head) : fail(head);
-  const auto bytes = length ? (*opened)->read(0, *length) : fail(length);
-  const auto header = bytes ? decode_backup_header(*bytes) : fail(bytes);
+  const auto header =
+      opened ? read_backup_header(std::bind_front(&storage::File::read, opened->get())) : fail(opened);
   return header ? Result<Backup>(summary_of(*header, file, 0, {})) : fail(header);
 }
 
@@ -291,18 +289,22 @@ Result<std::uint64_t> quota_for_import(const RestoreOptions& options, const std:
 }
 
 Result<Restoration> restore_import(const RestoreOptions& options, ImportedState state) {
+  Result<RestoreSource> source = source_of(std::move(state));
+  if (!source) return fail(source);
+  source->summary.file = options.file;
+  return restore_source(options, std::move(*source));
+}
+
+Result<Restoration> restore_source(const RestoreOptions& options, RestoreSource source) {
   if (Result<> valid = check_names(options.peers, "name@host:port", net::parse_peer); !valid) return fail(valid);
   auto tls = net::TlsContext::load(options.tls);
   if (!tls) return fail(tls);
   const auto loop = net::EventLoop::open();
   if (!loop) return fail(loop);
-  Result<RestoreSource> source = source_of(std::move(state));
-  if (!source) return fail(source);
-  source->summary.file = options.file;
   net::TcpNetwork network(**loop, {.tls = std::move(*tls)});
   return wait_for<Restoration>(**loop, [&](auto done) {
-    return std::make_unique<RestoreJob>(**loop, network, options, std::move(*source),
-                                        Random(net::seed_of_the_system()), std::move(done));
+    return std::make_unique<RestoreJob>(**loop, network, options, std::move(source), Random(net::seed_of_the_system()),
+                                        std::move(done));
   });
 }
 

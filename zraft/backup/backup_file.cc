@@ -26,7 +26,45 @@ class FileOfBackup final : public node::SendableFile {
   const std::size_t file_;
 };
 
+class FileOutput final : public Output {
+ public:
+  FileOutput(storage::Files& files, std::string path, std::string temporary, std::unique_ptr<storage::File> file)
+      : files_(files), path_(std::move(path)), temporary_(std::move(temporary)), file_(std::move(file)) {}
+  ~FileOutput() override {
+    if (std::exchange(file_, nullptr) != nullptr) static_cast<void>(files_.remove(temporary_));
+  }
+
+  Result<> append(BytesView bytes) override {
+    return file_->write_now(std::exchange(size_, size_ + bytes.size()), bytes);
+  }
+  Result<> finish() override {
+    if (Result<> synced = file_->sync(); !synced) return synced;
+    if (const auto verified = open_backup(files_, temporary_); !verified) return fail(verified);
+    if (Result<> absent = check_absent(files_, path_); !absent) return absent;
+    if (Result<> renamed = files_.rename(temporary_, path_); !renamed) return renamed;
+    file_.reset();
+    return files_.sync_directory("");
+  }
+
+ private:
+  storage::Files& files_;
+  const std::string path_;
+  const std::string temporary_;
+  std::unique_ptr<storage::File> file_;  // null: it has its final name
+  std::uint64_t size_ = 0;
+};
+
 }  // namespace
+
+OpenOutput to_file(storage::Files& files, std::string path, std::string temporary) {
+  return [&files, path = std::move(path),
+          temporary = std::move(temporary)](const storage::SnapshotManifest&) -> Result<std::unique_ptr<Output>> {
+    if (Result<> absent = check_absent(files, path); !absent) return fail(absent);
+    auto file = files.open(temporary, storage::OpenMode::create);
+    if (!file) return fail(file);
+    return std::make_unique<FileOutput>(files, path, temporary, std::move(*file));
+  };
+}
 
 Result<> BackupWriter::note(Result<> result) {
   has_failed_ = has_failed_ || !result;
@@ -34,16 +72,15 @@ Result<> BackupWriter::note(Result<> result) {
 }
 
 Result<> BackupWriter::append(BytesView bytes) {
-  if (Result<> written = file_->write_now(bytes_, bytes); !written) return written;
+  if (Result<> written = output_->append(bytes); !written) return written;
   bytes_ += bytes.size();
   return {};
 }
 
 Result<> BackupWriter::start() {
-  if (Result<> absent = check_absent(files_, path_); !absent) return absent;
-  auto file = files_.open(temporary_, storage::OpenMode::create);
-  if (!file) return fail(file);
-  file_ = std::move(*file);
+  auto output = open_(header_.manifest);
+  if (!output) return fail(output);
+  output_ = std::move(*output);
   return append(encode(header_));
 }
 
@@ -67,22 +104,7 @@ Result<> BackupWriter::put(Chunk chunk, BytesView bytes) {
   return note(append(encode_backup_chunk(bytes)));
 }
 
-Result<> BackupWriter::finish() { return note(complete()); }
-
-Result<> BackupWriter::complete() {
-  if (Result<> synced = file_->sync(); !synced) return synced;
-  if (const auto verified = open_backup(files_, temporary_); !verified) return fail(verified);
-  if (Result<> absent = check_absent(files_, path_); !absent) return absent;
-  if (Result<> renamed = files_.rename(temporary_, path_); !renamed) return renamed;
-  file_.reset();
-  return files_.sync_directory("");
-}
-
-void BackupWriter::discard() {
-  if (file_ == nullptr) return;
-  file_.reset();
-  static_cast<void>(files_.remove(temporary_));
-}
+Result<> BackupWriter::finish() { return note(output_->finish()); }
 
 Result<> check_absent(storage::Files& files, const std::string& path) {
   const auto type = files.type_of(path);

@@ -4,6 +4,7 @@
 // final name is always complete. An existing file is never replaced. All calls block.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -16,17 +17,26 @@
 
 namespace zraft::backup {
 
+// Where the bytes of a backup go. If it is destroyed before finish() has succeeded, nothing remains of them.
+class Output {
+ public:
+  virtual ~Output() = default;
+  [[nodiscard]] virtual Result<> append(BytesView bytes) = 0;
+  [[nodiscard]] virtual Result<> finish() = 0;
+};
+using OpenOutput = std::function<Result<std::unique_ptr<Output>>(const storage::SnapshotManifest& manifest)>;
+
+// `temporary` is a name in the same directory as `path`. Errors of the result: already_present, no_space, io.
+[[nodiscard]] OpenOutput to_file(storage::Files& files, std::string path, std::string temporary);
+
 // Takes the chunks of one snapshot, in the order of its manifest.
 class BackupWriter final : public snapshots::SnapshotTarget {
  public:
-  // `temporary` is a name in the same directory as `path`.
+  BackupWriter(OpenOutput open, std::string group, bool is_unconfirmed = false)
+      : open_(std::move(open)), header_{std::move(group), {}, is_unconfirmed} {}
   BackupWriter(storage::Files& files, std::string path, std::string temporary, std::string group,
                bool is_unconfirmed = false)
-      : files_(files),
-        path_(std::move(path)),
-        temporary_(std::move(temporary)),
-        header_{std::move(group), {}, is_unconfirmed} {}
-  ~BackupWriter() override { discard(); }
+      : BackupWriter(to_file(files, std::move(path), std::move(temporary)), std::move(group), is_unconfirmed) {}
 
   Result<storage::FoundSnapshots> find() override { return storage::FoundSnapshots{}; }
   // Errors: already_present, no_space, io.
@@ -34,8 +44,8 @@ class BackupWriter final : public snapshots::SnapshotTarget {
   Result<> put(Chunk chunk, BytesView bytes) override;
   Result<> finish() override;
   std::vector<Chunk> missing() override { return {}; }
-  // Removes the temporary file, if there is one.
-  void discard();
+  // Removes what an unfinished backup has written.
+  void discard() { output_.reset(); }
 
   [[nodiscard]] const BackupHeader& header() const { return header_; }
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
@@ -46,13 +56,10 @@ class BackupWriter final : public snapshots::SnapshotTarget {
   Result<> note(Result<> result);
   Result<> start();
   Result<> append(BytesView bytes);
-  Result<> complete();
 
-  storage::Files& files_;
-  const std::string path_;
-  const std::string temporary_;
+  const OpenOutput open_;
   BackupHeader header_;
-  std::unique_ptr<storage::File> file_;  // null: not begun, or finished
+  std::unique_ptr<Output> output_;  // null: not begun
   std::uint64_t bytes_ = 0;
   bool has_failed_ = false;
 };

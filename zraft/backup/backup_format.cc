@@ -124,16 +124,34 @@ Bytes encode_backup_chunk(BytesView chunk) {
   return out;
 }
 
-Result<BackupReader> BackupReader::open(Read read) {
+Result<BackupHeader> read_backup_header(const BackupReader::Read& read) {
   const auto head = read(0, backup_head_size);
   if (!head) return fail(head);
   const auto length = backup_header_length(*head);
   if (!length) return fail(length);
   const auto bytes = read(0, *length);
   if (!bytes) return fail(bytes);
-  auto header = decode_backup_header(*bytes);
+  return decode_backup_header(*bytes);
+}
+
+Result<Bytes> read_first_chunk(const BackupReader::Read& read, const std::string& file) {
+  const auto header = read_backup_header(read);
   if (!header) return fail(header);
-  BackupReader backup(std::move(read), std::move(*header), *length);
+  std::uint64_t offset = encode(*header).size();
+  for (const storage::SnapshotFile& one : header->manifest.files) {
+    for (std::uint64_t number = 0; number < one.chunks.size() && one.name <= file; ++number) {
+      Result<Bytes> chunk = read_chunk(read, one, number, offset);
+      if (!chunk || one.name == file) return chunk;
+    }
+  }
+  return Bytes();
+}
+
+Result<BackupReader> BackupReader::open(Read read) {
+  auto header = read_backup_header(read);
+  if (!header) return fail(header);
+  const std::size_t length = encode(*header).size();
+  BackupReader backup(std::move(read), std::move(*header), length);
   for (const storage::SnapshotFile& file : backup.header_.manifest.files) {
     auto& offsets = backup.offsets_.emplace_back();
     while (offsets.size() < file.chunks.size()) {

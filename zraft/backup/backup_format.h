@@ -69,4 +69,9 @@ class BackupReader {
   std::vector<std::vector<std::uint64_t>> offsets_;  // of the chunks of each file
 };
 
+// These two read only the start of a backup. Errors: those of BackupReader::open().
+[[nodiscard]] Result<BackupHeader> read_backup_header(const BackupReader::Read& read);
+// Returns the first chunk of a file of the snapshot. Empty: there is no such file.
+[[nodiscard]] Result<Bytes> read_first_chunk(const BackupReader::Read& read, const std::string& file);
+
 }  // namespace zraft::backup

@@ -34,17 +34,26 @@ Error no_leader(const std::string& group) {
               client::shell_line(client::command_of({}, "backup", {group, "FILE"}, {"--data", "DIR"}))};
 }
 
+BackupJob::Custom with_file(BackupJob::Seams seams, const std::string& file, Random random) {
+  return {seams.loop, seams.network, seams.worker,
+          to_file(seams.files, file, file + ".tmp-" + std::to_string(random.next()))};
+}
+
 }  // namespace
 
 BackupJob::BackupJob(Seams seams, BackupOptions options, Random random, MoveOnlyFunction<void(Result<Backup>)> done)
-    : seams_(seams),
+    : BackupJob(with_file(seams, options.file, random), options, random, std::move(done)) {}
+
+BackupJob::BackupJob(Custom seams, BackupOptions options, Random random, MoveOnlyFunction<void(Result<Backup>)> done)
+    : seams_(std::move(seams)),
       options_(std::move(options)),
       random_(random),
       done_(std::move(done)),
-      client_(seams.loop, seams.network, {.hosts = options_.hosts, .group = options_.group, .name = "zraft backup"},
+      client_(seams_.loop, seams_.network,
+              {.hosts = options_.hosts, .group = options_.group, .name = "zraft backup", .origin = seams_.origin},
               random_.fork()),
-      tasks_(seams.worker),
-      rate_(seams.loop, options_.bytes_per_second) {
+      tasks_(seams_.worker),
+      rate_(seams_.loop, options_.bytes_per_second) {
   look();
 }
 
@@ -95,9 +104,12 @@ void BackupJob::ask_next() {
   if (members_.empty()) return done_(std::unexpected(last_failure_));
   member_ = std::move(members_.back());
   members_.pop_back();
+  if (seams_.takes_existing) return fetch();
   if (options_.progress) options_.progress({.what = "waiting for a snapshot of " + member_.peer, .fetching = {}});
+  is_awaiting_snapshot_ = true;
   client_.ask(net::parse_peer(member_.peer)->address, net::SaveSnapshot{.group = options_.group, .is_current = true},
               seams_.loop.now() + write_timeout, [this](const net::Reply& reply) {
+                is_awaiting_snapshot_ = false;
                 if (reply.error.code == Code::ok) return fetch();
                 last_failure_ = {reply.error.code, member_.peer + ": " + reply.error.text};
                 const Code code = reply.error.code;
@@ -110,12 +122,11 @@ void BackupJob::ask_next() {
 }
 
 void BackupJob::fetch() {
-  writer_ = std::make_shared<BackupWriter>(seams_.files, options_.file,
-                                           options_.file + ".tmp-" + std::to_string(random_.next()), options_.group);
+  writer_ = std::make_shared<BackupWriter>(seams_.open, options_.group);
   fetcher_ = std::make_unique<snapshots::SnapshotFetcher>(
       snapshots::SnapshotFetcher::Seams{
           .loop = seams_.loop, .network = seams_.network, .tasks = tasks_, .rate = &rate_},
-      snapshots::SnapshotFetcher::Settings{.hello = {.role = net::Hello::Role::client, .name = "zraft backup"},
+      snapshots::SnapshotFetcher::Settings{.hello = net::hello_of_client("zraft backup", seams_.origin),
                                            .patience = silence_max,
                                            .tries_again = false},
       snapshots::SnapshotFetcher::Wanted{.group = member_.status.group_id,
@@ -133,8 +144,8 @@ void BackupJob::on_fetched(const Result<storage::SnapshotManifest>& fetched) {
   fetcher_.reset();
   if (fetched) {
     Backup taken = summary_of(writer_->header(), options_.file, writer_->bytes(), member_.peer);
- taken.rival = rival_;
- return done_(std::move(taken));
+    taken.rival = rival_;
+    return done_(std::move(taken));
   }
   // The fetcher's last task may still write to the file.
   tasks_.run([writer = writer_] { writer->discard(); },

@@ -26,11 +26,25 @@ class BackupJob {
     storage::Files& files;  // options.file is relative to them
   };
 
+  // For a backup that goes to another place than a file.
+  struct Custom {
+    node::Loop& loop;
+    node::Network& network;
+    node::Worker& worker;
+    OpenOutput open;
+    net::Origin origin = net::Origin::outside;
+    bool takes_existing = false;  // fetch the member's newest snapshot, whatever it lacks
+  };
+
   // `done` is called once, never from within a call. Requires: the job lives until then.
   BackupJob(Seams seams, BackupOptions options, Random random, MoveOnlyFunction<void(Result<Backup>)> done);
+  BackupJob(Custom seams, BackupOptions options, Random random, MoveOnlyFunction<void(Result<Backup>)> done);
   ~BackupJob() { seams_.loop.cancel(progress_timer_); }
   BackupJob(const BackupJob&) = delete;
   BackupJob& operator=(const BackupJob&) = delete;
+
+  // The member that is writing the snapshot. It says nothing meanwhile, and the job may be destroyed. 0: none.
+  [[nodiscard]] raft::NodeId awaited() const { return is_awaiting_snapshot_ ? member_.status.self : raft::NodeId{}; }
 
  private:
   void look();
@@ -40,7 +54,7 @@ class BackupJob {
   void on_fetched(const Result<storage::SnapshotManifest>& fetched);
   void show_progress();
 
-  const Seams seams_;
+  const Custom seams_;
   const BackupOptions options_;
   Random random_;
   MoveOnlyFunction<void(Result<Backup>)> done_;
@@ -53,6 +67,7 @@ class BackupJob {
   Error last_failure_;
   std::string rival_;
   bool lacks_leader_ = false;  // so another look may help
+  bool is_awaiting_snapshot_ = false;
   std::shared_ptr<BackupWriter> writer_;
   std::unique_ptr<snapshots::SnapshotFetcher> fetcher_;
   node::TimerId progress_timer_;

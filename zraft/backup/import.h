@@ -41,6 +41,8 @@ void remove_staged(const std::string& directory, const std::string& group);
 [[nodiscard]] Result<std::uint64_t> quota_for_import(const RestoreOptions& options, const std::string& backend,
                                                      std::uint64_t store_memory);
 
+// Like restore_backup(), but from any source.
+[[nodiscard]] Result<Restoration> restore_source(const RestoreOptions& options, RestoreSource source);
 // Like restore_backup(), but from an imported state.
 [[nodiscard]] Result<Restoration> restore_import(const RestoreOptions& options, ImportedState state);
 

@@ -12,7 +12,6 @@
 #include "zraft/net/address.h"
 
 namespace zraft::backup {
-namespace {
 
 // The log of the new group begins above every index that the former group can have reached, because indexes are also
 // the versions of keys, the fencing tokens and the ids of sessions. A group that commits less than a million entries a
@@ -21,6 +20,8 @@ namespace {
 raft::Index beginning_after(raft::Index last, std::uint64_t now) {
   return {std::max(last.value + raft::indexes_skipped_min, now)};
 }
+
+namespace {
 
 RestoreSource source_of_backup(const std::shared_ptr<const BackupReader>& backup, const std::string& file,
                                std::uint64_t now) {

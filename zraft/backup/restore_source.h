@@ -18,6 +18,10 @@ struct RestoreSource {
   std::vector<std::shared_ptr<node::SendableFile>> files;  // in the order of the manifest
 };
 
+// Returns the index after which the log of a new group begins. `last`: the highest index that the former group is known
+// to have had. `now`: microseconds since 1970.
+[[nodiscard]] raft::Index beginning_after(raft::Index last, std::uint64_t now);
+
 // Returns the source as a snapshot with the id and membership of the new group.
 [[nodiscard]] inline std::shared_ptr<snapshots::SharedSnapshot> snapshot_for(const net::RestorePeer& first,
                                                                              const RestoreSource& source) {

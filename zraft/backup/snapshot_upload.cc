@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "zraft/net/address.h"
+#include "zraft/session/machine_files.h"
 
 namespace zraft::backup {
 namespace {
@@ -62,6 +63,11 @@ Result<> SnapshotUpload::greet(BytesView body) {
   if (!theirs) return fail(theirs);
   if (const auto version = net::agree(upload_hello(wanted_.origin), *theirs); !version) return fail(version);
   if (Result<> proved = net::check_identity(*theirs, link_->principal()); !proved) return proved;
+  // An earlier node would take the entries for a file of the state machine, and restore an older state.
+  const auto has_entries = [](const storage::SnapshotFile& file) { return session::is_entries_file(file.name); };
+  if (theirs->version < versions::v14 && std::ranges::any_of(wanted_.snapshot->parsed.files, has_entries)) {
+    return fail(Code::unsupported, "a restore from an archive needs zraft 0.7.0 on this node; upgrade it first");
+  }
   is_greeted_ = true;
   return {};
 }

@@ -225,6 +225,16 @@ Result<> write_history_file(const VersionedMap& values, std::span<const kv::Leas
   return out.end();
 }
 
+Result<kv::Revision> revision_in_history_file(BytesView start) {
+  Decoder from(start);
+  const bool is_history = from.raw(history_header_size).starts_with(history_file_magic);
+  from.u32();  // the length of the block
+  const auto kind = static_cast<Kind>(from.u8());
+  const std::int64_t revision = from.i64();
+  if (!is_history || from.failed() || kind != Kind::numbers) return fail(Code::corrupt, "the file history is invalid");
+  return kv::Revision(revision);
+}
+
 Result<Contents> read_history_file(node::SnapshotReader& reader) {
   const Result<std::uint64_t> size = reader.size(history_file_name);
   if (!size) return fail(size);
