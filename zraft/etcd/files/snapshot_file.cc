@@ -10,6 +10,7 @@
 #include "zraft/etcd/files/database.h"
 #include "zraft/etcd/files/read_only.h"
 #include "zraft/etcd/files/sha256.h"
+#include "zraft/etcd/files/snapshot_layout.h"
 
 namespace zraft::etcd {
 namespace {
@@ -73,7 +74,55 @@ Result<backup::Restoration> restore_database(backup::RestoreOptions options, con
   return restored;
 }
 
+template <class Answer>
+Result<Answer> ask_store(const node::StateMachine& store, const kv::RevisionQuery& query) {
+  const auto queried = store.query(kv::signed_by({.kind = kv::Caller::Kind::node}, encode(query)));
+  auto answer = queried ? kv::decode_revision_answer(queried->result) : fail(queried);
+  if (!answer) return fail(answer);
+  if (auto* found = std::get_if<Answer>(&*answer)) return std::move(*found);
+  return fail(Code::unsupported, "the store has refused to be read");
+}
+
+Result<> add_leases_and_keys(const node::StateMachine& store, SnapshotLayout& layout) {
+  for (kv::Renewal after = -1;;) {
+    const auto page = ask_store<kv::Leases>(store, kv::ReadLeases{.after = after});
+    if (!page) return fail(page);
+    layout.add(*page);
+    if (page->is_last_page()) break;
+    after = page->leases.back().renewed;
+  }
+  for (;;) {
+    auto page = ask_store<kv::TxnResult>(store, layout.next_keys());
+    if (!page) return fail(page);
+    if (!layout.add(std::move(*page))) return {};
+  }
+}
+
 }  // namespace
+
+Result<std::int64_t> write_snapshot_file(const node::StateMachine& store, backup::Output& output) {
+  const auto overview = ask_store<kv::Overview>(store, kv::ReadOverview{});
+  const auto accounts = overview ? ask_store<kv::AccountsRead>(store, kv::ReadAccounts{}) : fail(overview);
+  if (!accounts) return fail(accounts);
+  SnapshotLayout layout(overview->revision);
+  Sha256 sum;
+  const auto write = [&](BytesView pages) {
+    sum.add(pages);
+    return output.append(pages);
+  };
+  Result<> done = add_leases_and_keys(store, layout);
+  if (done) done = write(layout.plan(accounts->accounts));
+  while (done && layout.leaves_left() != 0) {
+    auto contents = ask_store<kv::TxnResult>(store, layout.next_contents());
+    if (!contents) return fail(contents);
+    const std::optional<Bytes> leaves = layout.leaves_of(std::move(*contents));
+    done = leaves ? write(*leaves) : fail(Code::corrupt, "the store has changed while it was read");
+  }
+  if (done) done = write(layout.branches());
+  if (done) done = output.append(sum.end());
+  if (done) done = output.finish();
+  return done.transform([&layout] { return layout.revision().value; });
+}
 
 Result<bool> is_snapshot_file(const std::string& path) {
   const Result<Input> file = open_read_only(path);

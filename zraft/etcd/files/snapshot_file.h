@@ -6,6 +6,7 @@
 
 #include <string>
 
+#include "zraft/backup/backup_file.h"
 #include "zraft/backup/import.h"
 #include "zraft/base/log_sink.h"
 
@@ -19,5 +20,9 @@ namespace zraft::etcd {
 // backup::restore_backup().
 [[nodiscard]] Result<backup::Restoration> restore_snapshot_file(const backup::RestoreOptions& options,
                                                                 const LogSink& log);
+
+// Writes the present state of a store in this process as a snapshot file, and returns its revision. Errors: those of
+// the store and of `output`.
+[[nodiscard]] Result<std::int64_t> write_snapshot_file(const node::StateMachine& store, backup::Output& output);
 
 }  // namespace zraft::etcd
