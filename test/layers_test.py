@@ -62,6 +62,7 @@ MAY_TOUCH_WORLD = [
     # runs a thread that serializes imported data, and hands it chunk by chunk to the code that sends it
     "zraft/backup/import_source.cc",
     "zraft/backup/backup.cc",  # finds the directory of a backup, and connects the backup jobs to the real seams
+    "zraft/archive/calendar.cc",  # uses the types of <chrono>, but reads no clock
     "server/*",  # signals, settings files, the timestamps of the log lines
     "cli/*",  # the terminal, signals, clocks, threads and files
     "sim/main.cc",  # measures how long a run takes
@@ -73,7 +74,8 @@ NOT_IN_RAFT = re.compile(r"<(thread|mutex|shared_mutex|condition_variable|future
 SLEEP = re.compile(r"sleep_for|sleep_until|\b(u|nano|time\.)?sleep\s*\(|^\s*sleep\s")
 # Exceptions: the helper that waits for real processes by polling with a deadline, and the chaos run and the careless
 # operator, which use pauses as the length of faults and as the pace of their load.
-MAY_SLEEP = ["test/system/wait*", "test/chaos/*", "test/suites/careless/*", "test/suites/shortages/shortage_writer.py"]
+MAY_SLEEP = ["test/system/wait*", "test/chaos/*", "test/suites/careless/*", "test/suites/shortages/shortage_writer.py",
+             "test/suites/archive/archive.py"]
 WORDS = [
     (re.compile(r"\bco_(await|return|yield)\b"), "a coroutine: take a callback"),
     (re.compile(r"^\s*throw\b"), "we throw nothing: give a Result"),

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See pruning.h.
+#include "zraft/archive/pruning.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "zraft/archive/retention.h"
+
+namespace zraft::archive {
+namespace {
+
+Result<> remove_volume(ObjectStore& store, const std::string& volume) {
+  const auto listed = store.list(log_path(volume));
+  if (!listed) return fail(listed);
+  std::vector<Result<>> removed(listed->size());
+  store.in_parallel(listed->size(), [&](std::size_t at) {
+    if (const auto number = number_of_log_object((*listed)[at].name))
+      removed[at] = store.remove(log_path(volume, *number));
+  });
+  const auto failed = std::ranges::find_if(removed, [](const Result<>& one) { return !one; });
+  if (failed != removed.end()) return *failed;
+  const auto is_ours = [](const std::string& name) { return number_of_log_object(name).has_value(); };
+  Result<> done = store.remove_unfinished(log_path(volume), is_ours);
+  if (done) done = store.remove(log_path(volume));
+  if (done) done = store.remove_unfinished(index_folder, [&volume](const std::string& name) { return name == volume; });
+  return done ? store.remove(index_path(volume)) : done;
+}
+
+// The volumes of two archivers overlap. Returns 0 if nothing is old enough.
+Result<Date> find_cutoff(ObjectStore& store, const std::vector<std::string>& names, Date now, Duration keep_for,
+                         const PruningNotes& known, PruningNotes& notes) {
+  std::vector<std::pair<Date, Date>> ends_and_starts;
+  const auto add = [&](const std::string& name, Duration archived, bool has_ended) {
+    if (has_ended) notes.archived[name] = archived;
+    const Date start = start_of_volume(name).value_or(Date{});
+    ends_and_starts.emplace_back(start + archived, start);
+  };
+  std::vector<std::string> unknown;
+  for (const std::string& name : names) {
+    known.archived.contains(name) ? add(name, known.archived.at(name), true) : unknown.push_back(name);
+  }
+  const Result<> read = visit_volumes(store, unknown, [&](const Volume& volume) {
+    add(volume.name, volume.archived, volume.is_closed || volume.ends + volume_time_max < now);
+    return Result<>();
+  });
+  if (!read) return fail(read);
+  std::ranges::sort(ends_and_starts, std::greater());
+  Date reached = now;
+  for (const auto& [end, start] : ends_and_starts) {
+    reached = std::min(reached, end);
+    if (reached <= start) continue;
+    if (keep_for <= reached - start) return reached - keep_for;
+    keep_for = keep_for - (std::exchange(reached, start) - start);
+  }
+  return Date{};
+}
+
+}  // namespace
+
+Result<PruningPlan> plan_pruning(ObjectStore& store, Date now, Duration keep_for, const PruningNotes& notes) {
+  PruningPlan plan;
+  auto names = list_volumes(store);
+  const Result<Date> found = names ? find_cutoff(store, *names, now, keep_for, notes, plan.notes) : fail(names);
+  if (!found) return fail(found);
+  const Date cutoff = plan.cutoff = *found;
+  std::erase_if(*names, [cutoff](const std::string& name) { return cutoff < start_of_volume(name).value_or(Date{}); });
+  const Result<Catalog> old = read_volumes(store, *names);
+  const auto listed = old ? store.list(full_folder) : fail(old);
+  if (!listed) return fail(listed);
+  const Retention retention(old->volumes, cutoff);
+  std::set<raft::GroupId> losing;  // the groups that lose something
+  for (const ObjectStore::Listed& one : *listed) {
+    const std::optional<Full> full = parse_full_name(one.name);
+    if (notes.verified.contains(one.name)) plan.notes.verified.insert(one.name);
+    if (!full || retention.keeps(*full)) continue;
+    plan.fulls.push_back(one.name);
+    losing.insert(full->id);
+  }
+  for (const Volume& volume : old->volumes) {
+    if (retention.keeps(volume)) continue;
+    plan.volumes.push_back(volume.name);
+    for (const Span& span : volume.spans) {
+      if (span.after < span.last) losing.insert(span.id);
+    }
+  }
+  for (const raft::GroupId id : losing) {
+    const Full* const base = retention.base_of(id);
+    if (base == nullptr || plan.notes.verified.contains(base->name)) continue;
+    const Result<> intact = verify_full(store, *base);
+    if (intact) plan.notes.verified.insert(base->name);
+    if (!intact && intact.error().code != Code::corrupt) return fail(intact);
+    if (!intact) plan.damage.push_back({.path = full_path(base->name), .text = intact.error().text});
+  }
+  if (plan.damage.empty()) return plan;
+  plan.fulls.clear();
+  plan.volumes.clear();
+  return plan;
+}
+
+// Backups go first, because only a volume tells that their group has ended.
+Result<> prune(ObjectStore& store, const PruningPlan& plan) {
+  for (const std::string& name : plan.fulls) {
+    if (Result<> removed = store.remove(full_path(name)); !removed) return removed;
+  }
+  for (const std::string& volume : plan.volumes) {
+    if (Result<> removed = remove_volume(store, volume); !removed) return removed;
+  }
+  return {};
+}
+
+Result<> remove_abandoned_backups(ObjectStore& store, Date date, const std::set<raft::GroupId>& running) {
+  return store.remove_unfinished(full_folder, [&](const std::string& name) {
+    const std::optional<Full> full = parse_full_name(name);
+    return full && full->date < date && !running.contains(full->id);
+  });
+}
+
+}  // namespace zraft::archive

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Writes the volumes of one archiver (format.h), one object at a time, and repeats each write until it succeeds.
+//
+// Invariants: an index is written before the first log object of its volume, and tells only of objects that are
+// durable. The memory is limited, because the caller adds entries only while has_room(). Runs on the loop.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "zraft/archive/format.h"
+#include "zraft/archive/seams.h"
+#include "zraft/base/random.h"
+
+namespace zraft::archive {
+
+class VolumeWriter {
+ public:
+  struct Settings {
+    Duration interval;     // between two log objects, unless one is full
+    Duration volume_time;  // at most volume_time_max
+  };
+  struct Callbacks {
+    std::function<void()> on_room;
+    std::function<void(const Error&)> on_failed;
+  };
+
+  // `past`: see read_past() in archiver.h.
+  VolumeWriter(const Seams& seams, Settings settings, Volume past, Random random, Callbacks callbacks);
+
+  [[nodiscard]] bool has_room() const;
+  void add(Piece piece);
+  // Notes a span without entries. `is_urgent`: it tells more than that time has passed.
+  void note(Span span, bool is_urgent);
+  void add(Full full);
+  void set_cluster(std::string name) { volume_.cluster = std::move(name); }
+  // Calls `then`, if it is not null, when the index has this cutoff, or when there is no space for the index.
+  void keep_from(Date cutoff, node::Task then);
+  void end_volume() { is_ending_ = true; }  // soon; another one follows
+  // Writes the rest, closes the volume, and calls `then`. Nothing is written afterwards.
+  void close(node::Task then);
+
+  // The newest volume, without the entries that are not durable yet.
+  [[nodiscard]] const Volume& volume() const { return volume_; }
+  // As its index was last written.
+  [[nodiscard]] bool is_indexed(const Full& full) const;
+  [[nodiscard]] std::uint64_t bytes_written() const { return bytes_written_; }
+
+ private:
+  // The note of a history follows its pieces.
+  struct Batch {
+    std::vector<Piece> pieces;
+    std::size_t bytes = 0;
+    std::map<raft::GroupId, Span> notes;
+    std::vector<Full> fulls;
+    bool is_urgent = false;
+  };
+
+  void work_soon();
+  void work();
+  void begin_volume();
+  [[nodiscard]] Batch take_batch();
+  void write_log_object();
+  void write_index();
+  void take_over(Batch batch);
+  void put(std::string path, std::shared_ptr<std::function<Bytes()>> content, std::function<void()> then);
+
+  const Seams& seams_;
+  const Settings settings_;
+  Random random_;
+  const Callbacks callbacks_;
+  Volume volume_;
+  std::uint64_t volume_bytes_ = 0;
+  std::uint64_t bytes_written_ = 0;
+  Batch next_;
+  bool is_writing_ = false;
+  bool is_ending_ = false;
+  Instant next_object_;  // not before
+  Instant index_due_;    // if the volume has changed
+  Duration idle_pause_;  // between two indexes without entries
+  Instant indexed_at_;
+  bool has_changed_ = false;  // since the index was written
+  std::vector<Full> unindexed_;
+  node::Task after_index_;  // see keep_from()
+  Instant heard_at_ = seams_.loop.now();
+  node::Task on_closed_;  // null: it is not closing
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::archive
