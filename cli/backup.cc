@@ -16,7 +16,9 @@
 #include <string_view>
 #include <utility>
 
+#include "cli/archive.h"
 #include "cli/backup_report.h"
+#include "cli/places.h"
 #include "cli/printing.h"
 #include "cli/role.h"
 #include "cli/server_stores.h"
@@ -36,32 +38,6 @@ client::Progress progress_of(const Command& command) {
   return [lines = std::make_shared<ProgressLines>(stderr)](const client::Waiting& waiting) { lines->tell(waiting); };
 }
 
-// Of a command that reads a backup.
-Outcome failed_to_read(const Command& command, const Error& error) {
-  Outcome outcome = failed(command, error);
-  if (error.code == Code::corrupt) outcome.status = Exit::damaged;
-  return outcome;
-}
-
-// A new directory for temporary files, which is removed at the end.
-class TemporaryDirectory {
- public:
-  TemporaryDirectory() {
-    path_ = temporary_prefix() + "-XXXXXX";
-    if (temporary_prefix().empty() || ::mkdtemp(path_.data()) == nullptr) path_.clear();
-  }
-  ~TemporaryDirectory() {
-    std::error_code ignored;
-    if (!path_.empty()) std::filesystem::remove_all(path_, ignored);
-  }
-  TemporaryDirectory(const TemporaryDirectory&) = delete;
-  TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
-  [[nodiscard]] const std::string& path() const { return path_; }  // empty: it could not be created
-
- private:
-  std::string path_;
-};
-
 Result<std::unique_ptr<node::StateMachine>> make_store(const std::string& backend, const std::string& directory) {
   if (backend == "rocksdb") return open_rocksdb(directory);
   if (backend == "memory") return std::make_unique<machines::MemoryKv>();
@@ -72,6 +48,12 @@ Result<std::unique_ptr<node::StateMachine>> make_store(const std::string& backen
 }
 
 }  // namespace
+
+Outcome failed_to_read(const Command& command, const Error& error) {
+  Outcome outcome = failed(command, error);
+  if (error.code == Code::corrupt) outcome.status = Exit::damaged;
+  return outcome;
+}
 
 Result<bool> restore_for_trial(const std::string& file, const std::string& backend) {
   if (backend != "memory" && backend != "memory-counted" && (backend != "rocksdb" || !has_rocksdb())) return false;
@@ -114,6 +96,48 @@ Outcome with_stdin(const Command& command, const std::function<Outcome(const std
   return outcome;
 }
 
+void name_url(Outcome& outcome, const std::string& file, const std::string& url, const Command& command) {
+  const std::string in_json = client::Json(url).dump(-1, ' ', false, client::Json::error_handler_t::replace);
+  const auto replace = [&file](std::string& text, const std::string& name) {
+    for (std::size_t at = text.find(file); at != std::string::npos; at = text.find(file, at + name.size())) {
+      text.replace(at, file.size(), name);
+    }
+  };
+  replace(outcome.out, command.format == Format::json ? in_json.substr(1, in_json.size() - 2) : url);
+  replace(outcome.problem, url);
+}
+
+// Copies a backup from a bucket into a temporary file, and calls `read` with its name.
+Outcome with_download(const Command& command, const std::string& url,
+                      const std::function<Outcome(const std::string&)>& read) {
+  const TemporaryDirectory directory;
+  if (directory.path().empty()) {
+    return failed(command, {Code::io, "cannot create a temporary directory for the backup; set TMPDIR"});
+  }
+  const std::string file = directory.path() + "/download";
+  if (const Result<> copied = download(command, url, file); !copied) return failed(command, copied.error());
+  Outcome outcome = read(file);
+  name_url(outcome, file, url, command);
+  return outcome;
+}
+
+// The backup goes to the bucket when it is complete and verified.
+Outcome back_up_to_bucket(const Command& command, Backup backup) {
+  const TemporaryDirectory directory;
+  if (directory.path().empty()) {
+    return failed(command, {Code::io, "cannot create a temporary directory for the backup; set TMPDIR"});
+  }
+  const std::string url = std::exchange(backup.file, directory.path() + "/backup");
+  const Result<Object> object = open_object(command, url);
+  Result<> done = object ? object->check_absent() : fail(object);
+  if (!done) return failed(command, done.error());
+  Outcome outcome = run_backup(command, backup);
+  if (outcome.status == Exit::done) done = upload(backup.file, *object);
+  if (!done) return failed(command, done.error());
+  name_url(outcome, backup.file, url, command);
+  return outcome;
+}
+
 // The bytes of the backup go to stdout when it is complete and verified, and the text to stderr.
 Outcome back_up_to_stdout(const Command& command, Backup backup) {
   if (::isatty(STDOUT_FILENO) == 1) {
@@ -136,6 +160,14 @@ Outcome back_up_to_stdout(const Command& command, Backup backup) {
   }
   if (!file.eof()) return {Exit::refused, {}, "zraft: cannot read the backup again: the output is incomplete\n"};
   return outcome;
+}
+
+Result<backup::Backup> verify_in_bucket(const Command& command, const std::string& url) {
+  const Result<Object> object = open_object(command, url);
+  if (!object) return fail(object);
+  const auto read = backup::BackupReader::open(archive::reader_of(object->store(), object->name));
+  if (!read) return fail(read.error().code, url + ": " + read.error().text);
+  return backup::summary_of(read->header(), url, read->bytes());
 }
 
 // The nodes without a member join those that have one.
@@ -167,6 +199,7 @@ Outcome complete_restore(const Command& command, const Restore& restore, const b
 
 Outcome run_backup(const Command& command, const Backup& backup) {
   if (backup.file == "-") return back_up_to_stdout(command, backup);
+  if (is_url(backup.file)) return back_up_to_bucket(command, backup);
   const auto taken = backup.data.empty() ? backup::take_backup({.hosts = command.hosts,
                                                                 .group = command.group,
                                                                 .file = backup.file,
@@ -203,7 +236,14 @@ Outcome run_backup_inspect(const Command& command, const BackupInspect& inspect)
   Outcome outcome;
   std::vector<backup::Backup> intact;
   for (const std::string& file : inspect.files) {
-    auto backup = backup::verify_backup(file);
+    const Result<bool> has_moments = is_archive(command, file);
+    if (has_moments.value_or(false)) {
+      if (inspect.files.size() == 1) return inspect_archive(command, file, inspect.is_quick);
+      return failed(command, {Code::bad_request, file + " is a directory or an archive; inspect it alone"});
+    }
+    auto backup = !has_moments   ? fail(has_moments)
+                  : is_url(file) ? verify_in_bucket(command, file)
+                                 : backup::verify_backup(file);
     if (backup) {
       if (command.format == Format::json) outcome.out += backup_json(*backup);
       intact.push_back(std::move(*backup));
@@ -218,24 +258,21 @@ Outcome run_backup_inspect(const Command& command, const BackupInspect& inspect)
   return outcome;
 }
 
-Outcome run_restore(const Command& command, const Restore& restore) {
-  if (restore.file == "-") {
-    return with_stdin(command, [&](const std::string& file) {
-      Restore stored = restore;
-      stored.file = file;
-      return run_restore(command, stored);
-    });
-  }
+namespace {
+
+// `describe` adds to the output, unless the group existed already.
+Outcome restore_with(const Command& command, const Restore& restore,
+                     const std::function<Result<backup::Restoration>(const backup::RestoreOptions&)>& create,
+                     const std::function<void(Outcome&)>& describe = nullptr) {
   backup::RestoreOptions options{.file = restore.file,
-                                       .group = command.group,
-                                       .peers = restore.peers,
-                                       .bytes_per_second = restore.bytes_per_second,
-                                       .timeout = command.timeout,
-                                       .is_dry_run = restore.is_dry_run,
-                                       .progress = progress_of(command),
-                                       .tls = command.tls};
-  const auto tell = [](LogLevel, std::string_view text) { std::cerr << "zraft: " << text << "\n"; };
-  const auto run = [&] { return restore_file(options, tell); };
+                                 .group = command.group,
+                                 .peers = restore.peers,
+                                 .bytes_per_second = restore.bytes_per_second,
+                                 .timeout = command.timeout,
+                                 .is_dry_run = restore.is_dry_run,
+                                 .progress = progress_of(command),
+                                 .tls = command.tls};
+  const auto run = [&] { return create(options); };
   auto restored = create_with_roles(command, restore.peers, run);
   if (!restored && restored.error().code == Code::already_present && command.is_only_if_needed) {
     options.is_dry_run = true;
@@ -255,7 +292,42 @@ Outcome run_restore(const Command& command, const Restore& restore) {
     if (outcome.status == Exit::done) outcome.status = status_of(peer.problem.code);
     outcome.problem += "zraft: " + peer.name + ": " + peer.problem.text + "\n";
   }
+  if (describe != nullptr) describe(outcome);
   return outcome;
+}
+
+Outcome restore_from_archive(const Command& command, const Restore& restore) {
+  const auto moment = ArchivedMoment::extract(command, restore);
+  if (!moment) return failed_to_read(command, moment.error());
+  Outcome outcome = restore_with(command, restore, std::bind_front(&ArchivedMoment::restore, moment->get()),
+                                 [&](Outcome& told) { (*moment)->describe_in(told, command.format); });
+  if (outcome.problem.contains("(peers_only)")) {
+    outcome.problem += "zraft: in etcd's place, write a file with --etcd-snapshot, and restore it with etcdutl\n";
+  }
+  return outcome;
+}
+
+}  // namespace
+
+Outcome run_restore(const Command& command, const Restore& restore) {
+  const Result<bool> has_moments = is_archive(command, restore.file);
+  if (!has_moments) return failed(command, has_moments.error());
+  const bool names_moment = !restore.at.empty() || restore.index || restore.revision || restore.id;
+  if (!*has_moments && (names_moment || !restore.from.empty())) {
+    return failed(command, {Code::bad_request, restore.file + " is no archive of a continuous backup, so it has only " +
+                                                   "one state; leave out --at, --index, --revision, --from and --id"});
+  }
+  const auto from_copy = [&](const std::string& file) {
+    Restore stored = restore;
+    stored.file = file;
+    return run_restore(command, stored);
+  };
+  if (restore.file == "-") return with_stdin(command, from_copy);
+  if (is_url(restore.file) && !*has_moments) return with_download(command, restore.file, from_copy);
+  if (!restore.etcd_snapshot.empty()) return write_etcd_snapshot(command, restore, *has_moments);
+  if (*has_moments) return restore_from_archive(command, restore);
+  const auto tell = [](LogLevel, std::string_view text) { std::cerr << "zraft: " << text << "\n"; };
+  return restore_with(command, restore, [&tell](const auto& options) { return restore_file(options, tell); });
 }
 
 }  // namespace zraft::cli

@@ -7,6 +7,9 @@
 
 namespace zraft::cli {
 
+// The outcome of a command that has failed while it read a backup.
+[[nodiscard]] Outcome failed_to_read(const Command& command, const Error& error);
+
 // Restores a backup to a state machine in this process. Returns false if zraft does not contain its state machine.
 [[nodiscard]] Result<bool> restore_for_trial(const std::string& file, const std::string& backend);
 

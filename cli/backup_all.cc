@@ -6,6 +6,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
+#include <cmath>
 #include <cstdio>
 #include <ctime>
 #include <filesystem>
@@ -15,6 +16,7 @@
 
 #include "cli/backup.h"
 #include "cli/number_range.h"
+#include "cli/places.h"
 #include "cli/printing.h"
 #include "zraft/backup/backup.h"
 #include "zraft/client/client.h"
@@ -33,6 +35,10 @@ std::string file_name(const std::string& group) {
   return group + stamp;
 }
 
+std::string path_in(const BackupAll& all, const std::string& name) {
+  return all.directory + (all.directory.ends_with('/') ? "" : "/") + name;
+}
+
 // Whether both names are the same except for their digits, and for the end of `name`.
 bool is_of_same_group(const std::string& name, const std::string& newest, std::size_t group_length) {
   if (name.size() < newest.size() || name.compare(0, group_length, newest, 0, group_length) != 0) return false;
@@ -45,25 +51,26 @@ bool is_of_same_group(const std::string& name, const std::string& newest, std::s
 // Removes the oldest backups of the group, and the incomplete files of earlier commands that were interrupted. Never
 // removes a backup that is newer than `newest`, has a later state, or is of another group with this name. Links and
 // folders are the user's, and do not count as backups.
-void remove_old(const BackupAll& all, const backup::Backup& made, const std::string& newest, bool is_dry_run) {
+void remove_old(const Command& command, const BackupAll& all, const backup::Backup& made, const std::string& newest) {
   const std::string& group = made.group;
   std::size_t of_others = 0;
-  std::error_code error;
-  std::set<std::filesystem::path> older;
-  std::set<std::filesystem::path> excess;
-  for (const auto& entry : std::filesystem::directory_iterator(all.directory, error)) {
-    const std::string name = entry.path().filename().string();
+  std::set<std::string> older;
+  std::set<std::string> excess;
+  const auto names = files_in(command, all.directory);
+  if (!names) return print_problem("zraft: old backups are not removed: " + names.error().text + "\n");
+  for (const std::string& name : *names) {
     if (name >= newest || !is_of_same_group(name, newest, group.size())) continue;
-    if (!std::filesystem::is_regular_file(entry.symlink_status(error))) continue;
+    const std::string path = path_in(all, name);
     const std::size_t stem = name.find_last_not_of("0123456789") + 1;
     if (name.size() == newest.size()) {
-      const auto it = backup::describe_backup(entry.path());
+      if (all.keep == 0) continue;
+      const auto it = describe_backup_at(command, path);
       const bool is_displaced =
           it ? it->group_id == made.group_id && it->index <= made.index : it.error().code == Code::corrupt;
-      if (is_displaced) older.insert(entry.path());
+      if (is_displaced) older.insert(path);
       if (it && !is_displaced) ++of_others;
     } else if (stem == newest.size() + 5 && stem < name.size() && name.compare(newest.size(), 5, ".tmp-") == 0) {
-      excess.insert(entry.path());
+      excess.insert(path);
     }
   }
   if (of_others > 0 && older.empty() && all.keep > 0) {
@@ -71,11 +78,11 @@ void remove_old(const BackupAll& all, const backup::Backup& made, const std::str
                   " are of another group with this name, or have a later state; they are kept\n");
   }
   while (all.keep > 0 && older.size() >= all.keep) excess.insert(older.extract(older.begin()));
-  for (const std::filesystem::path& path : excess) {
-    if (is_dry_run) {
-      static_cast<void>(cli::print("would delete " + path.string() + "\n"));
-    } else if (!std::filesystem::remove(path, error) && error) {
-      std::fprintf(stderr, "zraft: cannot remove %s: %s\n", path.c_str(), error.message().c_str());
+  for (const std::string& path : excess) {
+    if (command.is_dry_run) {
+      static_cast<void>(cli::print("would delete " + path + "\n"));
+    } else if (const Result<> removed = remove_file(command, path); !removed) {
+      print_problem("zraft: cannot remove " + path + ": " + removed.error().text + "\n");
     }
   }
 }
@@ -116,13 +123,13 @@ Outcome back_up(const Command& command, const BackupAll& all, bool& has_begun) {
     one.group = group;
     const std::string name = file_name(group);
     if (command.is_dry_run) {
-      remove_old(all, expected, name, true);
+      remove_old(command, all, expected, name);
       continue;
     }
-    const Outcome outcome = run_backup(one, {all.directory + "/" + name, all.bytes_per_second, true});
+    const Outcome outcome = run_backup(one, {path_in(all, name), all.bytes_per_second, true});
     if (!print(outcome)) return unprinted();
     if (outcome.status == Exit::done) {
-      if (const auto made = backup::describe_backup(all.directory + "/" + name)) remove_old(all, *made, name, false);
+      if (const auto made = describe_backup_at(command, path_in(all, name))) remove_old(command, all, *made, name);
     } else {
       std::fprintf(stderr, "zraft: the group %s has no new backup that can be used\n", group.c_str());
       if (all_done.status == Exit::done) all_done.status = outcome.status;
@@ -133,11 +140,13 @@ Outcome back_up(const Command& command, const BackupAll& all, bool& has_begun) {
 
 }  // namespace
 
-void add_backup(CLI::App& app, std::string& group, std::vector<std::string>& files, Backup& one, BackupAll& all) {
+void add_backup(CLI::App& app, std::string& group, std::vector<std::string>& files, Backup& one, BackupAll& all,
+                Archive& archive, BackupInspect& inspect) {
   const std::map<std::string, double> units{{"s", 1}, {"m", 60}, {"h", 3600}, {"d", 86'400}};
   auto* backup = app.add_subcommand(
-      "backup", "Write the current state of all groups to a directory, or of one to a file; or verify a backup.");
-  backup->add_option("DIR_OR_GROUP", group, "Directory for all groups. With FILE: a group, or `inspect`.")->required();
+      "backup", "Back up all groups to a directory or bucket, or one to a file; or verify a backup.");
+  backup->add_option("DIR_OR_GROUP", group, "Directory or s3://BUCKET/PATH. With FILE: a group, or `inspect`.")
+      ->required();
   auto* file = backup->add_option("FILE", files,
                                   "Backup file. It must not exist, except for `inspect`, which takes any number.");
   backup->add_option("--rate", one.bytes_per_second, "Maximum transfer rate; 0: no limit.")
@@ -161,10 +170,35 @@ void add_backup(CLI::App& app, std::string& group, std::vector<std::string>& fil
   backup->add_option("--keep", all.keep, "Number of backups to keep of each group; 0: all.")
       ->type_name("N")
       ->excludes(file);
+  auto* continuous = backup->add_flag("--continuous")
+                         ->description("Archive every write until stopped, to restore any moment.")
+                         ->excludes(file)
+                         ->excludes("--keep");
+  const auto add_time = [&](const char* name, Duration& time, const char* help, double min, double max) {
+    const auto set = [&time](double seconds) { time = Duration::milliseconds(std::llround(seconds * 1000)); };
+    // Without a unit, a number could mean days or seconds, and M could mean months.
+    const auto strict = CLI::AsNumberWithUnit::Options(CLI::AsNumberWithUnit::UNIT_REQUIRED);
+    const std::map<std::string, double> all_units{{"ms", 0.001}, {"s", 1},      {"m", 60},
+                                                  {"h", 3600},   {"d", 86'400}, {"w", 604'800}};
+    backup->add_option_function<double>(name, set, help)
+        ->transform(CLI::AsNumberWithUnit(all_units, strict).description(""))
+        ->check(number_in(min, max).description(""))
+        ->type_name("TIME")
+        ->needs(continuous);
+  };
+  add_time("--keep-for", archive.keep_for, "Keep the moments of this time, such as 7d; default: all.", 1,
+           36'600 * units.at("d"));
+  add_time("--interval", archive.interval, "Write to the archive this often; default: 1s.", 0.05, 60);
+  backup->add_option("--metrics-listen", archive.metrics_listen, "Serve /metrics for Prometheus, without TLS.")
+      ->type_name("HOST:PORT")
+      ->needs(continuous);
+  backup->add_flag("--quick", inspect.is_quick, "With `inspect`: read only the indexes of an archive.")->needs(file);
 }
 
 Outcome run_backup_all(const Command& command, const BackupAll& all) {
-  if (std::error_code error; !std::filesystem::is_directory(all.directory, error)) {
+  if (is_url(all.directory)) {
+    if (const auto bucket = open_folder(command, all.directory); !bucket) return failed(command, bucket.error());
+  } else if (std::error_code error; !std::filesystem::is_directory(all.directory, error)) {
     return failed(command, {Code::not_found, all.directory + ": there is no such directory; create it first"});
   }
   if (all.every != Duration{}) end_at_signals(0);

@@ -13,7 +13,8 @@ class App;
 namespace zraft::cli {
 
 // Adds the command `backup` to the grammar. `group` is the directory if there are no files.
-void add_backup(CLI::App& app, std::string& group, std::vector<std::string>& files, Backup& one, BackupAll& all);
+void add_backup(CLI::App& app, std::string& group, std::vector<std::string>& files, Backup& one, BackupAll& all,
+                Archive& archive, BackupInspect& inspect);
 
 // With `all.every`, returns only if the directory is missing at the start, or if stdout is closed or full. Signals then
 // end this process with status 0.

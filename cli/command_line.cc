@@ -13,6 +13,7 @@
 #include "cli/backup_all.h"
 #include "cli/bench.h"
 #include "cli/certs.h"
+#include "cli/dates.h"
 #include "cli/details.h"
 #include "cli/help_text.h"
 #include "cli/literal_words.h"
@@ -75,6 +76,9 @@ struct Words {
   std::vector<std::string> files;
   Backup backup;  // also for restore
   BackupAll backup_all;
+  Archive archive;
+  BackupInspect backup_inspect;
+  Restore restore;
   std::string backend = "memory";
   std::string revisions = "index";
   ConfigureStore store;
@@ -171,11 +175,12 @@ class Grammar {
     add_groups();
     add_recover();
     add_inspect();
-    add_backup(app_, words_.key, words_.files, words_.backup, words_.backup_all);
+    add_backup(app_, words_.key, words_.files, words_.backup, words_.backup_all, words_.archive, words_.backup_inspect);
     add_dry_run(app_.get_subcommand("backup"), "With DIR: print what --keep would delete, and write nothing.")
         ->get_option("--dry-run")
-        ->excludes("FILE");
-    on("backup", {Group::argument, false, [](const Words& words) { return backup_of(words); }});
+        ->excludes("FILE")
+        ->excludes("--continuous");
+    on("backup", {Group::argument, false, [this](const Words& words) { return backup_of(words); }});
     add_restore();
     add_bench(app_, words_.bench);
     on("bench", {.action = [](const Words& words) { return words.bench; }});
@@ -514,10 +519,21 @@ class Grammar {
   }
 
   void add_restore() {
-    auto* restore = add("restore", "Create a new group from a backup; --group gives its name.",
+    auto* restore = add("restore", "Create a new group from a backup or an archive; --group gives its name.",
                         {.action = [](const Words& words) { return restore_of(words); }});
-    restore->add_option("FILE", words_.backup.file, "Backup, or snapshot of etcd; - reads it from stdin.")->required();
-    restore->add_option("PEER", words_.peers, "NAME@HOST:PORT of each node; the first gets the state.")->required();
+    restore->add_option("FILE", words_.backup.file, "Backup, archive, or snapshot of etcd; - reads stdin.")->required();
+    restore->add_option("PEER", words_.peers, "NAME@HOST:PORT of each node; the first gets the state.");
+    Restore& wanted = words_.restore;
+    auto* at = restore->add_option("--at", wanted.at, "Moment of an archive, such as \"2027-01-05 14:03\".")
+                   ->type_name("TIME");
+    auto* index = restore->add_option("--index", wanted.index, "Restore the state after this entry of the log.");
+    auto* revision = restore->add_option("--revision", wanted.revision, "Restore the store at this revision.");
+    index->excludes(at)->excludes(revision->excludes(at));
+    restore->add_option("--from", wanted.from, "Group in the archive, if it has another name.")->type_name("GROUP");
+    auto* id = restore->add_option("--id", words_.id, "Its id, if several groups have had that name.");
+    for (auto* option : {index, revision, id}) option->type_name("NUMBER")->transform(decimal())->check(not_negative());
+    restore->add_option("--etcd-snapshot", wanted.etcd_snapshot, "Write a file for etcdutl, and create no group.")
+        ->type_name("FILE");
     restore->add_option("--rate", words_.backup.bytes_per_second, "Maximum transfer rate; 0: no limit.")
         ->check(not_negative())
         ->type_name("BYTES/s");
@@ -579,11 +595,20 @@ class Grammar {
     return Compare{words.key, std::move(expected), words.values.back()};
   }
   // `zraft backup inspect FILE ...`, `backup GROUP FILE`, or `backup DIR`.
-  static Result<Action> backup_of(const Words& words) {
+  Result<Action> backup_of(const Words& words) const {
+    if (app_.get_subcommand("backup")->count("--continuous") != 0) {
+      if (words.key == "inspect") return fail(Code::bad_request, "`backup inspect` needs FILE");
+      Archive archive = words.archive;
+      archive.place = words.key;
+      archive.bytes_per_second = words.backup.bytes_per_second;
+      archive.full_every = words.backup_all.every;
+      return archive;
+    }
     if (words.key == "inspect" && words.backup.data.empty()) {
       if (words.files.empty()) return fail(Code::bad_request, "`backup inspect` needs FILE");
-      return BackupInspect{words.files};
+      return BackupInspect{words.files, words.backup_inspect.is_quick};
     }
+    if (words.backup_inspect.is_quick) return fail(Code::bad_request, "--quick is only for `backup inspect`");
     if (words.files.empty()) {
       return BackupAll{words.key, words.backup.bytes_per_second, words.backup_all.every, words.backup_all.keep};
     }
@@ -594,15 +619,24 @@ class Grammar {
   }
   // A pattern such as kv-*.bak can name several files.
   static Result<Action> restore_of(const Words& words) {
+    const char* const advice =
+        words.restore.at.empty() ? "if it is another backup, choose one" : "put the time after --at in quotes";
     for (const std::string& peer : words.peers) {
       if (peer.contains('@')) continue;
       return fail(Code::bad_request, "restore takes one FILE and then each PEER as NAME@HOST:PORT, and \"" + peer +
-                                         "\" is no peer; if it is another backup, choose one");
+                                         "\" is no peer; " + advice);
     }
-    return Restore{.file = words.backup.file,
-                   .peers = words.peers,
-                   .bytes_per_second = words.backup.bytes_per_second,
-                   .is_dry_run = words.is_dry_run};
+    Restore restore = words.restore;
+    if (words.peers.empty() == restore.etcd_snapshot.empty()) {
+      return fail(Code::bad_request, words.peers.empty() ? "PEER is required" : "--etcd-snapshot takes no PEER");
+    }
+    if (const auto date = parse_date(restore.at, present_date()); !date && !restore.at.empty()) return fail(date);
+    restore.file = words.backup.file;
+    restore.peers = words.peers;
+    restore.bytes_per_second = words.backup.bytes_per_second;
+    restore.is_dry_run = words.is_dry_run;
+    if (words.id) restore.id = raft::GroupId{*words.id};
+    return restore;
   }
 
   CLI::App app_;
@@ -621,6 +655,7 @@ std::string problem_of(const Action& action, const Words& words) {
     }
   }
   if (is_any<Recover, Inspect, BackupInspect, CreateCertificates>(action) || !words.backup.data.empty()) return {};
+  if (!words.restore.etcd_snapshot.empty()) return {};
   if (words.hosts.empty() && (words.peers.empty() || !is_creation(action))) {
     return "no nodes given; pass --hosts HOST:PORT,... or set ZRAFT_HOSTS";
   }
@@ -671,13 +706,14 @@ std::variant<Command, Instead> parse(std::vector<std::string> arguments, const s
   Result<Action> action = meaning.action(words);
   if (!action) return refusal(action.error().text);
   if (const std::string problem = problem_of(*action, words); !problem.empty()) return refusal(problem);
-  if (words.tls_identity != "node" && is_any<Backup, BackupAll, Restore>(*action)) {
+  if (words.tls_identity != "node" && is_any<Backup, BackupAll, Restore>(*action) &&
+      words.restore.etcd_snapshot.empty()) {
     return refusal("backups need certificates that name the nodes; leave out --tls-identity");
   }
   if (words.tls_identity == "none" && !words.tls.ca.empty()) {
     return refusal("--tls-identity none checks no certificate, and would ignore --tls-ca; leave out one of them");
   }
-  if (is_any<Restore>(*action) && !grammar.is_group_named()) {
+  if (is_any<Restore>(*action) && !grammar.is_group_named() && words.restore.etcd_snapshot.empty()) {
     return refusal("the new group needs a name; pass --group NAME");
   }
   if (Bytes* value = value_of(*action); value != nullptr && *value == "-") {

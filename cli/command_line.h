@@ -135,17 +135,34 @@ struct BackupAll {
   Duration every;                      // 0: only once
   std::uint32_t keep = 0;              // number of backups of each group; older ones are removed; 0: all
 };
-// Verifies backup files. Offline.
+// Archives every write of every group.
+struct Archive {
+  std::string place = {};  // a directory or the URL of a bucket
+  std::uint64_t bytes_per_second = 0;
+  Duration interval = Duration::seconds(1);
+  Duration full_every = {};  // 0: the default
+  Duration keep_for = {};    // 0: for ever
+  std::string metrics_listen = {};
+};
+// Verifies backup files, or one archive. Offline.
 struct BackupInspect {
   std::vector<std::string> files;
+  bool is_quick = false;
 };
 
-// Creates a new group from a backup file.
+// Creates a new group from a backup file or an archive.
 struct Restore {
   std::string file;
   std::vector<std::string> peers;
   std::uint64_t bytes_per_second = 0;  // maximum rate of the transfer; 0: no limit
   bool is_dry_run = false;             // check everything, but change nothing
+  // Of an archive: at most one of these three, and otherwise its newest state.
+  std::string at = {};
+  std::optional<std::uint64_t> index = {};
+  std::optional<std::uint64_t> revision = {};
+  std::string from = {};  // the group in the archive; empty: that with the name of the new one, or the only one
+  std::optional<raft::GroupId> id = {};
+  std::string etcd_snapshot = {};  // a file to write, instead of a new group
 };
 
 // Makes certificates for TLS. Offline.
@@ -202,7 +219,7 @@ struct Elect {
 using Action =
     std::variant<Create, Put, Get, Delete, Compare, Txn, Scan, Count, Status, Groups, Members, Health, Top, Why, Change,
                  Transfer, Destroy, Upgrade, Take, Recover, Inspect, Backup, BackupAll, BackupInspect, Restore,
-                 CreateCertificates, ChangeRole, Bench, Watch, Session, Lock, Elect, ConfigureStore, Spares>;
+                 CreateCertificates, ChangeRole, Bench, Watch, Session, Lock, Elect, ConfigureStore, Spares, Archive>;
 
 template <class... Kinds>
 [[nodiscard]] bool is_any(const Action& action) {

@@ -13,6 +13,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "cli/archiver.h"
 #include "cli/backup.h"
 #include "cli/backup_all.h"
 #include "cli/bench.h"
@@ -347,6 +348,7 @@ struct Alone {
     const RemovedAtSignals files({temporary_prefix()});
     return run_backup_all(command, action);
   }
+  Outcome operator()(const Archive& action) const { return run_archiver(command, action); }
   Outcome operator()(const BackupInspect& action) const {
     const RemovedAtSignals files({temporary_prefix()});
     return run_backup_inspect(command, action);
@@ -409,7 +411,7 @@ Outcome failed(const Command& command, const Error& error) {
 }
 
 Outcome run(Command command) {
-  if (!std::holds_alternative<CreateCertificates>(command.action)) {
+  if (!is_any<CreateCertificates, Archive>(command.action)) {  // an archiver waits for its nodes
     auto loaded = load_certificates(command);
     if (!loaded) return failed(command, loaded.error());
     command.loaded_tls = std::move(*loaded);

@@ -17,7 +17,7 @@ using Loaded = Result<std::shared_ptr<net::TlsContext>>;
 constexpr Duration probe_timeout = Duration::seconds(2);
 
 bool is_served_by_peers(const Action& action) {
-  return is_any<Status, Groups, Members, Health, Top, Why, Upgrade>(action);
+  return is_any<Status, Groups, Members, Health, Top, Why, Upgrade, Archive>(action);
 }
 
 Loaded load_by_address(const Command& command) {

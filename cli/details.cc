@@ -124,10 +124,16 @@ constexpr std::initializer_list<Details> texts_of_commands = {
 
   --keep removes older backups only after the new one has passed its test. It leaves the backups
   of an earlier group with the same name, for example those from before a restore.
+
+  `backup DIR --continuous` keeps an archive of all writes, with a full backup --every 6h.
+  `backup inspect DIR` verifies it, and lists the moments that can be restored.
 )"},
     {"restore", nullptr, R"(
   The command returns when the first node has loaded the state; --timeout does not limit that
   transfer. The other nodes then fetch the state, as `zraft --group GROUP status` shows.
+
+  From an archive, it restores the newest state, or that of --at, --index or --revision. It needs
+  space in TMPDIR for a full backup and the log since then. A time without a zone is local.
 
   For a snapshot of etcd, the command needs memory for all keys, and they must fit into the default
   quota of each node.

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <sstream>
 #include <string>
 
@@ -30,6 +31,15 @@ namespace zraft::cli {
   return {
       [](const std::string& word) { return word.starts_with('-') ? "\"" + word + "\" is negative" : std::string(); },
       ""};
+}
+
+// For transform(). CLI11 reads a number with a leading zero as octal.
+[[nodiscard]] inline CLI::Validator decimal() {
+  return {[](std::string& word) {
+            word.erase(0, std::min(word.find_first_not_of('0'), word.size() - 1));
+            return std::string();
+          },
+          ""};
 }
 
 }  // namespace zraft::cli

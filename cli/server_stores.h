@@ -4,10 +4,12 @@
 // python/no_server_stores.cc instead of server_stores.cc.
 #pragma once
 
+#include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
-#include "zraft/backup/backup.h"
+#include "zraft/backup/backup_file.h"
 #include "zraft/base/log_sink.h"
 #include "zraft/node/state_machine.h"
 
@@ -18,5 +20,11 @@ namespace zraft::cli {
 [[nodiscard]] Result<std::unique_ptr<node::StateMachine>> open_rocksdb(const std::string& directory);
 // Restores a backup of zraft, or a snapshot of etcd. Errors: those of backup::restore_backup().
 [[nodiscard]] Result<backup::Restoration> restore_file(const backup::RestoreOptions& options, const LogSink& tell);
+
+// See etcd::write_snapshot_file(). Errors: also unsupported.
+[[nodiscard]] Result<std::int64_t> write_file_of_etcd(const node::StateMachine& store, backup::Output& output);
+// Serves GET /metrics on a thread of its own, as long as the result exists. Errors: unsupported, bad_request, io.
+[[nodiscard]] Result<std::shared_ptr<void>> serve_metrics(const std::string& listen,
+                                                          const std::function<std::string()>& metrics);
 
 }  // namespace zraft::cli

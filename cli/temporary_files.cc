@@ -3,6 +3,7 @@
 // See temporary_files.h. The destructor wakes the thread with SIGUSR1.
 #include "cli/temporary_files.h"
 
+#include <cstdlib>
 #include <filesystem>
 #include <stop_token>
 #include <string_view>
@@ -46,6 +47,15 @@ const std::string& temporary_prefix() {
     return error ? std::string() : (folder / ("zraft-" + std::to_string(net::seed_of_the_system()))).string();
   }();
   return prefix;
+}
+
+TemporaryDirectory::TemporaryDirectory() : path_(temporary_prefix() + "-XXXXXX") {
+  if (temporary_prefix().empty() || ::mkdtemp(path_.data()) == nullptr) path_.clear();
+}
+
+TemporaryDirectory::~TemporaryDirectory() {
+  std::error_code ignored;
+  if (!path_.empty()) fs::remove_all(path_, ignored);
 }
 
 RemovedAtSignals::RemovedAtSignals(std::vector<std::string> prefixes) {

@@ -14,6 +14,21 @@ namespace zraft::cli {
 // The path prefix of this process's temporary directories. No other process has the same prefix.
 const std::string& temporary_prefix();
 
+// A new directory for temporary files, which is removed at the end.
+class TemporaryDirectory {
+ public:
+  TemporaryDirectory();
+  ~TemporaryDirectory();
+  TemporaryDirectory(const TemporaryDirectory&) = delete;
+  TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
+  TemporaryDirectory(TemporaryDirectory&&) = delete;
+  TemporaryDirectory& operator=(TemporaryDirectory&&) = delete;
+  [[nodiscard]] const std::string& path() const { return path_; }  // empty: it could not be created
+
+ private:
+  std::string path_;
+};
+
 class RemovedAtSignals {
  public:
   // Removes all files and directories whose paths begin with one of `prefixes` when SIGINT, SIGTERM or SIGHUP arrives.

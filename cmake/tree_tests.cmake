@@ -17,7 +17,8 @@ add_test(NAME reference_pages COMMAND Python3::Interpreter -B ${PROJECT_SOURCE_D
 # Where Prometheus is installed, it checks the alert rules.
 find_program(PROMTOOL promtool)
 if(PROMTOOL)
-  add_test(NAME alert_rules COMMAND ${PROMTOOL} check rules ${PROJECT_SOURCE_DIR}/deploy/alerts.yml)
+  add_test(NAME alert_rules COMMAND ${PROMTOOL} check rules ${PROJECT_SOURCE_DIR}/deploy/alerts.yml
+    ${PROJECT_SOURCE_DIR}/deploy/archive_alerts.yml)
   add_test(NAME alert_histories COMMAND ${PROMTOOL} test rules ${PROJECT_SOURCE_DIR}/test/alerts_test.yml)
 endif()
 add_test(NAME mutants_apply COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/test/mutants/run.py --check)

@@ -15,4 +15,13 @@ Result<backup::Restoration> restore_file(const backup::RestoreOptions& options, 
   return backup::restore_backup(options);
 }
 
+Result<std::int64_t> write_file_of_etcd(const node::StateMachine& /*store*/, backup::Output& /*output*/) {
+  return fail(Code::unsupported, "the package for Python writes no files of etcd; use the command zraft of the server");
+}
+
+Result<std::shared_ptr<void>> serve_metrics(const std::string& /*listen*/,
+                                            const std::function<std::string()>& /*metrics*/) {
+  return fail(Code::unsupported, "the package for Python serves no metrics; use the command zraft of the server");
+}
+
 }  // namespace zraft::cli

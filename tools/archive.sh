@@ -32,7 +32,8 @@ mapfile -t threads < <(for library in libstdc++.a libgcc_eh.a; do
 done | sed -nE 's/^ +w (_*pthread_\w+)$/-Wl,--undefined=\1/p' | sort -u)
 link() {
   local inputs
-  mapfile -t inputs < <(ninja -t commands -s "bin/$1" | tr -s ' ' '\n' | grep -E '\.(o|a|so)$|^-l' | sed 's/\.so$/.a/')
+  mapfile -t inputs < <(ninja -t commands -s "bin/$1" | tr -s ' ' '\n' | grep -E '\.(o|a|so)$|^-l' |
+    sed '/libcurl/d; s/libzraft_bucket/libzraft_no_bucket/; s/\.so$/.a/')
   # The linker warns of each function that could load a library.
   "$compiler" -static-pie -s -o "$place/$name/$2" "$place/lookup.o" "${threads[@]}" -Wl,--trace \
     -Wl,--start-group "${inputs[@]}" "${indirect[@]}" -Wl,--end-group >>"$place/linked" 2>"$place/log" || {

@@ -28,6 +28,7 @@ tidy() {
     unit=${file%/*}
     case $unit in fuzz | bench/drivers | examples/*) unit=$file ;; esac
     [[ $file != test/model/key.cc ]] || unit=$file  # it must be the first to include the core
+    [[ $file != cli/no_bucket.cc ]] || unit=$file  # it replaces bucket.cc
     echo "#include \"$file\"" >>"$units/${unit//\//_}.cc"
   done
   local lines python

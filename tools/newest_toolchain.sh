@@ -12,7 +12,7 @@ shift
 command -v micromamba >/dev/null || { echo "newest_toolchain: install micromamba, and try again" >&2 && exit 1; }
 
 packages=(gcc gxx binutils sysroot_linux-64 cmake ninja pkg-config python openssl nlohmann_json liburing zstd rocksdb
-  zlib brotli libprotobuf libnghttp2 libxcrypt yaml cli11 tomlplusplus gperftools gtest libsqlite asio)
+  zlib brotli libprotobuf libnghttp2 libxcrypt yaml cli11 tomlplusplus gperftools gtest libsqlite asio libcurl)
 [[ -d $place/conda-meta ]] ||
   micromamba create --quiet --yes --prefix "$place" --override-channels --channel conda-forge "$@" "${packages[@]}"
 for package in "${packages[@]}"; do

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// `zraft backup ARCHIVE --continuous`: connects an Archiver to the real seams, its log to stderr, and its report to
+// Prometheus.
+#pragma once
+
+#include <string>
+
+#include "cli/commands.h"
+#include "zraft/archive/archiver.h"
+
+namespace zraft::cli {
+
+[[nodiscard]] std::string metrics_of(const archive::ArchiverReport& report, archive::Date now);
+
+// Returns after SIGTERM or SIGINT, or if the archive cannot be used without a change of the settings.
+[[nodiscard]] Outcome run_archiver(Command command, const Archive& wanted);
+
+}  // namespace zraft::cli

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A bucket of S3, or of a server that speaks its protocol, as an ObjectStore. A build without libcurl has
+// no_bucket.cc instead of bucket.cc.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "zraft/archive/object_store.h"
+#include "zraft/base/log_sink.h"
+
+namespace zraft::cli {
+
+// True for any URL, so that a mistyped scheme is not taken for a directory.
+[[nodiscard]] inline bool is_url(const std::string& place) {
+  const std::size_t end = place.find("://");
+  return end != std::string::npos && end != 0 && place.find('/') == end + 1;
+}
+
+// `url` is s3://BUCKET or s3://BUCKET/PREFIX. Sends no request. A request that fails for a passing reason is repeated
+// for `retry_time`. Errors: bad_request, denied (there are no credentials), unsupported.
+[[nodiscard]] Result<std::unique_ptr<archive::ObjectStore>> open_bucket(const std::string& url, Duration retry_time,
+                                                                        const LogSink& log);
+
+}  // namespace zraft::cli

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Backups lie in directories or in buckets. These functions take a path or a URL.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cli/bucket.h"
+#include "cli/commands.h"
+#include "zraft/net/event_loop.h"
+
+namespace zraft::cli {
+
+// A directory, or a folder of a bucket.
+struct Folder {
+  std::unique_ptr<net::EventLoop> loop;
+  std::unique_ptr<storage::Files> files;  // null in a bucket
+  std::unique_ptr<archive::ObjectStore> store;
+};
+// `log`: null for plain lines on stderr. Errors: not_found (no such directory), and those of open_bucket().
+[[nodiscard]] Result<Folder> open_folder(const Command& command, const std::string& place,
+                                         const LogSink& log = nullptr);
+
+// A file in its folder.
+struct Object {
+  Folder folder;
+  std::string name;
+
+  [[nodiscard]] archive::ObjectStore& store() const { return *folder.store; }
+  // Errors: already_present.
+  [[nodiscard]] Result<> check_absent() const;
+};
+[[nodiscard]] Result<Object> open_object(const Command& command, const std::string& place);
+
+// False for a single backup.
+[[nodiscard]] Result<bool> is_archive(const Command& command, const std::string& place);
+
+// Copies between a file and a bucket.
+[[nodiscard]] Result<> upload(const std::string& file, const Object& to);
+[[nodiscard]] Result<> download(const Command& command, const std::string& url, const std::string& file);
+
+[[nodiscard]] Result<backup::Backup> describe_backup_at(const Command& command, const std::string& place);
+// The names of the regular files, without links.
+[[nodiscard]] Result<std::vector<std::string>> files_in(const Command& command, const std::string& place);
+[[nodiscard]] Result<> remove_file(const Command& command, const std::string& place);
+
+}  // namespace zraft::cli
