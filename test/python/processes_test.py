@@ -7,8 +7,10 @@ import re
 import shutil
 import signal
 import sys
+import time
 
 from conftest import BIN, PATIENCE, Counter, free_address, run_zraft, until
+from harness.archivers import Archiver
 from harness.ports import free_port, own_prefix
 from harness.programs import ROOT
 
@@ -68,6 +70,33 @@ def test_members_in_python_c_and_cxx_form_one_group(spawn, tmp_path):
         until("it is healthy", lambda: is_healthy(command))
     finally:
         running["python"].close()
+
+
+def test_a_moment_of_the_archive_is_restored_in_python_c_and_cxx(spawn, tmp_path):
+    peers = {name: f"{name}@{free_address()}" for name in ("python", "c", "cxx")}
+    listed, addresses = ",".join(peers.values()), {name: peer.split("@")[1] for name, peer in peers.items()}
+    spawn(BIN / "example_c_counter", listed, "name", "c", "listen", addresses["c"], "data_dir", "c")
+    spawn(BIN / "counter_member", "cxx", addresses["cxx"], "cxx", *peers.values())
+    archiver = Archiver(tmp_path, tmp_path / "archive", addresses["python"], ["--interval", "100ms"])
+    with zraft.Node("python", addresses["python"], tmp_path / "python", {"counter": Counter}) as node:
+        node.member("counter").ensure_group(listed, timeout=PATIENCE)
+        until("it is healthy", lambda: is_healthy(lambda *words: run_zraft(peers.values(), *words)))
+        try:
+            archiver.start()
+            archiver.catch_up("counter")
+            moments = []
+            for _ in peers:
+                node.member("counter").propose(b"add one")
+                moments.append(time.time())
+                archiver.catch_up("counter")
+            assert archiver.stop() == 0
+        finally:
+            archiver.kill()
+        for count, (first, moment) in enumerate(zip(peers.values(), moments), 1):  # the first peer replays the log
+            run_zraft(peers.values(), "destroy", "counter", "--force")
+            order = sorted(peers.values(), key=lambda peer, first=first: peer != first)
+            run_zraft(peers.values(), "restore", tmp_path / "archive", "--group", "counter", f"--at=@{moment}", *order)
+            assert int(node.member("counter").propose(b"add one")) == count + 1
 
 
 def is_healthy(command):

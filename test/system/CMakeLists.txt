@@ -7,8 +7,9 @@ if(NOT TARGET zraft-cli)
   return()
 endif()
 set(names ports serving streams lock bad_input stopping stderr lost_disk log_damage read_only kill members moved
-  recover snapshot backup restore earlier_data session accounts examples sqlite jobs own_io c_client c_node http
-  http_sessions dashboard monitoring prometheus tls etcd etcd_cluster etcd_flags etcd_users store demo operator)
+  recover snapshot backup restore archive earlier_data session accounts examples sqlite jobs own_io c_client c_node
+  http http_sessions dashboard monitoring prometheus tls etcd etcd_cluster etcd_flags etcd_users store demo
+  operator)
 # Python loads the C library into its own process, and others measure memory: none of them goes with a sanitizer.
 if(NOT ZRAFT_SANITIZE)
   list(APPEND names leader links http_limits)

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The API server of Kubernetes keeps its objects in zraft: pages of lists, watches, conflicts, compaction, and writes
-# while the leader of zraft is dead. At last it restarts with more Secrets than fit into 256 MiB.
+# The API server of Kubernetes keeps its objects in zraft: pages of lists, watches, conflicts, compaction, writes
+# while the leader of zraft is dead, and a restore from an archive. At last it restarts with more Secrets than fit into
+# 256 MiB.
 import base64
 import http.client
 import json
@@ -10,10 +11,12 @@ import pathlib
 import shutil
 import ssl
 import subprocess
+import time
 from collections.abc import Iterable, Iterator
 from typing import Any
 
 from harness import wait
+from harness.archivers import Archiver
 from harness.etcd_cluster import EtcdCluster
 from harness.nodes import Server
 from harness.ports import free_port
@@ -149,6 +152,8 @@ def check(cluster: EtcdCluster, place: pathlib.Path) -> None:
         server.ask("POST", MAPS, config_map("while-the-leader-is-dead"), expected=201)
         leader.start()
         compaction(server, old)
+        if cluster.system == "zraft":
+            restoration(server, cluster)
         restart_with_secrets(server)
     finally:
         server.kill()
@@ -185,6 +190,35 @@ def compaction(server: ApiServer, revision: str) -> None:
     exact = f"{MAPS}?resourceVersionMatch=Exact&resourceVersion={revision}&limit=1"
     wait.until("the old revision is compacted", lambda: server.begin("GET", exact).status == 410, PATIENCE)
     server.ask("GET", MAPS)
+
+
+def restoration(server: Client, cluster: EtcdCluster) -> None:
+    """The store goes back to a moment of its archive, and the caches of the running server follow."""
+
+    def names(query: str) -> set[str]:
+        answer = server.begin("GET", MAPS + query)
+        return {one["metadata"]["name"] for one in json.load(answer).get("items", [])}
+
+    archiver = Archiver(cluster.logs, cluster.place / "archive", cluster.hosts())
+    try:
+        archiver.start()
+        archiver.catch_up()
+        server.ask("POST", MAPS, config_map("before-the-mistake"), expected=201)
+        before, moment = names(""), time.time()
+        archiver.catch_up()
+        server.ask("DELETE", MAPS)
+        seen = server.ask("POST", MAPS, config_map("after-the-mistake"), expected=201)["metadata"]["resourceVersion"]
+        assert archiver.stop() == 0
+    finally:
+        archiver.kill()
+    cluster.zraft("destroy", "kv")
+    peers = [node.peer for node in cluster.nodes]
+    cluster.zraft("restore", cluster.place / "archive", "--group", "kv", f"--at=@{moment}", *peers)
+    wait.until("the cache has the restored objects", lambda: names("?resourceVersion=0") == before, PATIENCE)
+    assert names("") == before
+    created = server.ask("POST", MAPS, config_map("after-the-restore"), expected=201)
+    assert int(created["metadata"]["resourceVersion"]) > int(seen)
+    assert next(server.events(f"{MAPS}?watch=1&resourceVersion={seen}"))[1]["code"] == http.client.GONE
 
 
 def restart_with_secrets(server: ApiServer) -> None:
