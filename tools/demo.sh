@@ -3,7 +3,8 @@
 #
 # `make demo` runs a replicated key-value store on three nodes on this machine. It kills the leader, and the others
 # continue. The members write snapshots and truncate their logs. A node loses its disk, and returns by itself. A fourth
-# node joins from a snapshot, and another one leaves. The nodes run until Ctrl-C. Each step is checked, with a deadline.
+# node joins from a snapshot, and another one leaves. Deleted keys return from a continuous backup. The nodes run until
+# Ctrl-C. Each step is checked, with a deadline.
 #
 #   ONCE=1    end after the last step, with status 0, or 1 and a message if a step failed
 #   PORTS=N   the nodes listen on N to N+3 of 127.0.0.1, and their dashboards on N+1000 to N+1003. Default: 7101, or
@@ -264,6 +265,27 @@ until_true "the key was not deleted with its session" grep -q '"expired":true' "
 echo "The key is deleted, and the watch reports it:"
 tail -n 1 "$data/watch.txt"
 kill "$watching"
+
+say "Archive every write, delete keys by mistake, and get them back"
+begin "$data/archiver.log" backup "$data/archive" --continuous
+archiver=$!
+pid[archiver]=$archiver
+until_true "the archive has no full backup" grep -q 'can be restored' "$data/archiver.log"
+run put colour green || fail "the write before the mistake did not succeed"
+moment=$(date '+%F %T.%3N')
+sleep 0.1
+run del colour && run del news || fail "the keys were not deleted"
+kill "$archiver"
+wait "$archiver" || fail "the archiver did not stop in order"
+unset "pid[archiver]"
+run backup inspect "$data/archive" || fail "the archive is damaged"
+run restore "$data/archive" --group before --from kv --at "$moment" "$(peer_of n1)" || fail "nothing was restored"
+for key in colour news; do
+  run put "$key" "$("$bin/zraft" --group before get "$key")" || fail "$key was not written again"
+done
+run destroy before || fail "the restored group was not destroyed"
+expect_value colour green
+expect_value news "$leaving has left"
 
 say "Show the nodes"
 run status || fail "no status"
