@@ -17,9 +17,9 @@ Result<> ReplaySaver::after_batch(std::uint64_t bytes) {
 }
 
 Result<std::optional<storage::SnapshotManifest>> ReplaySaver::finish() {
-  Result<node::SnapshotTask> task = machine_.snapshot();
-  if (!task && task.error().code == Code::unsupported && !machine_.can_sync()) return std::nullopt;
-  Result<> saved = save(std::move(task));
+  Result<> saved = save(machine_.snapshot());
+  // A running group survives snapshots that fail, so its restore must too.
+  if (!saved && !machine_.can_sync() && machine_.large_state() == nullptr) return std::nullopt;
   if (saved) saved = storage::remove_snapshot(files_, directory_, first_);
   if (!saved) return fail(saved);
   return newest_;

@@ -31,7 +31,7 @@ class ReplaySaver {
   // them, so this writes one when the store asks for it. Errors: those of storage::write_snapshot().
   [[nodiscard]] Result<> after_batch(std::uint64_t bytes);
   // Returns a snapshot of the present state, which is then the only one in the directory. Returns nothing, and keeps
-  // the first snapshot, if the machine has no snapshots.
+  // the first snapshot, if a machine in memory has no snapshots, or cannot write one.
   [[nodiscard]] Result<std::optional<storage::SnapshotManifest>> finish();
 
  private:
