@@ -237,11 +237,11 @@ Outcome run_backup_inspect(const Command& command, const BackupInspect& inspect)
   std::vector<backup::Backup> intact;
   for (const std::string& file : inspect.files) {
     const Result<bool> has_moments = is_archive(command, file);
-    if (has_moments.value_or(false)) {
-      if (inspect.files.size() == 1) return inspect_archive(command, file, inspect.is_quick);
-      return failed(command, {Code::bad_request, file + " is a directory or an archive; inspect it alone"});
+    if (has_moments.value_or(false) && inspect.files.size() == 1) {
+      return inspect_archive(command, file, inspect.is_quick);
     }
     auto backup = !has_moments   ? fail(has_moments)
+                  : *has_moments ? fail(Code::io, file + " is a directory or an archive; inspect it alone")
                   : is_url(file) ? verify_in_bucket(command, file)
                                  : backup::verify_backup(file);
     if (backup) {

@@ -171,6 +171,9 @@ class Store(WithArchive):
         node.start()
         self.archive = ROOT / "test/system/data/archive_1"
         self.assertEqual(len(self.inspect()["groups"]), 2)
+        full, = self.archive.glob("full/*-kv.bak")
+        both = self.expect(None, 5, "backup", "inspect", str(self.archive), str(full))
+        self.assertIn("memory-counted", both.stdout)
         at = ["--at", "2027-01-09 15:27:32 UTC"]
         for number, (value, *flags) in enumerate([("3", "kv"), ("0", "kv", "--revision", 2), ("1", "kv", *at),
                                                   ("2", "disk"), ("1", "disk", *at)]):
