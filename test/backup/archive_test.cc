@@ -317,6 +317,61 @@ TEST(Archive, MakesUpForALostVolumeAlsoWithoutSnapshots) {
   }
 }
 
+TEST(Archive, FindsAnOldLossOfAGroupWithoutSnapshotsAtItsStart) {
+  ArchiveWorld world(false);
+  world.settings.full_every = one_second * 10;
+  world.start_archiver();
+  world.write(3, one_second * 2);
+  world.stop_archiver();
+  const std::string lost = world.store.names(log_folder).back();
+  world.clock_error = volume_time_max * 2;
+  world.start_archiver();
+  world.write(1);
+  world.stop_archiver();
+  world.store.objects.erase(lost);
+  world.start_archiver();
+  world.run(one_second * 10);
+  EXPECT_EQ(world.expect_exact(Newest{}), world.ledger.rbegin()->first);
+}
+
+TEST(Archive, CatchesUpWithAWholeLogAcrossVolumes) {
+  ArchiveWorld world(false);
+  world.write(24, Duration::milliseconds(500), 800'000);
+  world.settings.keep_for = one_second * 2;
+  world.store_delay = one_second * 2;
+  world.start_archiver();
+  world.wait_until_archived();
+  EXPECT_EQ(world.expect_exact(Newest{}), world.ledger.rbegin()->first);
+}
+
+// On a slow link, entries arrive long after the last status was asked for.
+TEST(Archive, DoesNotReplaceAGroupWithItself) {
+  for (int phase = 0; phase < 5; ++phase) {
+    ArchiveWorld world;
+    world.settings.hosts.emplace_back("n4:1");
+    world.start_archiver();
+    world.run(one_second + Duration::milliseconds(50) * phase);
+    sim::World& all = world.hosts.host(1).world;
+    world.write(1, {});
+    for (std::size_t n = 1; n <= 3; ++n) all.pause(world.hosts.host(n).id, Duration::milliseconds(300));
+    world.run(Duration::milliseconds(290));
+    const Date resumes = world.now() + one_second * 8;
+    all.pause(world.host_of_archiver(), one_second * 8);
+    world.write(7, one_second);
+    world.run(resumes + Duration::milliseconds(100) - world.now());
+    for (std::size_t n = 1; n <= 3; ++n) world.hosts.host(n).end();
+    world.run(one_second * 15);
+    EXPECT_FALSE(world.has_logged("has ended")) << phase;
+  }
+}
+
+TEST_F(ArchiveOfAGroup, IsRestoredAlthoughTheStateMachineFailsToWriteASnapshot) {
+  world_.write(3);
+  world_.wait_until_archived();
+  world_.hosts.shelves(4).snapshot = Error{.code = Code::io, .text = "it cannot encode a value"};
+  EXPECT_EQ(world_.expect_exact(Newest{}), last_written());
+}
+
 TEST(Archive, OfTwoArchiversRestsWhileTheGroupIsIdle) {
   ArchiveWorld world;
   world.settings.keep_for = one_second * 5;

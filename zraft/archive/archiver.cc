@@ -101,6 +101,11 @@ void Archiver::look_at_archive() {
     backups.newest.reset();
   }
   const Volume ends = writer_.volume().ends_of_groups();
+  // A volume that began while a log was read again from its start lacks the backup.
+  for (const auto& [id, backups] : backups_) {
+    if (!backups.newest || std::ranges::binary_search(ends.fulls, id, {}, &Full::id)) continue;
+    if (groups.contains(id) && !writer_.has(*backups.newest)) writer_.add(*backups.newest);
+  }
   for (const Full& full : ends.fulls) {
     const auto group = groups.find(full.id);
     if (group == groups.end() || lost_fulls_.contains(full.name) || !writer_.is_indexed(full)) continue;
@@ -155,6 +160,11 @@ void Archiver::back_up(const FollowedGroup& group, Backups& backups) {
   const auto full = std::make_shared<Full>(Full{.id = id, .group_id = group.span.group_id, .date = seams_.calendar()});
   backups.bytes_read = group.bytes_read;
   if (backups.lacks_snapshots && !follower_.rewind(id, base)) return;
+  if (backups.lacks_snapshots && settings_.keep_for != Duration{}) {
+    seams_.log(LogLevel::warning, std::format("group {} has no snapshots, so each hour in which it is written stays in "
+                                              "the archive, with the logs of all groups",
+                                              group.span.group));
+  }
   if (backups.lacks_snapshots && base == raft::Index{}) return on_backed_up(id, *full, backup::Backup{});
   auto open = [seams = seams_, full, name = group.span.group, random = static_cast<std::uint32_t>(random_.next())](
                   const storage::SnapshotManifest& manifest) -> Result<std::unique_ptr<backup::Output>> {
@@ -214,20 +224,24 @@ void Archiver::on_backed_up(raft::GroupId id, Full full, const Result<backup::Ba
 
 // --- losses and pruning ---
 
-// A group with entries from before `logs_since` that its newest backup lacks is due for another one anyway.
+// A group that needs older entries is due for another backup anyway. If it cannot make one, only the first look covers
+// all its entries.
 void Archiver::look_for_losses() {
   next_pruning_ = Instant::never();
   std::vector<Full> fulls;
   std::set<raft::GroupId> running;
-  for (const auto& [id, backups] : backups_) {
-    if (backups.newest) fulls.push_back(*backups.newest);
-    if (backups.job != nullptr) running.insert(id);
-  }
   const Date now = seams_.calendar();
+  Date logs_since = now - share_of_kept_time(settings_, 2, settings_.full_every);
+  for (const auto& [id, backups] : backups_) {
+    if (backups.job != nullptr) running.insert(id);
+    if (!backups.newest || !follower_.groups().contains(id)) continue;
+    fulls.push_back(*backups.newest);
+    const bool has_changed = backups.newest->index < follower_.groups().at(id).span.last;
+    if (has_changed && !has_looked_) logs_since = std::min(logs_since, backups.newest->date);
+  }
   auto look = [&store = seams_.store, fulls = std::move(fulls), running = std::move(running),
-               abandoned = now - share_of_kept_time(settings_, 1, abandoned_after_max),
-               logs_since = now - share_of_kept_time(settings_, 2, settings_.full_every),
-               read_before = has_read_earlier_fulls_ ? Date{} : started_] {
+               abandoned = now - share_of_kept_time(settings_, 1, abandoned_after_max), logs_since,
+               read_before = has_looked_ ? Date{} : started_] {
     // A bucket may allow writing, and deny this.
     static_cast<void>(remove_abandoned_backups(store, abandoned, running));
     return find_losses(store, fulls, logs_since, read_before);
@@ -238,7 +252,7 @@ void Archiver::look_for_losses() {
 }
 
 void Archiver::on_looked(const std::vector<Loss>& losses) {
-  has_read_earlier_fulls_ = true;
+  has_looked_ = true;
   std::erase_if(lost_fulls_, [this](const std::string& name) {
     return std::ranges::count(writer_.volume().fulls, name, &Full::name) == 0;
   });
@@ -248,7 +262,7 @@ void Archiver::on_looked(const std::vector<Loss>& losses) {
     switch (loss.kind) {
       case Loss::Kind::backup: lost_fulls_.insert(loss.full.name); break;
       case Loss::Kind::entries:
-        follower_.note_loss(loss.full.id);
+        if (!follower_.note_loss(loss.full.id, loss.last)) continue;
         writer_.end_volume();  // or its next entries would count as lost too
         break;
       case Loss::Kind::replaced:

@@ -95,7 +95,7 @@ class Archiver {
   LogFollower follower_;
   std::map<raft::GroupId, Backups> backups_;
   std::set<std::string> lost_fulls_;  // missing or damaged
-  bool has_read_earlier_fulls_ = false;
+  bool has_looked_ = false;           // for losses
   PruningNotes pruning_notes_;
   const Instant started_at_ = seams_.loop.now();
   const Date started_ = seams_.calendar();

@@ -214,8 +214,9 @@ void LogFollower::look_for_end(FollowedGroup& group, const std::string& address)
   }
   if (now < group.next_inquiry) return;
   group.next_inquiry = now + inquiry_pause;
-  const auto replaces = [&group](const FollowedGroup& other) {
-    return other.span.group == group.span.group && group.seen + inquiry_pause < other.span.until;
+  const Date seen = std::max(group.seen, group.span.until);
+  const auto replaces = [&](const FollowedGroup& other) {
+    return other.span.group == group.span.group && seen + inquiry_pause < other.span.until;
   };
   if (std::ranges::any_of(groups_ | std::views::values, replaces)) return end(id, "another group has its name now");
   const auto is_current = [&](const FollowedGroup& other) { return now - inquiry_pause < other.span.until; };
@@ -281,9 +282,11 @@ bool LogFollower::rewind(raft::GroupId id, raft::Index after) {
   return true;
 }
 
-void LogFollower::note_loss(raft::GroupId id) {
+bool LogFollower::note_loss(raft::GroupId id, raft::Index last) {
   const auto found = groups_.find(id);
-  if (found != groups_.end()) found->second.span.unbroken_after = found->second.span.last;
+  if (found == groups_.end() || found->second.span.last < last) return false;
+  found->second.span.unbroken_after = found->second.span.last;
+  return true;
 }
 
 void LogFollower::advance(FollowedGroup& group) {

@@ -74,7 +74,8 @@ class LogFollower {
   void read_more();  // call it when the writer has room again
   // Reads the log of a group again from after this index. Returns false while that is not possible.
   [[nodiscard]] bool rewind(raft::GroupId id, raft::Index after);
-  void note_loss(raft::GroupId id);  // the archive lacks some of the entries that were read
+  // The archive lacks some entries up to `last`. Returns false if they are being read again.
+  [[nodiscard]] bool note_loss(raft::GroupId id, raft::Index last);
 
   // By the id of their history.
   [[nodiscard]] const std::map<raft::GroupId, FollowedGroup>& groups() const { return groups_; }

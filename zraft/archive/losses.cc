@@ -80,6 +80,7 @@ Result<std::vector<Loss>> find_losses(ObjectStore& store, const std::vector<Full
     if (spans.size() == 1 && full.date < logs_since) continue;  // earlier volumes have the rest
     losses.push_back({.kind = Loss::Kind::entries,
                       .full = full,
+                      .last = spans.back().after,
                       .text = std::format("entries of {} up to {} are missing; `zraft backup inspect` names the object",
                                           spans.back().group, spans.back().after.value)});
   }

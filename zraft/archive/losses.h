@@ -13,8 +13,9 @@ namespace zraft::archive {
 
 struct Loss {
   enum class Kind : std::uint8_t { backup, entries, replaced };
-  Kind kind = {};  // replaced: another archiver has pruned the backup, because it has a later one
-  Full full;       // the backup, the one that the entries follow, or the later one
+  Kind kind = {};         // replaced: another archiver has pruned the backup, because it has a later one
+  Full full;              // the backup, the one that the entries follow, or the later one
+  raft::Index last = {};  // of the lost entries
   std::string text = {};
 };
 

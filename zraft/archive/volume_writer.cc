@@ -20,6 +20,10 @@ constexpr Duration busy_index_pause = Duration::seconds(10);
 constexpr Duration idle_index_pause_max = Duration::seconds(60);
 constexpr Duration silence_max = Duration::seconds(2);  // beyond the interval; more does not count as archived
 
+bool is_among(const std::vector<Full>& fulls, const Full& full) {
+  return std::ranges::any_of(fulls, [&full](const Full& one) { return one.id == full.id && one.name == full.name; });
+}
+
 std::size_t bytes_of(const Piece& piece) { return piece.records.size() + sizeof piece; }
 
 }  // namespace
@@ -59,9 +63,9 @@ void VolumeWriter::keep_from(Date cutoff, node::Task then) {
 
 void VolumeWriter::close(node::Task then) { on_closed_ = std::move(then); }
 
-bool VolumeWriter::is_indexed(const Full& full) const {
-  return std::ranges::none_of(unindexed_, [&](const Full& one) { return one.id == full.id && one.name == full.name; });
-}
+bool VolumeWriter::has(const Full& full) const { return is_among(volume_.fulls, full) || !is_indexed(full); }
+
+bool VolumeWriter::is_indexed(const Full& full) const { return !is_among(unindexed_, full); }
 
 void VolumeWriter::work_soon() {
   run_after(seams_, lifetime_, std::min(work_pause, settings_.interval), [this] {

@@ -45,6 +45,7 @@ class VolumeWriter {
 
   // The newest volume, without the entries that are not durable yet.
   [[nodiscard]] const Volume& volume() const { return volume_; }
+  [[nodiscard]] bool has(const Full& full) const;  // in that volume, or soon
   // As its index was last written.
   [[nodiscard]] bool is_indexed(const Full& full) const;
   [[nodiscard]] std::uint64_t bytes_written() const { return bytes_written_; }
