@@ -5,7 +5,7 @@
 find_library(YAML_LIBRARY yaml REQUIRED)
 file(GLOB etcd_flags CONFIGURE_DEPENDS etcd_flags/*.cc)
 add_library(zraft_server STATIC certificates.cc client_warnings.cc command_line.cc handshake_checks.cc heap_trimmer.cc
-  line_writer.cc log_lines.cc memory_keeper.cc memory_limit.cc memory_settings.cc port_keeper.cc reload.cc
+  line_writer.cc log_lines.cc memory_monitor.cc memory_limit.cc memory_settings.cc port_opener.cc reload.cc
   setting_kinds.cc settings.cc settings_file.cc settings_for_etcd.cc settings_for_tls.cc settings_table.cc
   start_checks.cc systemd.cc wording.cc ${etcd_flags})
 target_link_libraries(zraft_server PUBLIC zraft_host zraft_machines PRIVATE zraft_http ${YAML_LIBRARY})

@@ -180,7 +180,7 @@ Result<etcd::Candidacy> candidacy_in_directories(const Settings& settings, const
 }
 
 // With a chosen quota, the retention is off by default: as in etcd, the history counts until a client compacts it.
-etcd::ClusterKeeper::StoreSettings store_settings_of(const Settings& settings, const LogSink& log) {
+etcd::MemberReconciler::StoreSettings store_settings_of(const Settings& settings, const LogSink& log) {
   const std::uint64_t room = settings.host.host.quota_bytes;
   const std::uint64_t chosen = settings.cluster.quota_bytes;
   kv::Configure wanted{.retention = settings.cluster.retention, .is_of_etcd = true};
@@ -268,35 +268,35 @@ Result<etcd::Candidacy> prepare_cluster(const Settings& settings, const LogSink&
 }
 
 std::vector<std::string> other_nodes_of(const etcd::Candidacy& own) {
-  const auto wish = etcd::wish_of(own, etcd_group);
-  return wish ? wish->addresses : std::vector<std::string>();
+  const auto desired = etcd::desired_group(own, etcd_group);
+  return desired ? desired->addresses : std::vector<std::string>();
 }
 
 void announce_candidacy(const etcd::Candidacy& own, host::EmbeddedHost& host) {
-  host.post([wish = etcd::wish_of(own, etcd_group)](host::Host& running) {
-    if (wish) running.formations().announce(*wish);
+  host.post([desired = etcd::desired_group(own, etcd_group)](host::Host& running) {
+    if (desired) running.formations().announce(*desired);
   });
   etcd::serve_members_page(host, etcd_group);
 }
 
 Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& settings, etcd::Candidacy own,
                                                             host::EmbeddedHost& host, Callbacks callbacks) {
-  auto wish = etcd::wish_of(own, etcd_group);
-  if (!wish) return fail(wish);
+  auto desired = etcd::desired_group(own, etcd_group);
+  if (!desired) return fail(desired);
   auto loop = net::EventLoop::open();
   if (!loop) return fail(loop);
   std::unique_ptr<ClusterThread> made(new ClusterThread(std::move(*loop)));
   ClusterThread& it = *made;
   if (own.has_data) it.rehearse_while_waiting(settings, callbacks.log);
-  etcd::ClusterKeeper::Options options{.own_address = host.address(),
-                                       .own = std::move(own),
-                                       .wish = std::move(*wish),
-                                       .store = store_settings_of(settings, callbacks.log),
-                                       .election_timeout = settings.host.host.election_timeout,
-                                       .on_ready = std::move(callbacks.on_ready),
-                                       .log = callbacks.log};
+  etcd::MemberReconciler::Options options{.own_address = host.address(),
+                                          .own = std::move(own),
+                                          .desired = std::move(*desired),
+                                          .store = store_settings_of(settings, callbacks.log),
+                                          .election_timeout = settings.host.host.election_timeout,
+                                          .on_ready = std::move(callbacks.on_ready),
+                                          .log = callbacks.log};
   options.at_host = [&host](MoveOnlyFunction<void(host::Host&)> task) { host.post(std::move(task)); };
-  options.at_keeper = [shared = it.loop_](node::Task task) { shared->post(std::move(task)); };
+  options.post_to_reconciler = [shared = it.loop_](node::Task task) { shared->post(std::move(task)); };
   options.on_member = [&it] { it.rehearsal_.request_stop(); };
   const etcd::Import import{
       .from = etcd_directory_of(settings.cluster),
@@ -336,7 +336,7 @@ Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& sett
   };
   it.network_.emplace(*it.loop_, host.network_settings());
   options.local_node = std::make_shared<host::LocalRoute>(host.port(), *it.loop_, net::Origin::node);
-  it.keeper_.emplace(*it.loop_, *it.network_, std::move(options), Random(net::seed_of_the_system()));
+  it.reconciler_.emplace(*it.loop_, *it.network_, std::move(options), Random(net::seed_of_the_system()));
   auto thread = net::LoopThread::start(*it.loop_, "cluster");
   if (!thread) return fail(thread);
   it.thread_.emplace(std::move(*thread));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The start of a node with the setting initial_cluster: the checks before the node opens its directories, and the
-// thread on which the node then finds its cluster (etcd/cluster/keeper.h).
+// thread on which the node then finds its cluster (etcd/cluster/member_reconciler.h).
 //
 // If the node has data of etcd, the file `etcd_origin` in the data directory holds the fingerprint of etcd's files from
 // the time when this node read them. Both go when the cluster has formed (etcd/files/old_files.h).
@@ -15,7 +15,7 @@
 #include <thread>
 
 #include "server/settings.h"
-#include "zraft/etcd/cluster/keeper.h"
+#include "zraft/etcd/cluster/member_reconciler.h"
 #include "zraft/etcd/files/data_directory.h"
 #include "zraft/host/embed.h"
 #include "zraft/host/local/local_route.h"
@@ -70,7 +70,7 @@ class ClusterThread {
 
   std::shared_ptr<net::EventLoop> loop_;  // shared, because tasks of the host may still post to the loop
   std::optional<net::TcpNetwork> network_;
-  std::optional<etcd::ClusterKeeper> keeper_;
+  std::optional<etcd::MemberReconciler> reconciler_;
   std::atomic<bool> is_stopped_ = false;
   Result<> ending_;
   std::jthread rehearsal_;  // is asked to stop when the node has its member, or imports

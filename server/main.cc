@@ -24,10 +24,10 @@
 #include "server/command_line.h"
 #include "server/heap_trimmer.h"
 #include "server/log_lines.h"
-#include "server/memory_keeper.h"
+#include "server/memory_monitor.h"
 #include "server/memory_limit.h"
 #include "server/memory_settings.h"
-#include "server/port_keeper.h"
+#include "server/port_opener.h"
 #include "server/rehearsal.h"
 #include "server/reload.h"
 #include "server/running_etcd.h"
@@ -83,7 +83,7 @@ struct FrontEnds {
   std::unique_ptr<etcd::FrontEnd> etcd;
   std::mutex opening;       // the etcd port may open before or after the member is ready
   bool has_member = false;  // that is ready
-  std::optional<server::PortKeeper> keeper;
+  std::optional<server::PortOpener> port_opener;
 };
 
 // `given`: the settings before they got their defaults. Fails only with the setting ports_required.
@@ -138,11 +138,11 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const 
     for (const net::Url& url : ends.etcd->metrics_urls()) log(LogLevel::info, "probes of etcd: " + net::to_text(url));
     return {};
   };
-  std::vector<server::PortKeeper::Port> ports;
+  std::vector<server::PortOpener::Port> ports;
   if (settings.admin_listen != "none") ports.push_back({"admin", !given.admin_listen.empty(), open_admin});
   if (settings.etcd_listen != "none") ports.push_back({"etcd", !given.etcd_listen.empty(), open_etcd});
   if (settings.are_ports_required) {
-    for (const server::PortKeeper::Port& port : std::exchange(ports, {})) {
+    for (const server::PortOpener::Port& port : std::exchange(ports, {})) {
       if (Result<> opened = port.open(); !opened) return opened;
     }
   }
@@ -154,7 +154,7 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const 
     if (tls) open.is_in_certificate = [tls](const auto& one) { return tls->is_valid_for(one); };
     host.post([open](host::Host& running) { running.set_ports(open); });
   };
-  ends.keeper.emplace(std::move(ports), port_retry_pause, log, report);
+  ends.port_opener.emplace(std::move(ports), port_retry_pause, log, report);
   return {};
 }
 
@@ -203,7 +203,7 @@ int serve(server::Settings& settings, const server::Settings& given, const http:
           const LogSink& log) {
   const std::shared_ptr<node::MemoryAccount> account = settings.host.host.memory->account;
   const auto cache = value_cache_of(account);
-  const server::MemoryKeeper memory(
+  const server::MemoryMonitor memory(
       account, {.follows_limit = settings.memory_bytes_max == 0, .give_way = [cache] { cache->shrink(); }, .log = log});
   const bool has_cluster = !settings.cluster.initial_cluster.empty();
   const auto cannot_start = [&](const Error& why) {
@@ -242,7 +242,7 @@ int serve(server::Settings& settings, const server::Settings& given, const http:
   const std::jthread systemd = server::notify_systemd(host, is_ready);
   const Result<> ended = host.wait();
   const Result<> kept = has_cluster ? (*cluster)->stop() : Result<>();
-  ends.keeper.reset();
+  ends.port_opener.reset();
   if (ended) {
     stop_gently(ends, host, log);
   } else {

@@ -36,17 +36,20 @@ constexpr Duration operator_patience = Duration::seconds(8);  // before it helps
 // A client in a process, which may be destroyed when that has ended. Like a handle, the client of a program reaches its
 // own host without the network.
 struct ClientProcess {
-  ClientProcess(World& world, Fabric& fabric, Process own, std::vector<std::string> hosts, host::Host* home = nullptr)
+  ClientProcess(World& world, Fabric& fabric, Process own, std::vector<std::string> hosts,
+                host::Host* own_host = nullptr)
       : process(own),
         loop(world, own),
         network(fabric, own, world.name_of(own.host)),
-        client(loop, network,
-               {.hosts = std::move(hosts),
-                .group = formed_group,
-                .attempt_timeout = Duration::milliseconds(300),
-                .local_node = home == nullptr ? nullptr : std::make_shared<host::LocalRoute>(home->port(), loop)},
-               world.fork(),
-               home == nullptr ? client::AsyncClient::Place::outside : client::AsyncClient::Place::inside_first_host) {}
+        client(
+            loop, network,
+            {.hosts = std::move(hosts),
+             .group = formed_group,
+             .attempt_timeout = Duration::milliseconds(300),
+             .local_node = own_host == nullptr ? nullptr : std::make_shared<host::LocalRoute>(own_host->port(), loop)},
+            world.fork(),
+            own_host == nullptr ? client::AsyncClient::Place::outside : client::AsyncClient::Place::inside_first_host) {
+  }
 
   Process process;
   SimLoop loop;

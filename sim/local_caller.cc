@@ -12,9 +12,9 @@ LocalCaller::~LocalCaller() {
 }
 
 std::shared_ptr<host::LocalMember::State> LocalCaller::handle() {
-  if (!home_.is_up() || home_.has_died()) return nullptr;
+  if (!own_host_.is_up() || own_host_.has_died()) return nullptr;
   if (handle_.expired()) {
-    handle_ = home_.open_handle(group_);
+    handle_ = own_host_.open_handle(group_);
     handle_number_ = ledger_.add_handle();
     unanswered_ = std::make_shared<std::set<std::uint64_t>>();
   }

@@ -23,7 +23,7 @@ class LocalCaller final : public Caller {
  public:
   // `mixes`: while its member leads, a third of its writes are for that term. Requires: the host outlives this object.
   LocalCaller(World& world, Ledger& ledger, SimHost& host, std::string group, bool mixes)
-      : Caller(world, ledger, host.id()), home_(host), group_(std::move(group)), mixes_(mixes) {}
+      : Caller(world, ledger, host.id()), own_host_(host), group_(std::move(group)), mixes_(mixes) {}
   ~LocalCaller() override;
   LocalCaller(const LocalCaller&) = delete;
   LocalCaller& operator=(const LocalCaller&) = delete;
@@ -35,7 +35,7 @@ class LocalCaller final : public Caller {
   void send_read(Duration timeout) override;
   [[nodiscard]] std::shared_ptr<host::LocalMember::State> handle();  // null: the host is down
 
-  SimHost& home_;
+  SimHost& own_host_;
   const std::string group_;
   const bool mixes_;
   std::weak_ptr<host::LocalMember::State> handle_;

@@ -251,8 +251,8 @@ class Steps {
   }
 
   std::unique_ptr<Caller> draw_caller() {
-    SimHost* const home = draw(cluster_.voters());
-    return is_well(home) && random_.chance(half) ? cluster_.make_caller_inside(*home) : cluster_.make_caller();
+    SimHost* const own_host = draw(cluster_.voters());
+    return is_well(own_host) && random_.chance(half) ? cluster_.make_caller_inside(*own_host) : cluster_.make_caller();
   }
 
   bool inflict(SimHost* host, Harm harm) {

@@ -944,10 +944,10 @@ TEST_F(Handles, ACallbackMayDestroyTheNodeAndItsHandle) {
 
 TEST_F(Handles, AStateMachineThatDestroysItsNodeIsLogged) {
   // Shared, because the next node applies the command again, perhaps after this function has returned.
-  const auto doomed = std::make_shared<std::unique_ptr<EmbeddedHost>>();
-  on_command_ = [doomed](BytesView) { doomed->reset(); };
+  const auto to_delete = std::make_shared<std::unique_ptr<EmbeddedHost>>();
+  on_command_ = [to_delete](BytesView) { to_delete->reset(); };
   const auto member = alone();
-  *doomed = std::move(nodes_[0]);
+  *to_delete = std::move(nodes_[0]);
   member->propose("x", timeout, nullptr);
   EXPECT_TRUE(errors_.gets("the node was destroyed by one of its own"));
   start(1);  // when the directory is free

@@ -36,7 +36,7 @@ TEST_F(Formation, OneCallGivesAllPeersTheirMembersWithPrioritiesAndNotes) {
   EXPECT_EQ(status(3).role, "");
 }
 
-TEST_F(Formation, RefusesAWishThatCannotComeTrue) {
+TEST_F(Formation, RefusesAGroupThatCannotBeFormed) {
   wanted_.priorities = {{peer(3), 5}};
   EXPECT_EQ(ensure(0).code, Code::bad_request);
   wanted_ = {.name = "kv", .peers = {peer(0), "other@n2:1"}};
@@ -66,7 +66,7 @@ TEST_F(Formation, GoesOnAfterTheCallHasTimedOut) {
   EXPECT_TRUE(votes(0) && votes(1) && votes(2));
 }
 
-TEST_F(Formation, ForgetsTheWishOfAClientThatHasGone) {
+TEST_F(Formation, ForgetsTheDesiredGroupOfAClientThatHasGone) {
   hosts_[2].end();
   EXPECT_EQ(ensure(3, /*is_program=*/false).code, Code::all_failed);
   EXPECT_EQ(status(0).role, "forming");
@@ -128,14 +128,14 @@ TEST_F(Formation, ANewPeerThatDoesNotListTheLeaderTellsASlowCallerThatItNeedsNoM
   ASSERT_TRUE(change({.priorities = {{peer(2), 5}}}));
   run_seconds(5);
   ASSERT_TRUE(status(2).is(net::MemberRole::leader));
-  const net::EnsureGroup wish{.group = "kv",
-                              .backend = "memory",
-                              .peer = peer(3),
-                              .first = raft::membership_of({{{1}, peer(0)}, {{2}, peer(1)}, {{3}, peer(3)}}),
-                              .is_lasting = true};
-  EXPECT_EQ(hosts_[3].told(wish).error.code, Code::timeout) << "only the leader is sure to know the members";
+  const net::EnsureGroup desired{.group = "kv",
+                                 .backend = "memory",
+                                 .peer = peer(3),
+                                 .first = raft::membership_of({{{1}, peer(0)}, {{2}, peer(1)}, {{3}, peer(3)}}),
+                                 .is_lasting = true};
+  EXPECT_EQ(hosts_[3].told(desired).error.code, Code::timeout) << "only the leader is sure to know the members";
   run_seconds(1);
-  EXPECT_EQ(hosts_[3].told(wish).error.text, "");
+  EXPECT_EQ(hosts_[3].told(desired).error.text, "");
 }
 
 TEST_F(Formation, NodesOfDifferentClustersFoundNothing) {
@@ -174,11 +174,11 @@ TEST_F(Formation, NodesBeginAgainIfAnUndoHasEndedHalfWay) {
 }
 
 TEST_F(Formation, AnEmptyMemberGivesWayOnlyIfTheNodeOfItsFounderHasNoMember) {
-  const net::EnsureGroup wish{.group = "kv", .backend = "memory", .first = raft::membership_of({{{1}, peer(0)}})};
+  const net::EnsureGroup desired{.group = "kv", .backend = "memory", .first = raft::membership_of({{{1}, peer(0)}})};
   for (const auto& [n, founder] : {std::pair<std::size_t, std::string>(1, peer(0)), {2, "moved@n1:1"}}) {
     const net::StartPeer start{"kv", {7}, "memory", {n + 1}, peer(n), raft::membership_of({{{1}, founder}})};
     ASSERT_EQ(hosts_[n].told(start).error.text, "");
-    hosts_[n].told(wish);
+    hosts_[n].told(desired);
     run_seconds(3);
     EXPECT_EQ(status(n).backend.empty(), founder == peer(0)) << founder;
   }
@@ -384,10 +384,11 @@ TEST(NextStep, AGroupInUseIsRememberedAtANodeThatIsNoFirstMember) {
 TEST(NextStep, AMemberThatKnowsOfAnElectionKeepsItsGroupAlthoughNoVoterHasData) {
   net::PeerStatus member{.group_id = {7}, .peer = "a@a:1", .self = {1}, .role = "incomplete"};
   member.membership = raft::membership_of({{{2}, "b@b:1"}, {{3}, "c@c:1"}});
-  const Wish wish{.node = "a"};
-  EXPECT_EQ(std::get<Wait>(next_step(wish, {.without = {"b@b:1", "c@c:1"}, .member = member})).what, Wait::For::leader);
+  const DesiredGroup desired{.node = "a"};
+  EXPECT_EQ(std::get<Wait>(next_step(desired, {.without = {"b@b:1", "c@c:1"}, .member = member})).what,
+            Wait::For::leader);
   member.role = "learner";
-  EXPECT_TRUE(std::holds_alternative<GiveWay>(next_step(wish, {.without = {"b@b:1", "c@c:1"}, .member = member})));
+  EXPECT_TRUE(std::holds_alternative<GiveWay>(next_step(desired, {.without = {"b@b:1", "c@c:1"}, .member = member})));
 }
 
 TEST_F(Formation, AnotherNodeDoesNotStartTheMemberOfASpare) {

@@ -30,29 +30,29 @@ class Forwarding : public testing::Test {
     world_.create({1, 2, 3});
     ASSERT_TRUE(world_.wait([this] { return world_.leader() != 0; }));
     leader_ = world_.leader();
-    home_ = (leader_ % 3) + 1;
-    while (world_.status(home_).version < versions::v12) {
+    follower_ = (leader_ % 3) + 1;
+    while (world_.status(follower_).version < versions::v12) {
       world_.host(leader_).told(net::UpgradeGroup{"kv"});
       world_.run(round_trip);
     }
     connect();
   }
   void connect() {
-    test::HostWorld& home = world_.host(home_);
-    home.fabric.set_settings({.distance = round_trip / 2, .peer_frames_in_order = true});
-    client_.emplace(home.loop(), home.network(),
-                    client::Settings{.hosts = {home.options.listen}, .group = "kv", .origin = net::Origin::node},
+    test::HostWorld& follower = world_.host(follower_);
+    follower.fabric.set_settings({.distance = round_trip / 2, .peer_frames_in_order = true});
+    client_.emplace(follower.loop(), follower.network(),
+                    client::Settings{.hosts = {follower.options.listen}, .group = "kv", .origin = net::Origin::node},
                     Random(1), client::AsyncClient::Place::inside_first_host);
-    writes_.emplace(home.loop(), *client_, Random(2));
+    writes_.emplace(follower.loop(), *client_, Random(2));
   }
 
-  [[nodiscard]] Instant now() { return world_.host(home_).loop().now(); }
+  [[nodiscard]] Instant now() { return world_.host(follower_).loop().now(); }
   void begin(Bytes command, Duration timeout = Duration::seconds(30)) {
     outcome_.reset();
     writes_->write(std::move(command), now() + timeout, [this](client::Outcome outcome) {
       outcome_ = std::move(outcome);
       ended_ = now();
-      applied_at_end_ = world_.peer(home_)->node().core().applied();
+      applied_at_end_ = world_.peer(follower_)->node().core().applied();
     });
   }
   Code end() {
@@ -77,7 +77,7 @@ class Forwarding : public testing::Test {
   const Bytes large_value_ = Bytes(100'000, 'v');
   test::SnapshotWorld world_{3};
   std::uint64_t leader_ = 0;
-  std::uint64_t home_ = 0;
+  std::uint64_t follower_ = 0;
   std::optional<client::AsyncClient> client_;
   std::optional<client::Proposer> writes_;
   std::optional<client::Outcome> outcome_;
@@ -102,7 +102,7 @@ TEST_F(Forwarding, WithAHistoryTheWriterFindsItsWriteAtItsOwnMember) {
 
 TEST_F(Forwarding, LargeResultsComeFromTheOwnMemberAndNotOverTheLink) {
   const Bytes command = write_with_large_result();
-  world_.host(home_).fabric.set_settings(
+  world_.host(follower_).fabric.set_settings(
       {.distance = round_trip / 2, .uplink_bytes_per_second = 100'000, .peer_frames_in_order = true});
   int complete = 0;
   for (int count = 0; count < 10; ++count) {
@@ -118,14 +118,14 @@ TEST_F(Forwarding, LargeResultsComeFromTheOwnMemberAndNotOverTheLink) {
 TEST_F(Forwarding, ARepeatedWriteGetsItsLargeResultToo) {
   begin(write_with_large_result());
   world_.run(round_trip * 5 / 4);  // the followers have the entry
-  for (int reset = 0; reset < 100; ++reset) world_.host(home_).fabric.reset_one();
+  for (int reset = 0; reset < 100; ++reset) world_.host(follower_).fabric.reset_one();
   ASSERT_EQ(end(), Code::ok);
   EXPECT_TRUE(outcome_->data.contains(large_value_));
 }
 
 TEST_F(Forwarding, AMemberThatLagsGetsALargeResultFromTheLeader) {
   const Bytes command = write_with_large_result();
-  world_.host(home_).disk.gate().close();
+  world_.host(follower_).disk.gate().close();
   begin(command, round_trip * 15);  // less than an election timeout
   ASSERT_EQ(end(), Code::ok);
   EXPECT_TRUE(outcome_->data.contains(large_value_));
@@ -151,7 +151,7 @@ TEST_F(Forwarding, AReadWhoseLeaderDiesGoesToTheNextOne) {
 TEST_F(Forwarding, AWriteLeavesALeaderThatIsCutOff) {
   const sim::HostId cut_off = world_.host(leader_).id;
   std::vector<sim::Blocked> blocked;
-  for (const std::uint64_t n : {home_, (home_ % 3) + 1}) {
+  for (const std::uint64_t n : {follower_, (follower_ % 3) + 1}) {
     blocked.push_back({cut_off, world_.host(n).id});
     blocked.push_back({world_.host(n).id, cut_off});
   }
@@ -177,10 +177,10 @@ TEST_F(Forwarding, TheHttpApiDoesNotGetTheRightsOfItsNode) {
   const auto as_node = [](const kv::RevisionCommand& command) {
     return kv::signed_by({kv::Caller::Kind::node}, encode(command));
   };
-  test::HostWorld& home = world_.host(home_);
-  client::AsyncClient http(home.loop(), home.network(),
-                           {.hosts = {home.options.listen}, .group = "kv", .origin = net::Origin::front_end}, Random(3),
-                           client::AsyncClient::Place::inside_first_host);
+  test::HostWorld& follower = world_.host(follower_);
+  client::AsyncClient http(follower.loop(), follower.network(),
+                           {.hosts = {follower.options.listen}, .group = "kv", .origin = net::Origin::front_end},
+                           Random(3), client::AsyncClient::Place::inside_first_host);
   const auto propose = [&] {
     outcome_.reset();
     http.propose(as_node(kv::GrantLease{.lease = 7, .seconds = 60}), now() + Duration::seconds(5),
@@ -197,7 +197,7 @@ TEST_F(Forwarding, TheHttpApiDoesNotGetTheRightsOfItsNode) {
 
 TEST_F(Forwarding, ARenewalPassesTheLargeWritesOfItsNode) {
   round_trips_of(encode(kv::RevisionCommand(kv::GrantLease{.lease = 7, .seconds = 5})));
-  world_.host(home_).fabric.set_settings(
+  world_.host(follower_).fabric.set_settings(
       {.distance = round_trip / 2, .uplink_bytes_per_second = 1'000'000, .peer_frames_in_order = true});
   for (int count = 0; count < 8; ++count) {
     writes_->write(kv::encode(kv::Command(kv::Put{"key", Bytes(1'000'000, 'v')})), now() + Duration::seconds(60),
@@ -222,12 +222,12 @@ TEST_F(Forwarding, AWriteMeetsTheLimitsOfItsOwnNodeAndNotThoseOfTheLeader) {
   const auto put_with_limit = [this](std::size_t limit, std::size_t bytes) {
     writes_.reset();
     client_.reset();
-    test::HostWorld& home = world_.host(home_);
-    home.options.command_bytes_max = 2 * limit;
-    home.backends["shelf"] = [limit] {
+    test::HostWorld& follower = world_.host(follower_);
+    follower.options.command_bytes_max = 2 * limit;
+    follower.backends["shelf"] = [limit] {
       return std::make_unique<machines::MemoryKv>(machines::KvLimits{.value_bytes_max = limit});
     };
-    home.restart();
+    follower.restart();
     connect();
     begin(kv::encode(kv::Command(kv::Put{"key", Bytes(bytes, 'v')})));
     return end();
@@ -239,25 +239,25 @@ TEST_F(Forwarding, AWriteMeetsTheLimitsOfItsOwnNodeAndNotThoseOfTheLeader) {
 }
 
 TEST_F(Forwarding, AMemberThatLacksARestrictionWhichItHasForwardedAnswersNoLocalRead) {
-  test::HostWorld& home = world_.host(home_);
+  test::HostWorld& follower = world_.host(follower_);
   const auto change = [this](const kv::ChangeAccounts& what) { round_trips_of(encode(kv::RevisionCommand(what))); };
   const net::Query read{
       .group = "kv", .consistency = net::Consistency::stale, .data = encode(kv::RevisionQuery(kv::Needs{}))};
-  home.disk.gate().close();
+  follower.disk.gate().close();
   change({kv::AddUser{"root", "hash"}});
   change({kv::GrantRole{"root", "root"}});
   change({kv::DeleteUser{"unknown"}});
-  EXPECT_EQ(home.told(read).error, Error{});
+  EXPECT_EQ(follower.told(read).error, Error{});
   change({kv::SetAuthentication{true}});
-  EXPECT_EQ(home.told(read).error.code, Code::loading);
+  EXPECT_EQ(follower.told(read).error.code, Code::loading);
   Code of_stranger = Code::ok;
-  home.host().serve({.body = net::SaveSnapshot{"kv"}}, {std::make_shared<node::Principal>(), {}},
-                    [&of_stranger](const net::Reply& reply) { of_stranger = reply.error.code; });
+  follower.host().serve({.body = net::SaveSnapshot{"kv"}}, {std::make_shared<node::Principal>(), {}},
+                        [&of_stranger](const net::Reply& reply) { of_stranger = reply.error.code; });
   world_.run(round_trip);
   EXPECT_EQ(of_stranger, Code::loading);
-  home.disk.gate().open();
+  follower.disk.gate().open();
   world_.run(Duration::seconds(3));
-  EXPECT_EQ(home.told(read).error, Error{});
+  EXPECT_EQ(follower.told(read).error, Error{});
 }
 
 TEST_F(Forwarding, AClientCannotAdmitItsOwnWrite) {

@@ -15,9 +15,9 @@ namespace {
 
 using SeenBuffers = std::vector<std::shared_ptr<const void>>;
 
-class BufferKeeper final : public node::StateMachine {
+class BufferRecorder final : public node::StateMachine {
  public:
-  explicit BufferKeeper(SeenBuffers& seen) : seen_(seen) {}
+  explicit BufferRecorder(SeenBuffers& seen) : seen_(seen) {}
   node::Applied apply(const node::Command& command) override {
     seen_.push_back(command.buffer);
     return {};
@@ -33,10 +33,10 @@ TEST(LargeCommands, HaveABufferEachAtTheLeaderAndAtAFollower) {
   HostWorld first;
   HostWorld second(first, "n2");
   net::StartPeer start = lone_peer("g");
-  start.backend = "keeper";
+  start.backend = "recorder";
   start.membership = raft::membership_of({{{101}, "n1@n1:1"}, {{102}, "n2@n2:1"}});
   for (HostWorld* one : {&first, &second}) {
-    one->backends["keeper"] = [&buffers = seen[one]] { return std::make_unique<BufferKeeper>(buffers); };
+    one->backends["recorder"] = [&buffers = seen[one]] { return std::make_unique<BufferRecorder>(buffers); };
     one->must_start();
     const raft::Member& self = start.membership.members[one == &first ? 0 : 1];
     start.self = self.id;

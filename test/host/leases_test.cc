@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The leader ends the leases that nobody renews (LeaseKeeper), and members report changes of their status
+// The leader ends the leases that nobody renews (LeaseExpiry), and members report changes of their status
 // (StatusChanges). No host has a front end.
 #include <gtest/gtest.h>
 

@@ -92,7 +92,7 @@ class SlowToClose final : public node::StateMachine {
   Closings& all_;
 };
 
-class MachineSuccession : public ::testing::Test {
+class MachineLifecycleTest : public ::testing::Test {
  protected:
   void SetUp() override {
     host_.shards = 2;
@@ -111,14 +111,14 @@ class MachineSuccession : public ::testing::Test {
   HostWorld host_;
 };
 
-TEST_F(MachineSuccession, AfterAFailure) {
+TEST_F(MachineLifecycleTest, AfterAFailure) {
   host_.propose("kv", "fail");
   host_.run(Duration::seconds(10));
   EXPECT_EQ(host_.propose("kv", "second").error.code, Code::ok);
   expect_machines(2);
 }
 
-TEST_F(MachineSuccession, WaitsForATaskThatUsesTheFormerMachineAndSaysSo) {
+TEST_F(MachineLifecycleTest, WaitsForATaskThatUsesTheFormerMachineAndSaysSo) {
   host_.told(net::Propose{"kv", "slow"}, Duration::milliseconds(100));
   const Instant begun = host_.world.now();
   ASSERT_EQ(host_.told(destruction_of(lone_peer("kv"))).error.code, Code::ok);
@@ -128,13 +128,13 @@ TEST_F(MachineSuccession, WaitsForATaskThatUsesTheFormerMachineAndSaysSo) {
   EXPECT_TRUE(std::ranges::any_of(host_.said, [](const std::string& line) { return has(line, "is slow to end"); }));
 }
 
-TEST_F(MachineSuccession, WhenTheIdOfTheNewGroupSelectsAnotherShard) {
+TEST_F(MachineLifecycleTest, WhenTheIdOfTheNewGroupSelectsAnotherShard) {
   ASSERT_EQ(host_.told(destruction_of(lone_peer("kv"))).error.code, Code::ok);
   EXPECT_EQ(host_.told(lone_peer("kv", 78)).error.code, Code::ok);
   expect_machines(2);
 }
 
-TEST_F(MachineSuccession, AMemberThatIsDestroyedWhileItWaitsGetsNoMachine) {
+TEST_F(MachineLifecycleTest, AMemberThatIsDestroyedWhileItWaitsGetsNoMachine) {
   host_.propose("kv", "fail");
   host_.run(Duration::seconds(2));
   ASSERT_EQ(host_.told(destruction_of(lone_peer("kv"))).error.code, Code::ok);
@@ -144,7 +144,7 @@ TEST_F(MachineSuccession, AMemberThatIsDestroyedWhileItWaitsGetsNoMachine) {
 }
 
 // Otherwise it would take a late answer to its predecessor's attempt for the answer to its own (P37).
-TEST_F(MachineSuccession, ASuccessorWithTheSameIdDrawsOtherNumbers) {
+TEST_F(MachineLifecycleTest, ASuccessorWithTheSameIdDrawsOtherNumbers) {
   const auto seed = [this] { return host_.host().find_peer({{77}, {101}})->node().core().config().seed; };
   const std::uint64_t former = seed();
   ASSERT_EQ(host_.told(destruction_of(lone_peer("kv"))).error.code, Code::ok);

@@ -76,10 +76,10 @@ class PeerMeshTest : public ::testing::Test {
   }
   // Forwards a request to member 2. The result gets its replies.
   std::shared_ptr<std::vector<Reply>> forward(Forwarder::Lane lane = Forwarder::Lane::entries,
-                                              bool is_of_outsider = false) {
+                                              bool is_from_client = false) {
     auto replies = std::make_shared<std::vector<Reply>>();
     mesh_->forward({group, self}, NodeId{2}, lane,
-                   {.body = Propose{"kv", "x"}, .is_for_leader = true, .is_of_outsider = is_of_outsider},
+                   {.body = Propose{"kv", "x"}, .is_for_leader = true, .is_from_client = is_from_client},
                    [replies](Reply reply) { replies->push_back(std::move(reply)); });
     return replies;
   }
@@ -750,13 +750,13 @@ TEST_F(PeerMeshTest, AnUrgentRequestDoesNotWaitBehindEntries) {
   EXPECT_EQ(replies->at(0).error, Error{});
 }
 
-TEST_F(PeerMeshTest, AnOlderHostLearnsWhichRequestsAreOfOutsiders) {
+TEST_F(PeerMeshTest, AnOlderHostLearnsWhichRequestsAreFromClients) {
   connect_to_b();
   greet(b(), {.version = versions::v11, .role = Hello::Role::host, .name = "b"});
-  for (const bool is_of_outsider : {false, true}) {
-    forward(Forwarder::Lane::entries, is_of_outsider);
+  for (const bool is_from_client : {false, true}) {
+    forward(Forwarder::Lane::entries, is_from_client);
     const FakeLink& link = *network_.attempts.back();
-    EXPECT_EQ(decode_hello(link.sent.at(0).body)->origin, is_of_outsider ? Origin::front_end : Origin::node);
+    EXPECT_EQ(decode_hello(link.sent.at(0).body)->origin, is_from_client ? Origin::front_end : Origin::node);
   }
 }
 

@@ -356,7 +356,7 @@ TEST(Wire, OnlyHostsOfVersion13AreAskedToCheck) {
     EXPECT_EQ(std::get<DestroyPeer>(sent(DestroyPeer{.group = "kv", .is_checked = true})).is_checked, checks);
     EXPECT_EQ(std::get<SaveSnapshot>(sent(SaveSnapshot{.group = "kv", .is_current = true})).is_current, checks);
     EXPECT_EQ(std::get<DestroyPeer>(sent(DestroyPeer{.group = "kv", .ends_group = true})).ends_group, checks);
-    EXPECT_EQ(std::get<GetStatus>(sent(GetStatus{"kv", {7}})).doomed.value, checks ? 7U : 0U);
+    EXPECT_EQ(std::get<GetStatus>(sent(GetStatus{"kv", {7}})).to_delete.value, checks ? 7U : 0U);
     EXPECT_TRUE(std::get<SaveSnapshot>(sent(SaveSnapshot{.group = "kv", .tidies = true})).tidies);
   }
 }

@@ -75,7 +75,9 @@ class FakeMachine final : public Machine {
   FakeMachine(const FakeMachine&) = delete;
   FakeMachine& operator=(const FakeMachine&) = delete;
 
-  [[nodiscard]] bool is_vital(raft::EntryType, BytesView data, BytesView) const override { return data == "!"; }
+  [[nodiscard]] bool outlives_deadline(raft::EntryType, BytesView data, BytesView) const override {
+    return data == "!";
+  }
 
   Result<> apply_into(const raft::Record& record, void* /*context*/, Outcome& outcome) override {
     if (record.type() != raft::EntryType::command && record.type() != raft::EntryType::session) return {};

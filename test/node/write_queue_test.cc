@@ -207,7 +207,7 @@ TEST_F(QueuedWrites, AreRefusedBeforeTheirDeadlineAndNeverApplied) {
   EXPECT_EQ(machine.all, "abcdef");
 }
 
-TEST_F(QueuedWrites, KeepTheirPlaceAfterTheirDeadlineIfTheyAreVital) {
+TEST_F(QueuedWrites, KeepTheirPlaceAfterTheirDeadlineIfTheyOutliveIt) {
   slow_down();
   write_each("abcde");
   write_each("x!", Duration::seconds(1));

@@ -137,13 +137,14 @@ void transfer_leadership(node::Loop& loop, AsyncClient& session, std::string gro
 void destroy(node::Loop& loop, AsyncClient& session, Destruction wanted, Instant deadline,
              MoveOnlyFunction<void(Result<std::vector<std::string>>)> done);
 
-struct Caution {
+struct DeletionOptions {
   bool is_checked = true;  // by copy_gate.h
   bool is_dry_run = false;
   bool ends_group = false;  // see net::DestroyPeer
 };
 // Deletes the member of one row, which has answered. May call `done` at once. Errors: conflict, and those of its node.
-void destroy_copy(AsyncClient& client, const std::vector<MemberStatus>& rows, const MemberStatus& copy, Caution caution,
-                  Instant deadline, MoveOnlyFunction<void(Result<>)> done, net::Requesters requesters = {});
+void destroy_copy(AsyncClient& client, const std::vector<MemberStatus>& rows, const MemberStatus& copy,
+                  DeletionOptions options, Instant deadline, MoveOnlyFunction<void(Result<>)> done,
+                  net::Requesters requesters = {});
 
 }  // namespace zraft::client

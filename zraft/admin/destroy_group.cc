@@ -61,11 +61,11 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
     under_way_ = members.size() + 1;
     // A node that loses only its own member of the roles stays guarded.
     const bool is_last = (!first_error_ && last_.empty()) || wanted_.group == "_roles";
-    const Caution caution{.is_checked = wanted_.peer && !wanted_.is_forced,
-                          .is_dry_run = wanted_.is_dry_run,
-                          .ends_group = !wanted_.peer && is_last};
+    const DeletionOptions options{.is_checked = wanted_.peer && !wanted_.is_forced,
+                                  .is_dry_run = wanted_.is_dry_run,
+                                  .ends_group = !wanted_.peer && is_last};
     for (const MemberStatus* row : members) {
-      destroy_copy(client_, rows_, *row, caution, deadline_, [self = shared_from_this(), row](const Result<>& gone) {
+      destroy_copy(client_, rows_, *row, options, deadline_, [self = shared_from_this(), row](const Result<>& gone) {
         gone ? void(self->peers_.insert(row->peer)) : self->note(*row, gone.error());
         self->end_one();
       });
@@ -154,22 +154,22 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
 }  // namespace
 
 // A node of version 13 asks the other members itself, and so notices another deletion at the same time.
-void destroy_copy(AsyncClient& client, const Rows& rows, const MemberStatus& copy, Caution caution, Instant deadline,
-                  MoveOnlyFunction<void(Result<>)> done, net::Requesters requesters) {
+void destroy_copy(AsyncClient& client, const Rows& rows, const MemberStatus& copy, DeletionOptions options,
+                  Instant deadline, MoveOnlyFunction<void(Result<>)> done, net::Requesters requesters) {
   const net::PeerStatus& member = copy.status;
   // The node may not know where the group is that has gone on without it.
-  caution.is_checked = caution.is_checked && !is_left_over(member, statuses_in(rows));
+  options.is_checked = options.is_checked && !is_left_over(member, statuses_in(rows));
   const bool is_judged_here =
-      caution.is_dry_run || member.version_newest < versions::v13 || is_beyond_recovery(member, statuses_in(rows));
-  if (caution.is_checked && is_judged_here) {
+      options.is_dry_run || member.version_newest < versions::v13 || is_beyond_recovery(member, statuses_in(rows));
+  if (options.is_checked && is_judged_here) {
     if (Result<> may = check_deletion(member, statuses_in(rows)); !may) return done(std::move(may));
   }
-  if (caution.is_dry_run) return done({});
+  if (options.is_dry_run) return done({});
   const net::DestroyPeer body{.group = member.group,
                               .group_id = member.group_id,
                               .self = member.self,
-                              .is_checked = caution.is_checked,
-                              .ends_group = caution.ends_group};
+                              .is_checked = options.is_checked,
+                              .ends_group = options.ends_group};
   client.ask(
       copy.address, body, deadline,
       [done = std::move(done)](const net::Reply& reply) mutable {

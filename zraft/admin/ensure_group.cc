@@ -35,9 +35,9 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
         node_(std::move(node)) {}
 
   void start() {
-    if (!node_.empty()) peers_[session_.home()] = {};
+    if (!node_.empty()) peers_[session_.own_host()] = {};
     auto first = membership_of(group_, [this](const net::PeerName& peer) {
-      peers_[peer.name == node_ ? session_.home() : peer.address] = peer.name + "@" + peer.address;
+      peers_[peer.name == node_ ? session_.own_host() : peer.address] = peer.name + "@" + peer.address;
       return first_id_of({}, peer.name);
     });
     if (!first) return finish(fail(first));
@@ -46,7 +46,7 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
           fail(Code::bad_request, "two peers have the same name or address; each member needs a node of its own"));
     }
     first_ = std::move(*first);
-    if (does(IfUnlisted::join) && (peers_.at(session_.home()).empty() || peers_.size() < 2)) {
+    if (does(IfUnlisted::join) && (peers_.at(session_.own_host()).empty() || peers_.size() < 2)) {
       return finish(fail(Code::bad_request, "to join a group, list this node and some members among the peers"));
     }
     // Only a voter of `first_` can found the group. A joining node must not, even if the members lose their disks.
@@ -60,7 +60,9 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
   [[nodiscard]] bool does(IfUnlisted what) const { return !node_.empty() && group_.if_unlisted == what; }
   static bool is_member(const MemberStatus& row) { return row.error.code == Code::ok && !row.status.backend.empty(); }
   static bool is_led(const MemberStatus& row) { return is_member(row) && !row.status.leader.empty(); }
-  [[nodiscard]] bool is_home(const std::string& address) const { return !node_.empty() && address == session_.home(); }
+  [[nodiscard]] bool is_own_host(const std::string& address) const {
+    return !node_.empty() && address == session_.own_host();
+  }
   [[nodiscard]] Instant soon(std::int64_t attempts = 1) const {
     return std::min(deadline_, loop_.now() + session_.attempt_timeout() * attempts);
   }
@@ -87,20 +89,20 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       if (!is_member(row) || !member.is(net::MemberRole::removed)) row.status = std::move(member);
     }
     has_earlier_node_ |= reply.newest < versions::v13;
-    const bool is_told = !does(IfUnlisted::join) || (is_home(address) && has_seen_member_);
+    const bool is_told = !does(IfUnlisted::join) || (is_own_host(address) && has_seen_member_);
     if (is_led(row) || reply.newest < versions::v13 || !is_told) return end_node();
-    net::EnsureGroup wish{group_.name,
-                          group_.backend,
-                          peers_.at(address),
-                          first_,
-                          group_.founds_with_majority,
-                          is_home(address),
-                          may_begin_again_ || (is_home(address) && is_first_round_)};
+    net::EnsureGroup desired{group_.name,
+                             group_.backend,
+                             peers_.at(address),
+                             first_,
+                             group_.founds_with_majority,
+                             is_own_host(address),
+                             may_begin_again_ || (is_own_host(address) && is_first_round_)};
     // The node answers when it has asked the others, which may be silent.
-    session_.ask(address, std::move(wish), soon(3), [self = shared_from_this(), address](const net::Reply& answer) {
+    session_.ask(address, std::move(desired), soon(3), [self = shared_from_this(), address](const net::Reply& answer) {
       if (self->loop_.now() < self->deadline_ || !self->answers_.contains(address))
         self->answers_[address] = answer.error;
-      self->may_begin_again_ |= self->is_home(address) && std::holds_alternative<net::Data>(answer.body);
+      self->may_begin_again_ |= self->is_own_host(address) && std::holds_alternative<net::Data>(answer.body);
       self->end_node();
     });
   }
@@ -129,9 +131,9 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     is_there_ = is_there_ || has_leader();
     if (is_there_ && lacks_listed_member()) {
       const net::PeerStatus* const leader = find_leader();
-      if (leader != nullptr && !lists_home(*leader)) return join_or_fail();
+      if (leader != nullptr && !lists_own_host(*leader)) return join_or_fail();
       is_there_ = leader != nullptr && std::ranges::any_of(rows_, [this](const auto& row) {
-                    return is_home(row.first) && is_member(row.second);
+                    return is_own_host(row.first) && is_member(row.second);
                   });
     }
     if (is_there_ && !awaits_voter()) return finish({});
@@ -151,9 +153,10 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       const Error& told = answers_[address];
       const bool is_last = is_final(row, told);
       // A node that an operator has left out goes on running until the deadline, so that it can be added again.
-      const bool ends_call = is_last && told.code != Code::not_found && (is_home(address) || !exists);
+      const bool ends_call = is_last && told.code != Code::not_found && (is_own_host(address) || !exists);
       if (ends_call) return fail(told.code, name_at(address) + told.text);
-      if (!is_led(row) && !told.text.empty() && (why_.code == Code::ok || is_home(address) || (is_last && !exists))) {
+      if (!is_led(row) && !told.text.empty() &&
+          (why_.code == Code::ok || is_own_host(address) || (is_last && !exists))) {
         const bool lacks_node = !is_last && !exists && rows_.size() < peers_.size();
         why_ = {lacks_node ? Code::all_failed : told.code, name_at(address) + told.text};
       }
@@ -170,24 +173,25 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       if (is_new_ && !is_final(row, told) && !votes && (is_member(row) || told.code != Code::ok)) return true;
       const bool is_quick =
           row.status.is(net::MemberRole::learner, net::MemberRole::follower) && row.status.fetching.bytes_total == 0;
-      return is_home(address) && is_quick && row.status.is_joining();
+      return is_own_host(address) && is_quick && row.status.is_joining();
     });
   }
 
   // For the node at home: its own member has a leader, or belongs to a group that has one, or it needs no member.
   [[nodiscard]] bool has_leader() {
-    const auto home = node_.empty() ? rows_.end() : rows_.find(session_.home());
-    if (!node_.empty() && home == rows_.end()) return false;
-    const bool is_outside = home == rows_.end() || (!is_member(home->second) && answers_[home->first].code == Code::ok);
+    const auto own_host = node_.empty() ? rows_.end() : rows_.find(session_.own_host());
+    if (!node_.empty() && own_host == rows_.end()) return false;
+    const bool is_outside =
+        own_host == rows_.end() || (!is_member(own_host->second) && answers_[own_host->first].code == Code::ok);
     return std::ranges::any_of(rows_, [&](const auto& one) {
       const net::PeerStatus& led = one.second.status;
       if (!is_led(one.second) || is_outside) return is_led(one.second);
-      const net::PeerStatus& own = home->second.status;
+      const net::PeerStatus& own = own_host->second.status;
       return led.group_id == own.group_id && !raft::was_removed(led.membership, own.self);
     });
   }
 
-  [[nodiscard]] bool lists_home(const net::PeerStatus& status) const {
+  [[nodiscard]] bool lists_own_host(const net::PeerStatus& status) const {
     const auto is_own = [this](const raft::Member& member) { return net::name_in(member.peer) == node_; };
     return std::ranges::any_of(status.membership.members, is_own);
   }
@@ -195,9 +199,9 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
   // True if the caller's node must have a member, but has no member whose own membership lists the node. A member that
   // is not listed may be catching up, or be left from an interrupted join. Only the leader's membership tells which.
   [[nodiscard]] bool lacks_listed_member() const {
-    const auto home = rows_.find(session_.home());
+    const auto own_host = rows_.find(session_.own_host());
     return (does(IfUnlisted::fail) || does(IfUnlisted::join)) &&
-           (home == rows_.end() || !lists_home(home->second.status));
+           (own_host == rows_.end() || !lists_own_host(own_host->second.status));
   }
 
   // Returns the leader's status, or null if the leader has not answered. Then adds its address to `peers_`.
@@ -225,7 +229,7 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       if (is_led(row)) session_.learn_host(address);
     }
     MemberChange change{.group = group_.name,
-                        .voters = {peers_.at(session_.home())},
+                        .voters = {peers_.at(session_.own_host())},
                         .notes = own_of(group_.notes),
                         .is_only_if_needed = true};
     change_members(loop_, session_, std::move(change), deadline_, random_.fork(), nullptr,

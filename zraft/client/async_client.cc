@@ -53,7 +53,7 @@ AsyncClient::AsyncClient(node::Loop& loop, node::Network& network, Settings sett
       settings_(std::move(settings)),
       random_(random),
       hosts_(settings_.hosts, static_cast<std::size_t>(random_.next()), settings_.learns_hosts),
-      home_(place == Place::outside ? "" : settings_.hosts.front()) {}
+      own_host_(place == Place::outside ? "" : settings_.hosts.front()) {}
 
 AsyncClient::~AsyncClient() { loop_.cancel(sweep_timer_); }
 
@@ -121,17 +121,17 @@ RequestNumber AsyncClient::send_once(net::RequestBody&& body, Instant deadline, 
 
 Repeated AsyncClient::take_local_reply(net::Reply&& reply, const Failures* failures) {
   note_term(reply);
-  connection(home_).note_answer();
+  connection(own_host_).note_answer();
   Repeated answer{.reply = std::move(reply), .sent = {}, .host = {}};
   if (answer.reply.error.code == Code::ok) {
-    learn_members(home_);
+    learn_members(own_host_);
     return answer;
   }
   if (failures != nullptr) answer.failures = *failures;
-  answer.pause = judge_refusal(home_, answer.reply, answer.failures);
+  answer.pause = judge_refusal(own_host_, answer.reply, answer.failures);
   answer.is_outcome_unknown = answer.reply.error.code == Code::timeout_unknown_outcome;
   answer.failures.last = answer.reply.error;
-  if (answer.is_outcome_unknown) answer.failures.silent = home_;
+  if (answer.is_outcome_unknown) answer.failures.silent = own_host_;
   return answer;
 }
 
@@ -177,7 +177,7 @@ bool AsyncClient::may_be_done(RequestNumber request) const {
 
 Failures AsyncClient::failures_of(RequestNumber request) const {
   const auto found = requests_.find(request.value);
-  if (found == requests_.end()) return {.silent = home_};
+  if (found == requests_.end()) return {.silent = own_host_};
   Failures failures = found->second.failures;
   if (found->second.is_out) failures.silent = found->second.host;
   return failures;
@@ -197,8 +197,8 @@ bool AsyncClient::is_usable(const std::string& host) { return connection(host).i
 AsyncClient::Connection* AsyncClient::choose(const Request& request) {
   if (request.is_pinned) return request.host.empty() ? nullptr : &connection(request.host);
   const Instant now = loop_.now();
-  if (has_member_at_home() && (request.is_for_leader || request.is_local)) {
-    if (Connection& to = connection(home_); to.is_usable(now)) return &to;
+  if (has_local_member() && (request.is_for_leader || request.is_local)) {
+    if (Connection& to = connection(own_host_); to.is_usable(now)) return &to;
   }
   if (!request.is_local && !leader().empty()) {
     if (Connection& to = connection(leader()); to.is_usable(now)) return &to;
@@ -262,9 +262,9 @@ net::Request AsyncClient::begin_attempt(std::uint64_t id, Request& request) {
   request.is_stuck = false;
   request.sent = loop_.now();
   if (!request.is_outcome_unknown) request.first_sent = request.sent;
-  const bool is_to_home = request.is_for_leader && request.host == home_;
-  request.is_at_home = is_to_home && has_member_at_home();
-  return {.id = id, .timeout_ms = milliseconds_until(request.deadline, request.sent), .is_for_leader = is_to_home};
+  const bool is_to_own_host = request.is_for_leader && request.host == own_host_;
+  request.is_at_local_member = is_to_own_host && has_local_member();
+  return {.id = id, .timeout_ms = milliseconds_until(request.deadline, request.sent), .is_for_leader = is_to_own_host};
 }
 
 bool AsyncClient::is_direct(const Request& request) const {
@@ -396,7 +396,7 @@ void AsyncClient::on_early_reply(const std::string& host, net::Reply&& reply) {
 }
 
 void AsyncClient::on_served(const std::string& leader) {
-  if (leader != home_ || !has_member_at_home()) hosts_.set_leader(leader);
+  if (leader != own_host_ || !has_local_member()) hosts_.set_leader(leader);
   learn_members(leader);
 }
 
@@ -417,7 +417,7 @@ std::optional<Duration> AsyncClient::judge_refusal(const std::string& host, net:
   const bool is_first = failures.refusals <= refusals_at_once;
   const Code code = reply.error.code;
   const bool lacks_member = code == Code::not_found || code == Code::stopped || code == Code::loading;
-  if (host == home_ && (lacks_member || reply.newest < versions::v12)) {
+  if (host == own_host_ && (lacks_member || reply.newest < versions::v12)) {
     away_until_ = loop_.now() + settings_.attempt_timeout;
   }
   switch (code) {
@@ -446,7 +446,7 @@ std::optional<Duration> AsyncClient::judge_refusal(const std::string& host, net:
     case Code::timeout_unknown_outcome:
       if (!reply.leader.empty()) hosts_.follow(host, reply.leader);
       // The first retry needs no pause: the local node keeps it until there is a leader (host/leader_waits.h).
-      return host == home_ && failures.refusals == 1 ? Duration{} : pause_after(failures.refusals);
+      return host == own_host_ && failures.refusals == 1 ? Duration{} : pause_after(failures.refusals);
     case Code::busy:
     case Code::loading:
     case Code::timeout: return pause_after(failures.refusals);

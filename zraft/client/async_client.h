@@ -145,7 +145,7 @@ class AsyncClient {
   // The node of this process, while it has a member of the group. A caller may give it such an attempt directly, and
   // then passes each reply through take_local_reply(). `failures` may be null.
   [[nodiscard]] LocalNode* node_with_member() const {
-    return has_member_at_home() ? settings_.local_node.get() : nullptr;
+    return has_local_member() ? settings_.local_node.get() : nullptr;
   }
   [[nodiscard]] Repeated take_local_reply(net::Reply&& reply, const Failures* failures);
 
@@ -159,7 +159,7 @@ class AsyncClient {
 
   [[nodiscard]] const std::string& group() const { return settings_.group; }
   [[nodiscard]] Duration attempt_timeout() const { return settings_.attempt_timeout; }
-  [[nodiscard]] const std::string& home() const { return home_; }              // empty: the client is outside
+  [[nodiscard]] const std::string& own_host() const { return own_host_; }              // empty: the client is outside
   [[nodiscard]] const std::string& leader() const { return hosts_.leader(); }  // its address; empty: unknown
   // The latest term in an answer of a member since forget_term(), which is for a group that was created again.
   [[nodiscard]] raft::Term term() const { return term_; }
@@ -194,7 +194,7 @@ class AsyncClient {
     bool is_pinned = false;    // for one host, without retries
     bool is_local = false;     // any member may answer
     bool is_for_leader = true;
-    bool is_at_home = false;   // sent to the member there, which always answers
+    bool is_at_local_member = false;   // sent to the member there, which always answers
     bool is_too_many = false;  // beyond requests_max
     bool is_out = false;       // sent to `host`, which has not answered
     bool is_direct = false;    // Settings::local_node has it
@@ -239,8 +239,8 @@ class AsyncClient {
   void look_for_wrong_nodes(const net::Reply& reply);
   [[nodiscard]] Connection& connection(const std::string& host);
   [[nodiscard]] bool is_usable(const std::string& host);
-  [[nodiscard]] bool has_member_at_home() const {
-    return !home_.empty() && (away_until_ == Instant{} || away_until_ <= loop_.now());
+  [[nodiscard]] bool has_local_member() const {
+    return !own_host_.empty() && (away_until_ == Instant{} || away_until_ <= loop_.now());
   }
   [[nodiscard]] Connection* choose(const Request& request);
   [[nodiscard]] Duration pause_after(std::size_t refusals);
@@ -258,7 +258,7 @@ class AsyncClient {
   const Settings settings_;
   Random random_;
   Hosts hosts_;
-  const std::string home_;
+  const std::string own_host_;
   Instant away_until_;  // the home has had no member that forwards
   raft::Term term_;
   raft::Version group_version_ = 0;

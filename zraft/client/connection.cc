@@ -61,7 +61,7 @@ std::optional<Instant> AsyncClient::Connection::owes_since() const {
 }
 
 AsyncClient::Connection::Expects AsyncClient::Connection::expects_of(const Request& request) {
-  if (request.is_at_home) return Expects::nothing;
+  if (request.is_at_local_member) return Expects::nothing;
   if (!request.is_pinned) return request.is_local ? Expects::a_sign : Expects::service;
   const bool is_short = std::holds_alternative<net::GetStatus>(request.body) ||
                         std::holds_alternative<net::GetNodeStatus>(request.body) ||

@@ -97,7 +97,7 @@ void AsyncClient::probe_slow_readers(Instant now) {
 
 void AsyncClient::learn(const net::Status& status) {
   for (const net::PeerStatus& peer : status.peers) {
-    if (peer.is(net::MemberRole::leader) || (has_member_at_home() && peer.version != 0)) group_version_ = peer.version;
+    if (peer.is(net::MemberRole::leader) || (has_local_member() && peer.version != 0)) group_version_ = peer.version;
   }
   if (hosts_.take(status)) leave_deposed();
 }

@@ -21,7 +21,7 @@ constexpr std::uint64_t number_max = std::uint64_t{1} << 62;  // nothing overflo
 
 struct Fields : raft::MessageFields {
   using MessageFields::list;
-  static void list(Is<Standing> auto& self, auto& fields) {
+  static void list(Is<RepeatedFields> auto& self, auto& fields) {
     auto& hard = self.hard_state;
     fields(self.group, self.self, self.origin, hard.term, hard.vote, hard.is_incomplete, self.promise);
   }
@@ -137,23 +137,23 @@ bool is_first_write(BytesView file) {
   Decoder start(file.substr(write_magic.size()));
   FieldReader<OwnFields>{start}(header);
   if (header.number == 1 && header.stored == 0) return true;
-  Standing standing;
+  RepeatedFields repeated;
   Decoder body(file.substr(write_header_size));
-  FieldReader<Fields>{body}(standing);
-  const bool is_new = standing.hard_state == first_hard_state(/*joins=*/standing.origin == 0);
+  FieldReader<Fields>{body}(repeated);
+  const bool is_new = repeated.hard_state == first_hard_state(/*joins=*/repeated.origin == 0);
   return !header_at(file) && !body.failed() && is_new;
 }
 
 bool replay(const Header& header, BytesView body, Stored& to) {
   Decoder from(body);
   FieldReader<Fields> fields(from);
-  const raft::GroupId group = to.standing.group;
-  to.standing = {.life = header.life, .number = header.number};
-  fields(to.standing);
+  const raft::GroupId group = to.repeated.group;
+  to.repeated = {.life = header.life, .number = header.number};
+  fields(to.repeated);
   if (header.begins_anew) fields(to.snapshot);
   std::vector<raft::Record> entries;
-  if (from.failed() || (!header.begins_anew && to.standing.group != group)) return false;
-  if (!take_entries(from.rest(), to.standing.group, entries)) return false;
+  if (from.failed() || (!header.begins_anew && to.repeated.group != group)) return false;
+  if (!take_entries(from.rest(), to.repeated.group, entries)) return false;
   const raft::Position base = to.snapshot.meta.last;
   for (raft::Record& record : entries) {
     if (record.index() <= base.index || record.index() - base.index > count_entries(to.entries) + 1) return false;
@@ -162,7 +162,7 @@ bool replay(const Header& header, BytesView body, Stored& to) {
     if (record.type() == raft::EntryType::membership && !raft::decode_membership(record.payload())) return false;
     to.entries.push_back(std::move(record));
   }
-  const raft::Term term = to.standing.hard_state.term;
+  const raft::Term term = to.repeated.hard_state.term;
   return term.value < number_max && (to.entries.empty() ? base.term : to.entries.back().term()) <= term;
 }
 
@@ -224,18 +224,18 @@ Result<Envelope> decode_envelope(BytesView bytes) {
 
 // --- writes ---
 
-Bytes encode_write(const Standing& standing, const Snapshot* snapshot, std::span<const raft::Record> entries) {
+Bytes encode_write(const RepeatedFields& repeated, const Snapshot* snapshot, std::span<const raft::Record> entries) {
   Bytes bytes(write_header_size, '\0');
   Encoder to(bytes);
   FieldWriter<Fields> fields(to);
-  fields(standing);
+  fields(repeated);
   if (snapshot != nullptr) fields(*snapshot);
   append_entries(entries, bytes);
   const BytesView body = BytesView(bytes).substr(write_header_size);
   ByteCursor cursor{bytes.data()};
   FieldWriter<OwnFields, ByteCursor> header(cursor);
   header.rest(write_magic);
-  header(Header{format_for(entries), snapshot != nullptr, standing.life, standing.number, standing.stored, body.size(),
+  header(Header{format_for(entries), snapshot != nullptr, repeated.life, repeated.number, repeated.stored, body.size(),
                 crc32c(body)});
   header(crc32c({bytes.data(), cursor.next}));
   return bytes;
@@ -268,7 +268,7 @@ Result<Stored> decode_writes(const std::vector<Bytes>& files) {
     }
   }
   for (const Header& stray : survey.strays) {
-    if (stray.life != stored.standing.life) continue;
+    if (stray.life != stored.repeated.life) continue;
     if (stray.begins_anew && last < stray.number) {
       return corrupt("the write " + std::to_string(stray.number) +
                      " follows damaged bytes: begin a new file for each " + "write that begins anew" + advice);
@@ -276,8 +276,8 @@ Result<Stored> decode_writes(const std::vector<Bytes>& files) {
     survey.headers.push_back(stray);
   }
   for (const Header& header : survey.headers) {
-    if (header.life != stored.standing.life) continue;
-    stored.standing.number = std::max(stored.standing.number, header.number);
+    if (header.life != stored.repeated.life) continue;
+    stored.repeated.number = std::max(stored.repeated.number, header.number);
     if (header.stored <= last) continue;
     return corrupt("the write " + std::to_string(last + 1) + " was reported as stored, but is missing or damaged" +
                    advice);

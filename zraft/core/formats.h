@@ -54,7 +54,7 @@ struct Envelope {
 [[nodiscard]] Result<Envelope> decode_envelope(BytesView bytes);
 
 // What each write repeats.
-struct Standing {
+struct RepeatedFields {
   std::uint64_t life = 0;    // drawn when the member starts without data
   std::uint64_t number = 0;  // of the write
   std::uint64_t stored = 0;  // the user had reported the writes up to this one
@@ -69,11 +69,11 @@ struct Standing {
   return {.term = {joins ? 0U : 1U}, .vote = {}, .is_incomplete = joins};
 }
 // Each entry replaces those from its index on. With a snapshot, the write replaces all earlier ones.
-[[nodiscard]] Bytes encode_write(const Standing& standing, const Snapshot* snapshot,
+[[nodiscard]] Bytes encode_write(const RepeatedFields& repeated, const Snapshot* snapshot,
                                  std::span<const raft::Record> entries);
 
 struct Stored {
-  Standing standing;  // `number` is the highest that was seen, also in a torn write
+  RepeatedFields repeated;  // `number` is the highest that was seen, also in a torn write
   Snapshot snapshot;
   std::vector<raft::Record> entries;  // after the snapshot
 };

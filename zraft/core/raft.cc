@@ -91,7 +91,7 @@ raft::Config config_of(const Options& options, const Stored& stored, std::uint64
           .log_bytes_retained = std::min(options.log_bytes_retained, options.log_bytes_max / 8),
           .replication = {.append_bytes_max = options.message_bytes},
           .lease_reads = options.lease_reads,
-          .promised_until = first_instant + stored.standing.promise,
+          .promised_until = first_instant + stored.repeated.promise,
           .seed = seed};
 }
 
@@ -100,11 +100,11 @@ class CoreMember final : public Raft {
   CoreMember(const Options& options, const raft::Config& config, Stored stored, Time now)
       : address_(options.address),
         began_(now),
-        standing_(stored.standing),
-        first_write_(standing_.number + 1),
+        repeated_(stored.repeated),
+        first_write_(repeated_.number + 1),
         state_(std::move(stored.snapshot.state)),
         core_(config,
-              {.hard_state = standing_.hard_state,
+              {.hard_state = repeated_.hard_state,
                .base = stored.snapshot.meta,
                .entries = std::move(stored.entries),
                .snapshot = stored.snapshot.meta,
@@ -138,7 +138,7 @@ class CoreMember final : public Raft {
     bool reads_batches = false;
   };
 
-  [[nodiscard]] bool has_started() const { return first_write_ <= standing_.stored; }
+  [[nodiscard]] bool has_started() const { return first_write_ <= repeated_.stored; }
   [[nodiscard]] Duration patience() const { return core_.config().election_timeout * 10; }
   void advance(Time now);
   void step(raft::Input input);
@@ -156,13 +156,13 @@ class CoreMember final : public Raft {
   const std::string address_;
   const Time began_;
   Instant now_ = first_instant;
-  Standing standing_;
+  RepeatedFields repeated_;
   const std::uint64_t first_write_;
   Bytes state_;  // of the core's snapshot
   raft::Core core_;
   Agenda agenda_;
 
-  std::deque<Unstored> unstored_;   // the last writes, up to Standing::number
+  std::deque<Unstored> unstored_;   // the last writes, up to RepeatedFields::number
   bool begins_anew_ = true;         // the next write
   std::optional<raft::Write> due_;  // all that the core has asked for since the last write
   raft::WriteId written_;           // the last one that the core knows to be durable
@@ -213,12 +213,12 @@ Result<Envelope> CoreMember::admit(std::string_view bytes) const {
   Result<Envelope> envelope = decode_envelope(bytes);
   if (!envelope) return envelope;
   const raft::Message& message = envelope->message;
-  if (envelope->group != standing_.group || message.to != standing_.self) {
+  if (envelope->group != repeated_.group || message.to != repeated_.self) {
     return fail(zraft::Code::wrong_owner, "the message is for the member " + std::to_string(message.to.value) +
                                               " of the group " + std::to_string(envelope->group.value) +
                                               ": check the addresses and Options");
   }
-  if (envelope->origin != 0 && standing_.origin != 0 && envelope->origin != standing_.origin) {
+  if (envelope->origin != 0 && repeated_.origin != 0 && envelope->origin != repeated_.origin) {
     return fail(zraft::Code::wrong_owner, "the member " + std::to_string(message.from.value) +
                                               " began with another list of members: give create() the same list "
                                               "everywhere, and start later members with join()");
@@ -239,7 +239,7 @@ Error CoreMember::receive(std::string_view bytes, Time now) {
   if (senders_.size() >= senders_max) senders_.erase(senders_.begin());
   senders_[from] = {envelope->address, now_, envelope->newest_readable >= batch_format};
   if (!is_of_leader || core_.leader() != from) return {};
-  if (standing_.origin == 0) standing_.origin = envelope->origin;
+  if (repeated_.origin == 0) repeated_.origin = envelope->origin;
   if (!is_offer) return {};
   offer_ = {from.value, std::move(envelope->address), envelope->snapshot.meta.last.index.value,
             std::move(envelope->snapshot.state), std::string(bytes)};
@@ -247,14 +247,14 @@ Error CoreMember::receive(std::string_view bytes, Time now) {
 }
 
 Error CoreMember::stored(std::uint64_t write) {
-  if (write < first_write_ || standing_.number < write) {
+  if (write < first_write_ || repeated_.number < write) {
     return {Code::bad_request, "this object has not given out the write " + std::to_string(write)};
   }
   if (awaited_ == write) awaited_.reset();
-  if (standing_.number - write >= unstored_.size()) return {};  // reported before
-  unstored_[unstored_.size() - 1 - (standing_.number - write)].is_reported = true;
+  if (repeated_.number - write >= unstored_.size()) return {};  // reported before
+  unstored_[unstored_.size() - 1 - (repeated_.number - write)].is_reported = true;
   for (; !unstored_.empty() && unstored_.front().is_reported; unstored_.pop_front()) {
-    standing_.stored = standing_.number - unstored_.size() + 1;
+    repeated_.stored = repeated_.number - unstored_.size() + 1;
     while (written_ < unstored_.front().covers) step(raft::Written{written_ = next(written_)});
   }
   return {};
@@ -352,7 +352,7 @@ Error CoreMember::install(const Offer& offer) {
   step(raft::SnapshotInstalled{std::move(envelope->snapshot.meta)});
   state_ = std::move(envelope->snapshot.state);
   begins_anew_ = true;
-  restored_after_ = standing_.number + 1;
+  restored_after_ = repeated_.number + 1;
   waiting_.clear();
   return {};
 }
@@ -375,7 +375,7 @@ Output CoreMember::take(Time now) {
   if (out.fetch && !restored_after_) output.offer = std::move(offer_);
   offer_.reset();
   for (const raft::Event& event : out.events) {
-    if (event.kind != raft::Event::Kind::commits) output.lines.push_back(raft::describe(standing_.self, event));
+    if (event.kind != raft::Event::Kind::commits) output.lines.push_back(raft::describe(repeated_.self, event));
   }
   warn(output);
   const Duration pause = has_started() ? core_.deadline() - now_ : core_.config().election_timeout;
@@ -396,18 +396,18 @@ void CoreMember::give_write(std::optional<raft::Write> wanted, Output& output) {
   if (awaited_ || (!due_ && !begins_anew_)) return;
   raft::Write due = std::exchange(due_, std::nullopt).value_or(raft::Write{});
   const raft::Config& config = core_.config();
-  ++standing_.number;
-  standing_.hard_state = core_.hard_state();
-  standing_.promise = std::max(config.lease_reads ? config.election_timeout : Duration(), config.promised_until - now_);
+  ++repeated_.number;
+  repeated_.hard_state = core_.hard_state();
+  repeated_.promise = std::max(config.lease_reads ? config.election_timeout : Duration(), config.promised_until - now_);
   unstored_.push_back({.covers = due.id, .since = now_});
   if (!std::exchange(begins_anew_, false)) {
-    return output.writes.push_back({standing_.number, encode_write(standing_, nullptr, due.entries)});
+    return output.writes.push_back({repeated_.number, encode_write(repeated_, nullptr, due.entries)});
   }
   const Snapshot snapshot{core_.snapshot(), state_};
   const raft::Index last = snapshot.meta.last.index;
   due.entries = core_.log().entries_after(last);
-  output.writes.push_back({standing_.number, encode_write(standing_, &snapshot, due.entries), true, last.value});
-  awaited_ = standing_.number;
+  output.writes.push_back({repeated_.number, encode_write(repeated_, &snapshot, due.entries), true, last.value});
+  awaited_ = repeated_.number;
 }
 
 // Members that were just removed are still told so.
@@ -441,7 +441,7 @@ static std::vector<raft::Append> in_single_entries(const raft::Append& append, s
 // sent from another address than this log has, either may be outdated, so the message goes to both.
 void CoreMember::send(raft::Message message, Output& output) const {
   const raft::NodeId to = message.to;
-  Envelope envelope{standing_.group, standing_.origin, address_, std::move(message)};
+  Envelope envelope{repeated_.group, repeated_.origin, address_, std::move(message)};
   if (std::holds_alternative<raft::OfferSnapshot>(envelope.message.body))
     envelope.snapshot = {core_.snapshot(), state_};
   const auto found = senders_.find(to);
@@ -483,7 +483,7 @@ void CoreMember::take_answer(const raft::Answer& answer) {
 void CoreMember::give_entries(std::vector<raft::Record> records) {
   if (restored_after_) {
     std::ranges::move(records, std::back_inserter(waiting_));
-    if (standing_.stored < *restored_after_) return;
+    if (repeated_.stored < *restored_after_) return;
     restored_after_.reset();
     if (core_.snapshot().last.index != raft::Index{}) agenda_.restore(core_.snapshot().last, state_);
     records = std::exchange(waiting_, {});
@@ -495,11 +495,11 @@ void CoreMember::give_entries(std::vector<raft::Record> records) {
 void CoreMember::warn(Output& output) {
   if (now_ < next_warning_) return;
   if (!unstored_.empty() && unstored_.front().since + patience() <= now_) {
-    output.lines.push_back("the write " + std::to_string(standing_.number - unstored_.size() + 1) +
+    output.lines.push_back("the write " + std::to_string(repeated_.number - unstored_.size() + 1) +
                            " is not reported, and all later ones wait: call stored() when it is durable");
   } else if (core_.log().bytes() > core_.config().log_bytes_max / 4 * 3) {
     output.lines.emplace_back("the log is nearly full (log_bytes_max): call save_snapshot()");
-  } else if (const auto listed = listed_address(standing_.self); listed && listed != address_) {
+  } else if (const auto listed = listed_address(repeated_.self); listed && listed != address_) {
     output.lines.push_back("the list of members has another address than Options::address: " + *listed);
   } else if (core_.hard_state().is_incomplete && core_.leader_heard() + patience() <= now_) {
     output.lines.emplace_back("this member has joined or lost writes, and waits for a leader among the others");
@@ -521,7 +521,7 @@ Status CoreMember::status() const {
                 .applied = agenda_.applied().value,
                 .snapshot = core_.snapshot().last.index.value,
                 .log_bytes = core_.log().bytes_after(core_.snapshot().last.index),
-                .votes = is_able && core_.membership().is_voter(standing_.self),
+                .votes = is_able && core_.membership().is_voter(repeated_.self),
                 .last = core_.log().last().index.value};
   if (role == nullptr) return status;
   for (const raft::Progress& progress : role->progresses) status.followers.push_back(status_of(progress));
@@ -554,17 +554,17 @@ std::vector<Member> CoreMember::members() const {
 // Requests of the core have random numbers, which must differ from those of an earlier run.
 Started start(const Options& options, Stored stored, Time now) {
   if (const char* const problem = problem_of(options)) return {nullptr, {Code::bad_request, problem}};
-  Standing& standing = stored.standing;
-  if (standing.group.value != options.group || standing.self.value != options.self) {
+  RepeatedFields& repeated = stored.repeated;
+  if (repeated.group.value != options.group || repeated.self.value != options.self) {
     return {nullptr,
-            {Code::wrong_owner, "the writes are of the member " + std::to_string(standing.self.value) +
-                                    " of the group " + std::to_string(standing.group.value) + ": check Options"}};
+            {Code::wrong_owner, "the writes are of the member " + std::to_string(repeated.self.value) +
+                                    " of the group " + std::to_string(repeated.group.value) + ": check Options"}};
   }
   const auto time = static_cast<std::uint64_t>(now.time_since_epoch().count());
   const std::uint64_t seed =
-      mix(mix(mix(mix(mix(1, options.seed), options.group), options.self), standing.number), time);
-  if (standing.number == 0) standing.life = seed;
-  standing.number = (standing.number + writes_of_run - 1) / writes_of_run * writes_of_run;
+      mix(mix(mix(mix(mix(1, options.seed), options.group), options.self), repeated.number), time);
+  if (repeated.number == 0) repeated.life = seed;
+  repeated.number = (repeated.number + writes_of_run - 1) / writes_of_run * writes_of_run;
   const raft::Config config = config_of(options, stored, seed);
   return {std::make_unique<CoreMember>(options, config, std::move(stored), now), {}};
 }
@@ -589,15 +589,15 @@ Started create(const Options& options, const std::vector<Member>& members, Time 
   encode(*membership, payload);
   const raft::GroupId group{options.group};
   Stored stored;
-  stored.standing = {
+  stored.repeated = {
       .group = group, .self = {options.self}, .origin = crc32c(payload) | 1, .hard_state = first_hard_state(false)};
   stored.entries.push_back(raft::Record::make(group, {{1}, {1}}, raft::EntryType::membership, {}, payload));
   return start(options, std::move(stored), now);
 }
 
 Started join(const Options& options, Time now) {
-  const Standing standing{.group = {options.group}, .self = {options.self}, .hard_state = first_hard_state(true)};
-  return start(options, {.standing = standing}, now);
+  const RepeatedFields repeated{.group = {options.group}, .self = {options.self}, .hard_state = first_hard_state(true)};
+  return start(options, {.repeated = repeated}, now);
 }
 
 }  // namespace zraft::core

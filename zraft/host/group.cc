@@ -11,7 +11,7 @@
 #include "zraft/base/versions.h"
 #include "zraft/host/logged_rights.h"
 #include "zraft/host/members/member_parts.h"
-#include "zraft/host/store/store_keeper.h"
+#include "zraft/host/store/quota_manager.h"
 #include "zraft/net/frame.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/raft/describe.h"

@@ -120,7 +120,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void add_lists(net::PeerStatus& status, Instant now) const;
   // Adds the changes of the leader in the last minutes.
   void add_recent_changes(net::PeerStatus& status, Instant now) const;
-  // See net::GetStatus::doomed.
+  // See net::GetStatus::to_delete.
   void note_deletion(raft::NodeId member);
   [[nodiscard]] bool counts_on_deleted(const raft::Membership& wanted) const;
   [[nodiscard]] MemberCondition& condition() { return condition_; }
@@ -164,7 +164,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
                  node::Reply reply, Watched answer);
   void add_watch(session::WatchId watch, session::Wanted wanted, node::Reply reply, Watched answer);
 
-  void tell_watch(const WatchTold& told) const { shard_.events.tell_watch(shard_.number, told); }
+  void tell_watch(const WatchNotification& told) const { shard_.events.tell_watch(shard_.number, told); }
   void begin_leadership(raft::Term applied);
   void end_leadership();
   void tell_program_version();

@@ -15,7 +15,7 @@
 #include "zraft/host/forming/spare_pause.h"
 #include "zraft/host/forming/spares.h"
 #include "zraft/host/links/link_rules.h"
-#include "zraft/host/store/store_keeper.h"
+#include "zraft/host/store/quota_manager.h"
 #include "zraft/net/address.h"
 #include "zraft/roles/access.h"
 
@@ -141,23 +141,25 @@ Result<> Host::open_parts() {
             if (missing_ != nullptr) missing_->on_turned_away(told.group);
             links_->turn_away(link, std::move(told));
           },
-      .tell_watch = [this](std::size_t shard, const WatchTold& told) { links_->deliver(shard, told); },
-      .roles_read = [this](roles::KnownRoles roles) { access_->keeper().on_report(std::move(roles)); },
-      .roots_read = [this](raft::GroupId id, const std::vector<Bytes>& all) { access_->keeper().on_roots(id, all); }};
+      .tell_watch = [this](std::size_t shard, const WatchNotification& told) { links_->deliver(shard, told); },
+      .roles_read = [this](roles::KnownRoles roles) { access_->role_tracker().on_report(std::move(roles)); },
+      .roots_read = [this](raft::GroupId id, const std::vector<Bytes>& all) {
+        access_->role_tracker().on_roots(id, all);
+      }};
   if (Result<> opened = shards_.open(events); !opened) return opened;
   std::vector<std::string> story;
   auto destroyed = directories::Destroyed::read(context_.seams.front().files, story);
   if (!destroyed) return fail(destroyed);
   for (const std::string& line : story) context_.say(LogLevel::warning, line);
-  const Surroundings around{.host = context_, .shards = shards_, .services = *this};
-  formations_ = std::make_unique<Formations>(around, std::move(*destroyed));
-  missing_ = std::make_unique<MissingMembers>(around, *formations_);
-  pause_ = std::make_unique<SparePause>(around);
+  const HostParts parts{.host = context_, .shards = shards_, .services = *this};
+  formations_ = std::make_unique<Formations>(parts, std::move(*destroyed));
+  missing_ = std::make_unique<MissingMembers>(parts, *formations_);
+  pause_ = std::make_unique<SparePause>(parts);
   if (Result<> opened = pause_->open(); !opened) return opened;
-  access_ = std::make_unique<Access>(around, *formations_);
-  links_ = std::make_unique<Links>(around, *access_);
-  if (!options_.spares.empty()) spares_ = std::make_unique<Spares>(around);
-  return access_->keeper().open();
+  access_ = std::make_unique<Access>(parts, *formations_);
+  links_ = std::make_unique<Links>(parts, *access_);
+  if (!options_.spares.empty()) spares_ = std::make_unique<Spares>(parts);
+  return access_->role_tracker().open();
 }
 
 void Host::on_loaded(const Result<>& loaded) {
@@ -165,7 +167,7 @@ void Host::on_loaded(const Result<>& loaded) {
   has_failed_ = !loaded;
   if (loaded) {
     context_.say(LogLevel::info, options_.name + " has loaded its groups");
-    access_->keeper().on_loaded();
+    access_->role_tracker().on_loaded();
   }
   if (options_.on_loaded) options_.on_loaded(loaded);
 }
@@ -299,7 +301,7 @@ void Host::route(net::Request&& request, const roles::Caller& caller, Answer ans
                                         serve(std::move(later), caller, std::move(answer));
                                       });
   }
-  if (const Result<> may = access_->keeper().check_start(request.body); !may) return answer(reply_of(may));
+  if (const Result<> may = access_->role_tracker().check_start(request.body); !may) return answer(reply_of(may));
   if (const auto* body = std::get_if<net::StartPeer>(&request.body)) missing_->on_start(body->membership);
   if (const auto* body = std::get_if<net::EnsureGroup>(&request.body))
     return ensure_group(*body, caller, std::move(answer));
@@ -334,7 +336,7 @@ void Host::ensure_group(const net::EnsureGroup& body, const roles::Caller& calle
 // the roles, for example a lost one that is about to be replaced.
 void Host::change_members(net::Request request, const roles::Caller& caller, Answer answer) {
   const auto& body = std::get<net::ChangeMembers>(request.body);
-  const roles::KnownRoles& known = access_->keeper().roles();
+  const roles::KnownRoles& known = access_->role_tracker().roles();
   if (body.group == roles::roles_group) {
     const auto leaving = context_.seams.front().names_nodes ? roles::leaving_admin(known, body.wanted) : std::nullopt;
     if (leaving) return answer(reply_of(access_->members().retire(*leaving)));
@@ -401,8 +403,8 @@ void Host::complete_member(net::PeerStatus& peer) const {
   peer.serves_only_peers = options_.serves_only_peers;
   if (peer.is(removed)) return set_idle(node::Obstacle::not_running, "it was removed from its group");
   if (peer.is(forming, founding, loading, damaged)) set_idle(node::Obstacle::not_running, client::problem_of(peer));
-  const std::string of_roles = access_->keeper().problem(peer.group);
-  if (peer.condition.can_read && access_->keeper().refuses_clients(peer.group))
+  const std::string of_roles = access_->role_tracker().problem(peer.group);
+  if (peer.condition.can_read && access_->role_tracker().refuses_clients(peer.group))
     set_idle(node::Obstacle::no_roles, of_roles);
   if (!peer.problem.empty()) return;
   if (const auto known = problems_.find(peer.group); known != problems_.end()) peer.problem = known->second;

@@ -52,7 +52,7 @@ void Host::destroy(net::Request request, const roles::Caller& caller, Answer ans
                      go_on = std::move(go_on)](const Result<>& may) mutable {
     may&& body.is_checked ? check_deletion(body, timeout_ms, std::move(go_on)) : go_on(may);
   };
-  if (caller.sender() == nullptr && !request.is_of_outsider) return check_copy({});
+  if (caller.sender() == nullptr && !request.is_from_client) return check_copy({});
   check_user(std::move(request), caller, std::move(check_copy));
 }
 
@@ -65,7 +65,7 @@ void Host::check_user(net::Request request, const roles::Caller& caller, MoveOnl
   Answer told = shards_.answer_at_host(number, [then = std::move(then)](const net::Reply& reply) mutable {
     then(reply.error.code == Code::conflict ? Result<>() : std::unexpected(reply.error));
   });
-  const bool was_root = access_->keeper().was_root(key.first, caller.sender().get());
+  const bool was_root = access_->role_tracker().was_root(key.first, caller.sender().get());
   shards_.at(
       number, [was_root, key, request = std::move(request), caller, told = std::move(told)](Shard& shard) mutable {
         const MemberRow* const member = shard.members().find(key);

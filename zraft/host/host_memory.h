@@ -23,7 +23,7 @@ namespace zraft::host {
 // Shared by the shards. The defaults have no limits.
 struct HostMemory {
   std::shared_ptr<node::MemoryAccount> account = {};
-  node::Allowance stores = {};  // only counted, like the next one: see store_keeper.h
+  node::Allowance stores = {};  // only counted, like the next one: see quota_manager.h
   node::Allowance reserve = {};
   node::Allowance logs = {};
   node::Allowance events = {};       // only asked for its size: the connections count them

@@ -48,7 +48,7 @@ class MachineRules {
   [[nodiscard]] virtual std::uint64_t memory_limit() const { return 0; }
   [[nodiscard]] const kv::StoreUsage& usage() const { return usage_; }  // after the last batch of entries
 
-  // --- rights. `outsider`: see roles::Caller::sender() ---
+  // --- rights. `sender`: see roles::Caller::sender() ---
 
   // Makes the request depend on whether the keys of its leases have these prefixes. `version`: of the group. Returns
   // like admit().
@@ -71,7 +71,7 @@ class MachineRules {
 
   [[nodiscard]] virtual bool is_urgent(const net::RequestBody& /*request*/) const { return false; }
   // Whether the limits of the node at which a write arrives count, and not those of the leader.
-  [[nodiscard]] virtual bool admits_at_home() const { return false; }
+  [[nodiscard]] virtual bool admits_before_forwarding() const { return false; }
   // If so, on_restricted() gets the replies.
   [[nodiscard]] virtual bool may_restrict(const net::RequestBody& /*request*/) const { return false; }
   virtual void on_restricted(const net::Reply& /*reply*/) {}

@@ -122,16 +122,16 @@ class MachineStart {
       return fail(Code::bad_request, "the factory of the backend " + entry_.backend +
                                          " returned a null pointer instead of a state machine");
     }
-    session::MachineHome home{.program_version = options_.program_version, .has_commands = has_commands(peer_)};
+    session::MachineSetup setup{.program_version = options_.program_version, .has_commands = has_commands(peer_)};
     if ((*machine)->disk_machine() != nullptr) {
       if (Result<> made = files_.data.make_directory(own); !made) return made;
       const auto found = snapshots::read_machine_mark(files_.snapshots, entry_.log);
       if (!found) return fail(found);
       mark_ = *found;
       // Neither part of the owner changes when the group is recovered.
-      home.disk = {.place = place,
+      setup.disk = {.place = place,
                    .owner = mix(entry_.self.value, entry_.group),
-                   .has_history = may_have_history && has_files && home.has_commands,
+                   .has_history = may_have_history && has_files && setup.has_commands,
                    .is_restoring = mark_ == snapshots::MachineMark::restoring,
                    .set_restoring = [&files = files_.snapshots, log = entry_.log](bool is_restoring) {
                      using Mark = snapshots::MachineMark;
@@ -145,7 +145,7 @@ class MachineStart {
                    .measure = std::bind_front(snapshots::machine_bytes, std::ref(files_.data), entry_.log)};
     }
     auto with_sessions = session::SessionMachine::open(std::move(*machine), options_.entries_compared, options_.version,
-                                                       std::move(home));
+                                                       std::move(setup));
     if (!with_sessions) return fail(with_sessions);
     peer_.machine = std::move(*with_sessions);
     return {};

@@ -26,7 +26,7 @@ std::shared_ptr<const node::Principal> take_marks_of_forwarder(net::Request& req
   if (auto* write = std::get_if<net::SessionWrite>(&request.body); write != nullptr && sender != nullptr) {
     write->is_admitted = write->is_admitted && sender->may_be_host;
   }
-  if (!std::exchange(request.is_of_outsider, false)) return sender;
+  if (!std::exchange(request.is_from_client, false)) return sender;
   node::Principal client = sender == nullptr ? node::Principal() : *sender;
   client.may_be_host = false;
   return std::make_shared<node::Principal>(std::move(client));
@@ -110,15 +110,15 @@ void Shard::await_leader(Admitted&& call, const roles::Caller& caller) {
 void Shard::dispatch(Admitted&& call, const roles::Caller& caller) {
   net::Request& request = call.request;
   const std::shared_ptr<const node::Principal> sender = take_marks_of_forwarder(request, caller);
-  const bool is_outsider = sender != nullptr && !sender->may_be_host;
+  const bool is_client = sender != nullptr && !sender->may_be_host;
   if (may_forward(request, sender.get())) {
     Group* const own = members_.running(roles::group_of(request.body));
     if (own != nullptr && !own->node().core().is_leader() && !own->node().stopped()) {
-      request.is_of_outsider = is_outsider;
+      request.is_from_client = is_client;
       return forward(*own, std::move(call), caller.requesters());
     }
   }
-  if (auto* asked = std::get_if<net::GetStatus>(&request.body); asked != nullptr && is_outsider) asked->doomed = {};
+  if (auto* asked = std::get_if<net::GetStatus>(&request.body); asked != nullptr && is_client) asked->to_delete = {};
   Group* const group = sender == nullptr && !is_local_read(request.body) ? nullptr : member_for(request.body);
   if (group == nullptr) return execute(std::move(call), caller);
   auto check = group->rules().admit(sender.get(), request.body);

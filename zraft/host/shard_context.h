@@ -22,7 +22,7 @@
 namespace zraft::host {
 
 // An event of a watch. Like net::WatchEvent, but all watches share one copy of the changes.
-struct WatchTold {
+struct WatchNotification {
   session::WatchId watch;
   net::WatchEvent::What what = net::WatchEvent::What::changed;
   bool is_last = false;
@@ -37,7 +37,7 @@ struct ShardEvents {
   // Tells the sender on this connection that no member here accepts its message.
   std::function<void(std::uint64_t link, net::TurnedAway)> turn_away;
   // Sends an event to the connection that set the watch. `shard`: the number of the caller.
-  std::function<void(std::size_t shard, const WatchTold&)> tell_watch;
+  std::function<void(std::size_t shard, const WatchNotification&)> tell_watch;
   // What the member of `_roles` on this shard knows. Unknown without hosts: it has stopped. Off: it was deleted.
   std::function<void(roles::KnownRoles)> roles_read;
   std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read;  // who may do everything with this group

@@ -39,7 +39,7 @@ bool translate_refusal(net::Reply& reply) {
 
 // Errors other than the size are left to the leader, because this member may lag.
 Result<> admit_here(const Group& group, net::SessionWrite& write) {
-  if (!group.rules().admits_at_home()) return {};
+  if (!group.rules().admits_before_forwarding()) return {};
   const raft::Config& config = group.node().core().config();
   if (write.data.bytes.size() > config.command_bytes_max) return std::unexpected(node::command_is_too_large(config));
   const Result<> admitted = group.node().runner().admit(raft::EntryType::command, write.data.bytes, {});

@@ -7,7 +7,7 @@
 
 #include "zraft/host/members/member_parts.h"
 #include "zraft/host/shard.h"
-#include "zraft/host/store/store_keeper.h"
+#include "zraft/host/store/quota_manager.h"
 #include "zraft/raft/lineage.h"
 
 namespace zraft::host {

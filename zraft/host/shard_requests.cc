@@ -423,7 +423,7 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
   std::size_t changes = 0;
   for (const MemberRow* const member : members_.listed(body.group)) {
     Group* const group = member->group.get();
-    if (group != nullptr && body.doomed != raft::NodeId{}) group->note_deletion(body.doomed);
+    if (group != nullptr && body.to_delete != raft::NodeId{}) group->note_deletion(body.to_delete);
     net::PeerStatus& row = status.peers.emplace_back(status_of(*member));
     row.log_syncs = syncs.count();
     row.log_sync_us = static_cast<std::uint64_t>(syncs.sum.to_microseconds());
@@ -434,7 +434,7 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
       changes += row.leader_changes.size();
     }
     // Nobody but the host of a removed member should take its membership for that of the group.
-    if (member->kept && body.doomed == row.self) row.membership = member->kept->membership;
+    if (member->kept && body.to_delete == row.self) row.membership = member->kept->membership;
   }
   if (status.peers.empty() && !body.group.empty()) return answer(refusal(body.group));
   std::string other;
@@ -479,7 +479,7 @@ void Shard::on(Group& group, net::OpenSession&& body, Instant deadline, Answer a
 }
 
 void Shard::write(Group& group, net::SessionWrite&& body, const Flow& flow, Instant deadline, Answer answer) {
-  const bool is_admitted = body.is_admitted && group.rules().admits_at_home();
+  const bool is_admitted = body.is_admitted && group.rules().admits_before_forwarding();
   if (const Result<> fits = is_admitted ? check_carriage(body.data.bytes.size()) : Result<>(); !fits) {
     return answer(reply_of(fits.error()));
   }

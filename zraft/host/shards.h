@@ -95,7 +95,7 @@ class Shards {
 };
 
 // What the connections, the access and the forming of groups work with. All of it outlives them.
-struct Surroundings {
+struct HostParts {
   HostContext& host;
   Shards& shards;
   HostServices& services;

@@ -32,8 +32,9 @@ struct Limits {
   // Limit for the unanswered requests and unread answers of all connections together. Above the limit, the connection
   // that uses the most memory is closed.
   node::Allowance memory_bytes = std::size_t{256} << 20;
-  // If set, unread answers get their own `unread_bytes`, and the application applies backpressure (Outlet::has_room).
-  // While unread answers use more than half of that, a client that reads nothing for this time is disconnected.
+  // If set, unread answers get their own `unread_bytes`, and the application applies backpressure
+  // (ConnectionControl::has_room). While unread answers use more than half of that, a client that reads nothing for
+  // this time is disconnected.
   std::optional<Duration> stall_time = std::nullopt;
   std::optional<node::Allowance> unread_bytes = std::nullopt;  // empty: as much as `memory_bytes`
   // Timeouts, accurate to about `check_interval`.
@@ -45,7 +46,8 @@ struct Limits {
   bool needs_host = true;                         // refuses HTTP/1.1 without the header Host
 
   [[nodiscard]] std::size_t unread_bytes_max() const { return (unread_bytes ? *unread_bytes : memory_bytes).size(); }
-  // Is notified when a client has taken a part of its answers, and when Outlet::has_room() may have become true.
+  // Is notified when a client has taken a part of its answers, and when ConnectionControl::has_room() may have become
+  // true.
   [[nodiscard]] const std::shared_ptr<node::RoomSignal>& room_for_answers() const {
     return (unread_bytes ? *unread_bytes : memory_bytes).room();
   }
@@ -99,7 +101,7 @@ class HttpAnswer {
   virtual void join_parts(std::size_t /*size*/) {}
   virtual void end_parts() = 0;
   [[nodiscard]] virtual std::size_t unsent_bytes() const = 0;
-  [[nodiscard]] virtual bool has_room() const { return true; }  // see Outlet
+  [[nodiscard]] virtual bool has_room() const { return true; }  // see ConnectionControl
   [[nodiscard]] virtual bool can_hold(std::size_t /*size*/) const { return true; }
   [[nodiscard]] virtual const node::Principal* principal() const = 0;
   [[nodiscard]] virtual std::string client_address() const = 0;
@@ -129,7 +131,7 @@ class Application {
   [[nodiscard]] virtual Admission* admission() { return nullptr; }
   [[nodiscard]] virtual HttpContent explain(const HttpProblem& problem) const = 0;
   // Creates the protocol for an HTTP/2 connection. Returns null if the application supports only HTTP/1.1.
-  [[nodiscard]] virtual std::unique_ptr<Protocol> begin_http2(Outlet& /*outlet*/) { return nullptr; }
+  [[nodiscard]] virtual std::unique_ptr<Protocol> begin_http2(ConnectionControl& /*outlet*/) { return nullptr; }
   [[nodiscard]] virtual bool is_busy() const = 0;  // true while a stopping server must wait for requests
   virtual void on_stopped() {}                     // called when all connections are closed
 };

@@ -16,7 +16,7 @@ namespace zraft::http {
 
 class Connections;
 
-class Connection final : public net::TcpConnection, public Outlet {
+class Connection final : public net::TcpConnection, public ConnectionControl {
  public:
   Connection(Connections& all, std::shared_ptr<net::TcpConnections> shared, std::string remote, bool is_spare,
              std::size_t own_bytes);

@@ -44,8 +44,8 @@ std::string_view reason_of(int status) {
   }
 }
 
-Http1Session::Http1Session(Application& application, Outlet& outlet)
-    : application_(application), outlet_(outlet), reader_(application.limits()) {}
+Http1Session::Http1Session(Application& application, ConnectionControl& connection)
+    : application_(application), connection_(connection), reader_(application.limits()) {}
 
 Http1Session::~Http1Session() {
   if (exchange_ != nullptr) exchange_->detach();
@@ -79,7 +79,7 @@ void Http1Session::take(BytesView& input) {
 bool Http1Session::admit() {
   const Admission* const admission = application_.admission();
   const std::size_t size = reader_.body_bytes(Admission::small_bytes);
-  if (admission == nullptr || ticket_ != nullptr || outlet_.is_spare()) return true;
+  if (admission == nullptr || ticket_ != nullptr || connection_.is_spare()) return true;
   return (size <= Admission::small_bytes && !is_complete_) || admission->admit(size, ticket_);
 }
 
@@ -87,15 +87,15 @@ void Http1Session::await_admission() {
   auto socket = application_.admission()->take_for_socket(reader_.body_bytes(Admission::small_bytes));
   if (socket == nullptr) return refuse_for_memory();
   is_paused_ = true;
-  outlet_.pause(true);
+  connection_.pause(true);
   application_.admission()->await(last_turn_, [this, life = lifetime_.watch(), socket = std::move(socket)] {
     if (life.is_over() || is_last_) return true;
     if (!admit()) return false;
     is_paused_ = false;
     waited_ = {};
-    outlet_.pause(false);
+    connection_.pause(false);
     start_request();
-    outlet_.want_flush();  // also takes the input that waits
+    connection_.want_flush();  // also takes the input that waits
     return true;
   });
 }
@@ -110,11 +110,11 @@ void Http1Session::refuse_for_memory() {
 void Http1Session::start_request() {
   if (reader_.take_expectation()) {
     output_.tail() += "HTTP/1.1 100 Continue\r\n\r\n";
-    outlet_.want_flush();
+    connection_.want_flush();
   }
   if (!is_complete_) return;
-  is_last_ = is_leaving_ || !reader_.keeps_alive() || outlet_.is_spare();
-  if (outlet_.is_spare() && !is_for_spares(reader_.request().path)) {
+  is_last_ = is_leaving_ || !reader_.keeps_alive() || connection_.is_spare();
+  if (connection_.is_spare() && !is_for_spares(reader_.request().path)) {
     return respond(503, application_.explain({.status = 503, .text = too_many_connections}));
   }
   is_answered_ = false;
@@ -168,7 +168,7 @@ void Http1Session::produce(Bytes& out, std::size_t size_max) {
   if (reader_.is_between_requests()) waited_ = {};  // a client that reads is not idle
   if (!output_.is_empty()) return;
   if (exchange_ != nullptr && !is_answered_) exchange_->on_sent();
-  if (exchange_ == nullptr && !waiting_.empty() && !is_paused_) outlet_.want_flush();
+  if (exchange_ == nullptr && !waiting_.empty() && !is_paused_) connection_.want_flush();
 }
 
 bool Http1Session::check(Instant now) {
@@ -192,7 +192,7 @@ void Http1Session::begin_answer(int status, const std::string& type) {
   output_.tail() += (reader_.is_http_1_0() ? "HTTP/1.0 " : "HTTP/1.1 ") + std::to_string(status) + ' ';
   output_.tail() += reason_of(status);
   output_.tail() += "\r\nContent-Type: " + type + "\r\n";
-  if (const std::string date = outlet_.date(); !date.empty()) output_.tail() += "Date: " + date + "\r\n";
+  if (const std::string date = connection_.date(); !date.empty()) output_.tail() += "Date: " + date + "\r\n";
 }
 
 void Http1Session::respond(int status, HttpContent content) {
@@ -208,7 +208,7 @@ void Http1Session::respond(int status, HttpContent content) {
   output_.tail() += "Content-Length: " + std::to_string(content.body.size()) + "\r\n\r\n";
   if (!is_head_) output_.tail() += content.body;
   is_answered_ = true;
-  outlet_.want_flush();
+  connection_.want_flush();
 }
 
 void Http1Session::begin_parts() {
@@ -223,7 +223,7 @@ void Http1Session::begin_parts() {
 void Http1Session::write_part(Bytes part) {
   if (is_head_) return end_parts();
   begin_parts();
-  outlet_.want_flush();
+  connection_.want_flush();
   if (reader_.is_http_1_0()) {
     output_.tail() += part;
     return;
@@ -252,7 +252,7 @@ void Http1Session::end_parts() {
     output_.tail() += "0\r\n\r\n";
   }
   is_answered_ = true;
-  outlet_.want_flush();
+  connection_.want_flush();
 }
 
 }  // namespace zraft::http

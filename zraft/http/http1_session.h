@@ -21,7 +21,7 @@ namespace zraft::http {
 
 class Http1Session final : public Protocol, public HttpAnswer {
  public:
-  Http1Session(Application& application, Outlet& outlet);
+  Http1Session(Application& application, ConnectionControl& connection);
   ~Http1Session() override;
   Http1Session(const Http1Session&) = delete;
   Http1Session& operator=(const Http1Session&) = delete;
@@ -47,10 +47,10 @@ class Http1Session final : public Protocol, public HttpAnswer {
   void join_parts(std::size_t size) override { joined_bytes_ = size; }
   void end_parts() override;
   [[nodiscard]] std::size_t unsent_bytes() const override { return output_.size(); }
-  [[nodiscard]] bool has_room() const override { return outlet_.has_room(); }
-  [[nodiscard]] bool can_hold(std::size_t size) const override { return outlet_.can_hold(size); }
-  [[nodiscard]] const node::Principal* principal() const override { return outlet_.client(); }
-  [[nodiscard]] std::string client_address() const override { return outlet_.client_address(); }
+  [[nodiscard]] bool has_room() const override { return connection_.has_room(); }
+  [[nodiscard]] bool can_hold(std::size_t size) const override { return connection_.can_hold(size); }
+  [[nodiscard]] const node::Principal* principal() const override { return connection_.client(); }
+  [[nodiscard]] std::string client_address() const override { return connection_.client_address(); }
 
   void take(BytesView& input);
   [[nodiscard]] bool admit();
@@ -63,7 +63,7 @@ class Http1Session final : public Protocol, public HttpAnswer {
   void end_request();
 
   Application& application_;
-  Outlet& outlet_;
+  ConnectionControl& connection_;
   Http1Reader reader_;
   std::shared_ptr<Exchange> exchange_;  // null: no request is being answered
   bool is_answered_ = false;            // the answer is complete, but the exchange still exists

@@ -28,9 +28,9 @@ namespace zraft::http {
 constexpr const char* too_many_connections = "this node has too many connections: ask another node, or try again later";
 
 // What a protocol needs of its connection.
-class Outlet {
+class ConnectionControl {
  public:
-  virtual ~Outlet() = default;
+  virtual ~ConnectionControl() = default;
   // Schedules Protocol::produce() in a task of its own. Several calls in one turn of the loop cause only one flush.
   virtual void want_flush() = 0;
   virtual void pause(bool /*is_paused*/) {}                         // while paused, little more input arrives

@@ -23,7 +23,7 @@ void Forwarder::open(node::Link& entries, node::Link& control, std::uint16_t ver
 
 void Forwarder::close(const std::string& why) {
   as_node_.link.reset();
-  as_outsider_.link.reset();
+  as_front_end_.link.reset();
   loop_.cancel(std::exchange(timer_, {}));
   end(0, UINT64_MAX, why);
 }
@@ -31,10 +31,10 @@ void Forwarder::close(const std::string& why) {
 // An older host takes the rights of a client from its hello.
 node::Link& Forwarder::link_for(const Request& request, Lane lane) {
   if (version_ >= versions::v12) return lane == Lane::control ? *control_ : *entries_;
-  AsClient& client = request.is_of_outsider ? as_outsider_ : as_node_;
+  AsClient& client = request.is_from_client ? as_front_end_ : as_node_;
   if (client.link == nullptr) {
     client.link = network_.connect(address_, &client);
-    const Hello hello = hello_of_client({}, request.is_of_outsider ? Origin::front_end : Origin::node, version_);
+    const Hello hello = hello_of_client({}, request.is_from_client ? Origin::front_end : Origin::node, version_);
     client.link->send(node::FrameKind::hello, {piece_of(encode(hello))});
   }
   return *client.link;

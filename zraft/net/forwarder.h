@@ -90,7 +90,7 @@ class Forwarder {
   node::Link* entries_ = nullptr;
   node::Link* control_ = nullptr;
   AsClient as_node_{*this};
-  AsClient as_outsider_{*this};
+  AsClient as_front_end_{*this};
   std::uint16_t version_ = 0;
   std::map<std::uint64_t, Sent> sent_;  // by id, which begins with the sender
   FairQueue<Held> held_;

@@ -113,7 +113,7 @@ struct GetStatus {
   std::string group;  // empty: all groups of the host
   // Since version 13, and only from a host: it is about to delete this member. So for a while, no change of the voters
   // may count on that member.
-  raft::NodeId doomed = {};
+  raft::NodeId to_delete = {};
 };
 // Answers with a stamp, as the index of Data, as soon as the stamp of the contacted member is not `seen`, and at the
 // latest when half of the timeout or a minute has passed. The stamp changes with the member's role, leader, membership,
@@ -335,7 +335,7 @@ struct Request {
   // Of a client inside the node, since version 12: a member that does not lead forwards the request to its leader.
   bool is_for_leader = false;
   // Of a host that forwards, since version 12: the client there does not speak as a node, like that of the HTTP API.
-  bool is_of_outsider = false;
+  bool is_from_client = false;
 };
 
 // Returns the flow of the request's session, with Flow::group unset. All requests without a session share one flow.

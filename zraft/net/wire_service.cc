@@ -34,7 +34,7 @@ static_assert(is_alternative<1, ReplyBody, Nothing> && is_alternative<2, ReplyBo
               is_alternative<7, ReplyBody, EarlyResults> && std::variant_size_v<ReplyBody> == 7);
 constexpr std::size_t request_number_offset = 12;
 constexpr std::uint8_t for_leader_bit = 0x80;  // in the number of a request
-constexpr std::uint8_t of_outsider_bit = 0x40;
+constexpr std::uint8_t from_client_bit = 0x40;
 constexpr std::uint8_t admitted_bit = 0x20;
 static_assert(std::variant_size_v<AnyRequest> < admitted_bit);
 
@@ -124,7 +124,7 @@ struct ServiceFields {
   static void list(Is<UpgradeGroup> auto& self, auto& fields) { fields(self.group); }
   static void list(Is<GetStatus> auto& self, auto& fields) {
     fields(self.group);
-    fields.ending(self.doomed, [](raft::NodeId id) { return id.value != 0; });
+    fields.ending(self.to_delete, [](raft::NodeId id) { return id.value != 0; });
   }
   // An optional last byte: 1 for the first flag, 2 for the second.
   static void one_of(auto& first, auto& second, auto& fields) {
@@ -319,7 +319,7 @@ std::optional<RequestBody> before_version_13(const RequestBody& request) {
   }
   if (const auto* body = std::get_if<SaveSnapshot>(&request); body && body->is_current)
     return SaveSnapshot{body->group};
-  if (const auto* body = std::get_if<GetStatus>(&request); body && body->doomed.value != 0)
+  if (const auto* body = std::get_if<GetStatus>(&request); body && body->to_delete.value != 0)
     return GetStatus{body->group};
   return std::nullopt;
 }
@@ -373,7 +373,7 @@ Bytes encode(const Request& request, std::uint16_t version) {
   if (version < versions::v12) return bytes;
   const auto* write = std::get_if<SessionWrite>(&request.body);
   const bool is_admitted = version >= versions::v13 && write != nullptr && write->is_admitted;
-  const int marks = (request.is_for_leader ? for_leader_bit : 0) | (request.is_of_outsider ? of_outsider_bit : 0) |
+  const int marks = (request.is_for_leader ? for_leader_bit : 0) | (request.is_from_client ? from_client_bit : 0) |
                     (is_admitted ? admitted_bit : 0);
   bytes[request_number_offset] = static_cast<char>(bytes[request_number_offset] | marks);
   return bytes;
@@ -392,7 +392,7 @@ Result<Request> decode_request(BytesView bytes, const std::shared_ptr<const void
   const std::uint8_t number = from.u8();
   if (from.failed()) return fail(Code::corrupt, "request: shorter than its header");
   request.is_for_leader = (number & for_leader_bit) != 0;
-  request.is_of_outsider = (number & of_outsider_bit) != 0;
+  request.is_from_client = (number & from_client_bit) != 0;
   const bool is_admitted = (number & admitted_bit) != 0;
   if (!fields.alternative(number % admitted_bit, request.body) ||
       (is_admitted && !std::holds_alternative<SessionWrite>(request.body))) {

@@ -98,8 +98,8 @@ class LargeState {
   [[nodiscard]] virtual MoveOnlyFunction<void()> take_chore() { return nullptr; }
   // False for commands that a full disk must still take, such as deletions.
   [[nodiscard]] virtual bool adds_data(BytesView /*command*/) const { return false; }
-  // See Machine::is_vital().
-  [[nodiscard]] virtual bool is_vital(BytesView /*command*/) const { return false; }
+  // See Machine::outlives_deadline().
+  [[nodiscard]] virtual bool outlives_deadline(BytesView /*command*/) const { return false; }
 };
 
 }  // namespace zraft::node

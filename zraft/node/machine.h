@@ -80,7 +80,8 @@ class Machine {
   }
   // The same. True if the entry must be applied even after its caller has given up, because it ends a session or keeps
   // something else from expiring.
-  [[nodiscard]] virtual bool is_vital(raft::EntryType /*type*/, BytesView /*data*/, BytesView /*command*/) const {
+  [[nodiscard]] virtual bool outlives_deadline(raft::EntryType /*type*/, BytesView /*data*/,
+                                               BytesView /*command*/) const {
     return false;
   }
 
@@ -89,7 +90,7 @@ class Machine {
 
 // Calls a function after whose error or exception the machine cannot continue. The call may advance `index`.
 template <class Call>
-auto vital(const raft::Index& index, Call call) -> decltype(call()) {
+auto call_or_stop(const raft::Index& index, Call call) -> decltype(call()) {
   bool has_returned = false;
   auto result = guarded([&] {
     auto returned = call();

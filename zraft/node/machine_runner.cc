@@ -22,7 +22,7 @@ Result<> apply_record(Machine& machine, const raft::Record& record, void* contex
     return fail(Code::corrupt, "entry " + std::to_string(outcomes.next().value) +
                                    " is corrupt in memory: check the memory of this machine, then restart the node");
   }
-  return vital(outcomes.next(), [&] {
+  return call_or_stop(outcomes.next(), [&] {
     return record.count() == 1 ? machine.apply_entry(record, context, outcomes) : machine.apply_batch(record, outcomes);
   });
 }
@@ -49,7 +49,7 @@ void MachineRunner::Job::apply_to(Machine& machine) {
   const raft::Index last = outcomes.next() - 1;
   if (failure) {
     if (machine.can_sync()) outcomes.results.clear();
-  } else if (Result<> committed = vital(last, [&] { return machine.commit(last); }); !committed) {
+  } else if (Result<> committed = call_or_stop(last, [&] { return machine.commit(last); }); !committed) {
     failure = committed.error();
     outcomes.results.clear();
   }

@@ -198,7 +198,7 @@ void SnapshotSaver::sync() {
   const raft::SnapshotMeta meta = owner_.meta_at(machine_.applied());
   machine_.run<Result<>>(
       "sync()", true,
-      [index = machine_.applied()](Machine& machine) { return vital(index, [&] { return machine.sync(); }); },
+      [index = machine_.applied()](Machine& machine) { return call_or_stop(index, [&] { return machine.sync(); }); },
       [this, meta](const Result<>& synced) {
         if (!synced) return machine_.break_down(synced.error());
         snapshot_ = meta.last.index;

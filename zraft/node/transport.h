@@ -14,7 +14,7 @@
 
 namespace zraft::node {
 
-// The memory that a process has for its stores (host/store/store_keeper.h), in bytes.
+// The memory that a process has for its stores (host/store/quota_manager.h), in bytes.
 struct Room {
   static constexpr std::int64_t unlimited = INT64_MAX;
   std::int64_t total = unlimited;

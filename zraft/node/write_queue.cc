@@ -158,15 +158,16 @@ Instant WriteQueue::earliest_answer() const {
 
 // A request is vital if one of its entries is.
 bool WriteQueue::is_too_late(Waiting& write, Instant earliest) const {
-  if (write.is_vital || earliest < write.deadline) return false;
+  if (write.outlives_deadline || earliest < write.deadline) return false;
   const Machine& machine = node_.runner().machine();
-  const auto is_vital = [&](BytesView command) {
+  const auto outlives_deadline = [&](BytesView command) {
     const auto [data, rest] = parts_of(write.batch, command);
-    return machine.is_vital(write.type, data, rest);
+    return machine.outlives_deadline(write.type, data, rest);
   };
-  write.is_vital = write.batch.size() == 0 ? machine.is_vital(write.type, write.data, write.command.bytes)
-                                           : std::ranges::any_of(write.batch.commands, is_vital);
-  return !write.is_vital;
+  write.outlives_deadline = write.batch.size() == 0
+                                ? machine.outlives_deadline(write.type, write.data, write.command.bytes)
+                                : std::ranges::any_of(write.batch.commands, outlives_deadline);
+  return !write.outlives_deadline;
 }
 
 // One write may always wait, whatever its size.

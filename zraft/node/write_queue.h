@@ -44,7 +44,7 @@ class WriteQueue {
   WriteQueue& operator=(WriteQueue&&) = delete;
 
   // See Node. A write that has to wait gets `busy` as soon as it is too late for its deadline, unless it is vital
-  // (Machine::is_vital). If too many wait, the newest write of the flow with the longest backlog gets `busy`.
+  // (Machine::outlives_deadline). If too many wait, the newest write of the flow with the longest backlog gets `busy`.
   void propose(const Flow& flow, raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {},
                Binding binding = {});
   void propose_all(const Flow& flow, raft::EntryType type, raft::Batch batch, Instant deadline, Done done);
@@ -73,7 +73,7 @@ class WriteQueue {
     std::shared_ptr<Parts> parts = nullptr;
     std::size_t proposed = 0;
     std::size_t bytes = data.size() + command.bytes.size() + batch.bytes();
-    bool is_vital = false;  // known only once it is late
+    bool outlives_deadline = false;  // known only once it is late
   };
 
   // Entries that follow each other in the log.

@@ -55,7 +55,7 @@ using Roles = std::map<std::string, std::vector<Rule>>;
 // Errors: bad_request, if the name cannot be stored.
 [[nodiscard]] Result<> check_client_name(const std::string& name);
 
-// What this host knows about the roles (host/access/role_keeper.h).
+// What this host knows about the roles (host/access/role_tracker.h).
 struct KnownRoles {
   enum class State : std::uint8_t {
     off,      // it has no reason to think that there is a group `_roles`

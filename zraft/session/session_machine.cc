@@ -20,10 +20,10 @@ namespace {
 constexpr const char* reply_was_not_kept =
     "a condition did not hold, and nothing was changed. The answer was lost, and was too large to keep: write again";
 
-std::unique_ptr<MachineStorage> storage_of(node::StateMachine& machine, MachineHome& home) {
+std::unique_ptr<MachineStorage> storage_of(node::StateMachine& machine, MachineSetup& setup) {
   node::DiskStateMachine* const on_disk = machine.disk_machine();
-  if (on_disk != nullptr) return std::make_unique<Bookmarks>(*on_disk, std::move(home.disk));
-  return std::make_unique<SessionRecords>(machine, home.has_commands);
+  if (on_disk != nullptr) return std::make_unique<Bookmarks>(*on_disk, std::move(setup.disk));
+  return std::make_unique<SessionRecords>(machine, setup.has_commands);
 }
 
 Result<SessionTable> read_table(node::SnapshotReader& reader, bool keeps_session_records) {
@@ -71,19 +71,19 @@ Result<> take(node::Applied&& applied, node::Outcome& outcome) {
 }  // namespace
 
 SessionMachine::SessionMachine(std::unique_ptr<node::StateMachine> machine, std::uint64_t digest_interval,
-                               raft::Version newest, MachineHome home)
+                               raft::Version newest, MachineSetup setup)
     : machine_(std::move(machine)),
       large_state_(machine_->large_state()),
-      storage_(storage_of(*machine_, home)),
+      storage_(storage_of(*machine_, setup)),
       digest_(digest_interval),
       newest_(newest),
-      program_newest_(home.program_version) {}
+      program_newest_(setup.program_version) {}
 
 Result<std::unique_ptr<SessionMachine>> SessionMachine::open(std::unique_ptr<node::StateMachine> machine,
                                                              std::uint64_t digest_interval, raft::Version newest,
-                                                             MachineHome home) {
+                                                             MachineSetup setup) {
   std::unique_ptr<SessionMachine> made(
-      new SessionMachine(std::move(machine), digest_interval, newest, std::move(home)));
+      new SessionMachine(std::move(machine), digest_interval, newest, std::move(setup)));
   Result<Stored> stored = made->storage_->load();
   if (!stored) return fail(stored);
   made->durable_ = stored->index;
@@ -176,8 +176,8 @@ void SessionMachine::admit_batch(raft::EntryType type, const raft::Batch& batch,
   }
 }
 
-bool SessionMachine::is_vital(raft::EntryType type, BytesView data, BytesView command) const {
-  const auto renews = [this](BytesView any) { return large_state_ != nullptr && large_state_->is_vital(any); };
+bool SessionMachine::outlives_deadline(raft::EntryType type, BytesView data, BytesView command) const {
+  const auto renews = [this](BytesView any) { return large_state_ != nullptr && large_state_->outlives_deadline(any); };
   if (type != raft::EntryType::session) return type == raft::EntryType::command && renews(data);
   const BytesView bytes = split(data).entry;
   if (Write write; decode_write(bytes, write)) return renews(command.empty() ? write.command : command);

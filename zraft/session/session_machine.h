@@ -31,7 +31,7 @@ constexpr std::uint64_t entries_compared = 4'096;  // interval between two diges
 [[nodiscard]] Result<> check_program_version(std::uint32_t version, std::uint32_t newest);
 
 // The member that a SessionMachine belongs to.
-struct MachineHome {
+struct MachineSetup {
   std::uint32_t program_version = 0;  // the latest that is supported
   bool has_commands = false;          // in its log or its snapshots
   DiskPlace disk = {};
@@ -44,7 +44,7 @@ class SessionMachine final : public node::Machine {
   static Result<std::unique_ptr<SessionMachine>> open(std::unique_ptr<node::StateMachine> machine,
                                                       std::uint64_t digest_interval = entries_compared,
                                                       raft::Version newest = versions::newest,
-                                                      MachineHome home = {});
+                                                      MachineSetup setup = {});
 
   Result<> apply_into(const raft::Record& record, void* context, node::Outcome& outcome) override;
   Result<> apply_batch(const raft::Record& record, node::Outcomes& outcomes) override;
@@ -68,7 +68,7 @@ class SessionMachine final : public node::Machine {
   [[nodiscard]] node::LargeState* large_state() override { return large_state_; }
   [[nodiscard]] bool is_long(const raft::Record& record) const override;
   [[nodiscard]] bool adds_data(raft::EntryType type, BytesView data, BytesView command) const override;
-  [[nodiscard]] bool is_vital(raft::EntryType type, BytesView data, BytesView command) const override;
+  [[nodiscard]] bool outlives_deadline(raft::EntryType type, BytesView data, BytesView command) const override;
   [[nodiscard]] node::Sessions sessions(ClusterTime now) const override { return table_.look(now); }
 
   // What the state machine had on its disk when it was opened; see Stored.
@@ -86,7 +86,7 @@ class SessionMachine final : public node::Machine {
 
  private:
   SessionMachine(std::unique_ptr<node::StateMachine> machine, std::uint64_t digest_interval, raft::Version newest,
-                 MachineHome home);
+                 MachineSetup setup);
 
   [[nodiscard]] Result<> admit_command(BytesView command) const;
   [[nodiscard]] Result<> check_versions(raft::Version version, std::uint32_t program_version) const;

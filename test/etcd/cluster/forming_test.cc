@@ -35,11 +35,11 @@ using host::Step;
 using host::Wait;
 
 net::PeerStatus waiting(const Candidacy& node, bool is_founding = false) {
-  return host::candidate_of(wish_of(node, "kv").value(), is_founding);
+  return host::candidate_of(desired_group(node, "kv").value(), is_founding);
 }
 
 Step next_step(const Candidacy& own, host::Statuses others, std::optional<net::PeerStatus> member = {}) {
-  return host::next_step(wish_of(own, "kv").value(),
+  return host::next_step(desired_group(own, "kv").value(),
                          {.others = std::move(others), .member = std::move(member), .own_id = {99}});
 }
 
@@ -184,15 +184,15 @@ TEST(Forming, EmptyNodesFoundNothingUntilAListedNodeWithAClusterOfAnotherIdIsEmp
   survivor.cluster_id = candidacy_of(earlier, "a")->cluster_id;
   Candidacy lost = empty_node(1);
   lost.cluster_id = survivor.cluster_id;
-  const host::Wish wish = wish_of(empty_node(1), "kv").value();
+  const host::DesiredGroup desired = desired_group(empty_node(1), "kv").value();
   const std::string address = address_of_url(survivor.self.peer_urls.front()).value();
   std::set<std::string> used_at;
   const auto step_if_it_answers = [&](const host::Statuses& rows) {
     host::Survey survey{.others = rows, .at = {{address, rows}}};
     survey.others.push_back(waiting(empty_node(2)));
-    host::note_groups_in_use(wish, survey, used_at);
+    host::note_groups_in_use(desired, survey, used_at);
     survey.used_at = used_at;
-    return why_it_waits(host::next_step(wish, survey));
+    return why_it_waits(host::next_step(desired, survey));
   };
   net::PeerStatus leaderless = elected(founder(survivor, lost));
   leaderless.set_state(net::MemberRole::follower);

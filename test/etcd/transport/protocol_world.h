@@ -14,7 +14,7 @@
 namespace zraft::etcd::test {
 
 template <class Session>
-class ProtocolWorld final : public http::Outlet {
+class ProtocolWorld final : public http::ConnectionControl {
  public:
   explicit ProtocolWorld(ServiceOptions options = {})
       : service_(loop, std::move(options), fake_methods(fake)), session(std::make_unique<Session>(service_, *this)) {}

@@ -61,7 +61,7 @@ Proposer::~Proposer() {
 
 std::uint64_t Proposer::write(Bytes&& command, Instant deadline, Done&& done, WriteTraits traits) {
   if (has_ended_for_good()) return refuse(session_->why_over(), std::move(done));
-  if (!traits.is_vital && !admit(deadline)) return refuse(WriteLimit::refusal(), std::move(done));
+  if (!traits.bypasses_overload_limit && !admit(deadline)) return refuse(WriteLimit::refusal(), std::move(done));
   if (under_way() >= writes_max_) {
     return refuse({Code::busy, std::to_string(writes_max_) + " writes are in flight: wait for answers first"},
                   std::move(done));
@@ -125,7 +125,8 @@ void Proposer::write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral
   write->command = std::move(command);
   write->deadline = deadline;
   write->done = std::move(done);
-  write->traits = {.is_ephemeral = is_ephemeral, .is_vital = true};  // an earlier process may have sent it
+  write->traits = {.is_ephemeral = is_ephemeral,
+                   .bypasses_overload_limit = true};  // an earlier process may have sent it
   has_ended_for_good() ? end_soon(sequence, session_->why_over()) : begin(sequence, 1, deadline);
 }
 
@@ -255,7 +256,7 @@ void Proposer::renew_session(Ended& ended) {
   }
   for (const std::uint64_t sequence : late) end_with(sequence, error_at_deadline(*writes_.find(sequence)), ended);
   if (writes_.empty()) return;
-  const bool is_inside = !client_.home().empty();
+  const bool is_inside = !client_.own_host().empty();
   const bool was_refused = session_ != nullptr && session_->opening() && !is_session_void_;
   SessionOptions options{.keeps_order = options_.keeps_order};
   if (is_inside) options.timeout = std::max(options.timeout, client_.attempt_timeout() * attempts_in_session);

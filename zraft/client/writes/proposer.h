@@ -38,8 +38,8 @@ struct ProposerOptions {
 
 struct WriteTraits {
   bool is_ephemeral = false;
-  bool is_vital = false;   // it is not refused in an overload
-  bool is_single = false;  // it shares no request with other writes
+  bool bypasses_overload_limit = false;  // it is not refused in an overload
+  bool is_single = false;                // it shares no request with other writes
   net::Requesters requesters = {};
 };
 

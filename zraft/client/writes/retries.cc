@@ -176,7 +176,7 @@ void Proposer::shed() {
   unpack(writes_.first_number() + limit_.window());
   std::vector<std::uint64_t> unsent;
   for (const auto& [sequence, write] : writes_) {
-    if (!write.was_sent && !write.is_reserved() && !write.traits.is_vital) unsent.push_back(sequence);
+    if (!write.was_sent && !write.is_reserved() && !write.traits.bypasses_overload_limit) unsent.push_back(sequence);
   }
   Ended ended;
   for (; !unsent.empty() && under_way() > limit_.window(); unsent.pop_back()) {

@@ -82,7 +82,7 @@ void SessionLease::open_by_write() {
     state_ = SessionState::connected;
     owner_.on_writable();
   };
-  client_.ask(client_.home(), net::GetStatus{client_.group()}, loop_.now() + client_.attempt_timeout(), go_on);
+  client_.ask(client_.own_host(), net::GetStatus{client_.group()}, loop_.now() + client_.attempt_timeout(), go_on);
 }
 
 void SessionLease::on_opened(Repeated answer) {

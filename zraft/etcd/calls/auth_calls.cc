@@ -39,7 +39,7 @@ struct LoginWarnings {
   Instant next = {};
   std::uint64_t unreported = 0;  // failed logins
 };
-struct Desk {
+struct AuthContext {
   GroupClient& group;
   Credentials& credentials;
   HashQueue& hashes;
@@ -81,16 +81,16 @@ Status in_older_group(const kv::ChangeAccounts& change, const Status& why) {
 }
 
 template <class Answer>
-void write_change(const Desk& desk, const kv::ChangeAccounts& change, const Reply<Answer>& reply) {
-  GroupClient& group = desk.group;
-  group.write(reply.caller(), change, [desk, &group, change, reply](const auto& outcome) {
+void write_change(const AuthContext& auth, const kv::ChangeAccounts& change, const Reply<Answer>& reply) {
+  GroupClient& group = auth.group;
+  group.write(reply.caller(), change, [auth, &group, change, reply](const auto& outcome) {
     if (!outcome && group.callers().lacks_accounts(outcome.error()))
       return reply.refuse(in_older_group(change, outcome.error()));
     const auto* done = result_or_end<kv::Admitted>(*reply.answers(), outcome);
     if (done == nullptr) return;
     const node::Principal* const client = reply.caller()->client();
     const std::string who = reply.caller()->remote() + (client == nullptr ? "" : ", " + quote_json(text_of(*client)));
-    if (desk.log) desk.log(LogLevel::info, log_line_of(change) + ", for a client at " + who);
+    if (auth.log) auth.log(LogLevel::info, log_line_of(change) + ", for a client at " + who);
     reply(answer_at<Answer>(group, done->revision));
   });
 }
@@ -102,30 +102,30 @@ bool needs_hashing(const pb::AuthUserAddRequest& request) {
 bool needs_hashing(const pb::AuthUserChangePasswordRequest& request) { return !request.password().empty(); }
 
 template <class Request, class Answer>
-void change_with_password(const Desk& desk, const Request& request, const Reply<Answer>& reply) {
+void change_with_password(const AuthContext& auth, const Request& request, const Reply<Answer>& reply) {
   if (request.name().size() > kv::AccountTable::name_bytes_max) return reply.refuse(status_of(kv::Denial::too_large));
   if (!needs_hashing(request)) {
     std::optional<Bytes> hash = decode_base64(request.hashedpassword());
     if (!hash || hash->size() > hash_bytes_max) return reply.refuse(invalid_hash);
-    return write_change(desk, change_of(request, std::move(*hash)), reply);
+    return write_change(auth, change_of(request, std::move(*hash)), reply);
   }
   if (request.password().size() > password_bytes_max) return reply.refuse(password_too_long);
   const auto hash = std::make_shared<Result<Bytes>>();
   Request rest;
   rest.set_name(request.name());
-  desk.hashes.run(
+  auth.hashes.run(
       reply.answers(), {},
-      [hash, password = request.password(), cost = desk.credentials.settings().bcrypt_cost] {
+      [hash, password = request.password(), cost = auth.credentials.settings().bcrypt_cost] {
         *hash = hash_password(password, cost);
       },
-      [desk, hash, rest, reply] {
-        *hash ? write_change(desk, change_of(rest, **hash), reply) : reply.refuse(status_of(hash->error()));
+      [auth, hash, rest, reply] {
+        *hash ? write_change(auth, change_of(rest, **hash), reply) : reply.refuse(status_of(hash->error()));
       });
 }
 
-void grant_permission(const Desk& desk, const pb::AuthRoleGrantPermissionRequest& request,
+void grant_permission(const AuthContext& auth, const pb::AuthRoleGrantPermissionRequest& request,
                       const Reply<pb::AuthRoleGrantPermissionResponse>& reply) {
-  request.has_perm() ? write_change(desk, change_of(request), reply) : reply.refuse(no_permission_given);
+  request.has_perm() ? write_change(auth, change_of(request), reply) : reply.refuse(no_permission_given);
 }
 
 // --- reads ---
@@ -143,18 +143,19 @@ void read_accounts(GroupClient& group, const Answers* caller, const kv::ReadAcco
 
 // `describe` fills the answer, or returns why there is none.
 template <class Answer, class Describe>
-void answer_from_accounts(const Desk& desk, const kv::ReadAccounts& query, const Reply<Answer>& reply,
+void answer_from_accounts(const AuthContext& auth, const kv::ReadAccounts& query, const Reply<Answer>& reply,
                           Describe describe) {
-  read_accounts(desk.group, reply.caller(), query, [desk, reply, describe](const auto& read) {
+  read_accounts(auth.group, reply.caller(), query, [auth, reply, describe](const auto& read) {
     if (!read) return reply.refuse(read.error());
-    auto answer = answer_at<Answer>(desk.group, read->revision);
+    auto answer = answer_at<Answer>(auth.group, read->revision);
     const std::optional<kv::Denial> why = describe(read->accounts, answer);
     why ? reply.refuse(status_of(*why)) : reply(answer);
   });
 }
 
-void user_get(const Desk& desk, const pb::AuthUserGetRequest& request, const Reply<pb::AuthUserGetResponse>& reply) {
-  answer_from_accounts(desk, {AccountsPart::user, request.name()}, reply,
+void user_get(const AuthContext& auth, const pb::AuthUserGetRequest& request,
+              const Reply<pb::AuthUserGetResponse>& reply) {
+  answer_from_accounts(auth, {AccountsPart::user, request.name()}, reply,
                        [](const kv::Accounts& found, auto& answer) -> std::optional<kv::Denial> {
                          if (found.users.empty()) return kv::Denial::user_not_found;
                          for (const Bytes& role : found.users.front().roles) answer.add_roles(role);
@@ -162,9 +163,10 @@ void user_get(const Desk& desk, const pb::AuthUserGetRequest& request, const Rep
                        });
 }
 
-void role_get(const Desk& desk, const pb::AuthRoleGetRequest& request, const Reply<pb::AuthRoleGetResponse>& reply) {
+void role_get(const AuthContext& auth, const pb::AuthRoleGetRequest& request,
+              const Reply<pb::AuthRoleGetResponse>& reply) {
   answer_from_accounts(
-      desk, {AccountsPart::role, request.role()}, reply,
+      auth, {AccountsPart::role, request.role()}, reply,
       [](const kv::Accounts& found, auto& answer) -> std::optional<kv::Denial> {
         if (found.roles.empty()) return kv::Denial::role_not_found;
         const kv::Role& role = found.roles.front();
@@ -176,25 +178,25 @@ void role_get(const Desk& desk, const pb::AuthRoleGetRequest& request, const Rep
       });
 }
 
-void user_list(const Desk& desk, const pb::AuthUserListRequest& /*request*/,
+void user_list(const AuthContext& auth, const pb::AuthUserListRequest& /*request*/,
                const Reply<pb::AuthUserListResponse>& reply) {
-  answer_from_accounts(desk, {AccountsPart::names}, reply, [](const kv::Accounts& all, auto& answer) {
+  answer_from_accounts(auth, {AccountsPart::names}, reply, [](const kv::Accounts& all, auto& answer) {
     for (const kv::User& user : all.users) answer.add_users(user.name);
     return std::nullopt;
   });
 }
 
-void role_list(const Desk& desk, const pb::AuthRoleListRequest& /*request*/,
+void role_list(const AuthContext& auth, const pb::AuthRoleListRequest& /*request*/,
                const Reply<pb::AuthRoleListResponse>& reply) {
-  answer_from_accounts(desk, {AccountsPart::names}, reply, [](const kv::Accounts& all, auto& answer) {
+  answer_from_accounts(auth, {AccountsPart::names}, reply, [](const kv::Accounts& all, auto& answer) {
     for (const kv::Role& role : all.roles) answer.add_roles(role.name);
     return std::nullopt;
   });
 }
 
-void auth_status(const Desk& desk, const pb::AuthStatusRequest& /*request*/,
+void auth_status(const AuthContext& auth, const pb::AuthStatusRequest& /*request*/,
                  const Reply<pb::AuthStatusResponse>& reply) {
-  GroupClient& group = desk.group;
+  GroupClient& group = auth.group;
   const Sender without_role{.user = group.callers().identify(reply.caller()).user, .requesters = {}};
   group.read_as(without_role, kv::Needs{}, [&group, reply](const auto& read) {
     if (!read && !group.callers().lacks_accounts(read.error())) return reply.refuse(read.error());
@@ -212,79 +214,80 @@ void auth_status(const Desk& desk, const pb::AuthStatusRequest& /*request*/,
 using LoginReply = Reply<pb::AuthenticateResponse>;
 
 // The log line omits the user name, because people sometimes type their password as the name.
-void refuse_login(const Desk& desk, const LoginReply& reply, const Status& why) {
-  ++desk.warnings.unreported;
-  if (desk.log && desk.warnings.next <= desk.group.loop().now()) {
-    desk.warnings.next = desk.group.loop().now() + failed_login_pause;
-    desk.log(LogLevel::warning, "failed logins: " + std::to_string(std::exchange(desk.warnings.unreported, 0)) +
+void refuse_login(const AuthContext& auth, const LoginReply& reply, const Status& why) {
+  ++auth.warnings.unreported;
+  if (auth.log && auth.warnings.next <= auth.group.loop().now()) {
+    auth.warnings.next = auth.group.loop().now() + failed_login_pause;
+    auth.log(LogLevel::warning, "failed logins: " + std::to_string(std::exchange(auth.warnings.unreported, 0)) +
                                     ", the last one from " + reply.caller()->remote());
   }
   reply.refuse(why);
 }
 
-void give_token(const Desk& desk, const kv::Admitted& login, const std::string& token, const LoginReply& reply) {
-  auto answer = answer_at<pb::AuthenticateResponse>(desk.group, login.revision);
+void give_token(const AuthContext& auth, const kv::Admitted& login, const std::string& token, const LoginReply& reply) {
+  auto answer = answer_at<pb::AuthenticateResponse>(auth.group, login.revision);
   answer.set_token(token);
   reply(answer);
 }
 
-void give_jwt(const Desk& desk, const kv::Admitted& login, BytesView hash, const LoginReply& reply) {
+void give_jwt(const AuthContext& auth, const kv::Admitted& login, BytesView hash, const LoginReply& reply) {
   const auto token = std::make_shared<std::optional<std::string>>();
-  desk.hashes.run(
+  auth.hashes.run(
       reply.answers(), login.user,
-      [token, jwt = *desk.credentials.jwt(), claims = desk.credentials.claims_for(login, hash)] {
+      [token, jwt = *auth.credentials.jwt(), claims = auth.credentials.claims_for(login, hash)] {
         *token = jwt.sign(claims);
       },
-      [desk, login, token, reply] { *token ? give_token(desk, login, **token, reply) : reply.refuse(cannot_sign); });
+      [auth, login, token, reply] { *token ? give_token(auth, login, **token, reply) : reply.refuse(cannot_sign); });
 }
 
-void log_in(const Desk& desk, kv::LogIn login, const LoginReply& reply) {
+void log_in(const AuthContext& auth, kv::LogIn login, const LoginReply& reply) {
   std::optional<std::string> token;
-  if (!desk.credentials.jwt()) {
-    if (desk.credentials.settings().tokens == "simple") token = desk.credentials.draw_token(login);
+  if (!auth.credentials.jwt()) {
+    if (auth.credentials.settings().tokens == "simple") token = auth.credentials.draw_token(login);
     if (!token) return reply.refuse(status_of(kv::Denial::wrong_password));
   }
-  desk.group.write(nullptr, login, [desk, token, hash = login.hash, reply](const auto& outcome) {
+  auth.group.write(nullptr, login, [auth, token, hash = login.hash, reply](const auto& outcome) {
     const auto* done = result_or_end<kv::Admitted>(*reply.answers(), outcome);
-    if (done != nullptr) token ? give_token(desk, *done, *token, reply) : give_jwt(desk, *done, hash, reply);
+    if (done != nullptr) token ? give_token(auth, *done, *token, reply) : give_jwt(auth, *done, hash, reply);
   });
 }
 
-void check_password(const Desk& desk, const kv::User& user, const Bytes& password, const LoginReply& reply) {
+void check_password(const AuthContext& auth, const kv::User& user, const Bytes& password, const LoginReply& reply) {
   const auto is_right = std::make_shared<bool>(false);
-  desk.hashes.run(
+  auth.hashes.run(
       reply.answers(), user.name,
       [is_right, password, hash = *user.hash] { *is_right = is_password_of(password, hash); },
-      [desk, is_right, login = kv::LogIn{.user = user.name, .hash = *user.hash}, reply] {
-        *is_right ? log_in(desk, login, reply) : refuse_login(desk, reply, status_of(kv::Denial::wrong_password));
+      [auth, is_right, login = kv::LogIn{.user = user.name, .hash = *user.hash}, reply] {
+        *is_right ? log_in(auth, login, reply) : refuse_login(auth, reply, status_of(kv::Denial::wrong_password));
       });
 }
 
 // If authentication is off, the error tells a client that has a password to continue without logging in.
-void authenticate(const Desk& desk, const pb::AuthenticateRequest& request, const LoginReply& reply) {
+void authenticate(const AuthContext& auth, const pb::AuthenticateRequest& request, const LoginReply& reply) {
   const kv::ReadAccounts query{AccountsPart::password, request.name().substr(0, kv::AccountTable::name_bytes_max + 1)};
-  read_accounts(desk.group, nullptr, query,
-                [desk, password = request.password().substr(0, password_bytes_max), reply](const auto& read) {
+  read_accounts(auth.group, nullptr, query,
+                [auth, password = request.password().substr(0, password_bytes_max), reply](const auto& read) {
                   if (!read) return reply.refuse(read.error());
                   const kv::Accounts& found = read->accounts;
                   if (!found.is_on) return reply.refuse(status_of(kv::Denial::authentication_is_off));
-                  if (found.users.empty()) return refuse_login(desk, reply, status_of(kv::Denial::wrong_password));
-                  if (!found.users.front().hash) return refuse_login(desk, reply, has_no_password);
-                  check_password(desk, found.users.front(), password, reply);
+                  if (found.users.empty()) return refuse_login(auth, reply, status_of(kv::Denial::wrong_password));
+                  if (!found.users.front().hash) return refuse_login(auth, reply, has_no_password);
+                  check_password(auth, found.users.front(), password, reply);
                 });
 }
 
 template <class Request, class Answer>
-void change_plainly(const Desk& desk, const Request& request, const Reply<Answer>& reply) {
-  write_change(desk, change_of(request), reply);
+void change_plainly(const AuthContext& auth, const Request& request, const Reply<Answer>& reply) {
+  write_change(auth, change_of(request), reply);
 }
 
 }  // namespace
 
 void add_auth_calls(Methods& methods, ServedGroups groups, HashQueue& hashes, LogSink log) {
   const auto shared = std::make_shared<std::pair<LogSink, LoginWarnings>>(std::move(log), LoginWarnings());
-  const auto serve = [&]<class Request, class Answer>(const std::string& name,
-                                                      void (*call)(const Desk&, const Request&, const Reply<Answer>&)) {
+  const auto serve = [&]<class Request, class Answer>(
+                         const std::string& name,
+                         void (*call)(const AuthContext&, const Request&, const Reply<Answer>&)) {
     constexpr bool is_list = Is<Request, pb::AuthUserListRequest, pb::AuthRoleListRequest, pb::AuthRoleGetRequest>;
     add<Request, Answer>(
         methods, "/etcdserverpb.Auth/" + name, [groups, &hashes, shared, call](const auto& request, const auto& reply) {

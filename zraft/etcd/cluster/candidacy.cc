@@ -65,9 +65,9 @@ void keep_public_ids(Step& step) {
   set_public_id(replace->change.wanted, replace->id, public_id_of(replace->through.membership, replace->change.lost));
 }
 
-class EtcdCustoms final : public host::Customs {
+class EtcdFormingRules final : public host::FormingRules {
  public:
-  explicit EtcdCustoms(Candidacy own) : own_(std::move(own)) {}
+  explicit EtcdFormingRules(Candidacy own) : own_(std::move(own)) {}
 
   // A group without a note was made by `zraft create` or `zraft restore`. It counts even if it does not list this node,
   // as after `zraft recover`. Otherwise two empty nodes would found a second group beside it.
@@ -98,7 +98,7 @@ class EtcdCustoms final : public host::Customs {
   }
 
   [[nodiscard]] std::optional<raft::Term> first_term(const net::PeerStatus& row) const override {
-    return row.membership.notes.contains({}) ? cluster_note_of(row).first_term : Customs::first_term(row);
+    return row.membership.notes.contains({}) ? cluster_note_of(row).first_term : FormingRules::first_term(row);
   }
 
   [[nodiscard]] bool may_yield(const net::PeerStatus& member, const net::PeerStatus& rival) const override {
@@ -297,33 +297,33 @@ Error removal_of(const std::string& places) {
               places + ", run etcdctl member add, and start this node with the flags that it prints"};
 }
 
-Result<host::Wish> wish_of(const Candidacy& own, const std::string& group) {
-  host::Wish wish{.group = group,
-                  .backend = "memory-counted",
-                  .node = own.node,
-                  .address = address_of_urls(own.self.peer_urls).value_or(""),
-                  .self = {own.self.id},
-                  .cluster_id = own.joins_only ? 0 : own.cluster_id,
-                  .keeps_ids = true,
-                  .last = own.last,
-                  .customs = std::make_shared<EtcdCustoms>(own)};
+Result<host::DesiredGroup> desired_group(const Candidacy& own, const std::string& group) {
+  host::DesiredGroup desired{.group = group,
+                             .backend = "memory-counted",
+                             .node = own.node,
+                             .address = address_of_urls(own.self.peer_urls).value_or(""),
+                             .self = {own.self.id},
+                             .cluster_id = own.joins_only ? 0 : own.cluster_id,
+                             .keeps_ids = true,
+                             .last = own.last,
+                             .rules = std::make_shared<EtcdFormingRules>(own)};
   for (const Member& member : own.members) {
     const bool is_self = member.id == own.self.id;
-    if (!is_self) wish.addresses.push_back(address_of_urls(member.peer_urls).value_or(""));
+    if (!is_self) desired.addresses.push_back(address_of_urls(member.peer_urls).value_or(""));
     if (own.joins_only || (own.is_forced && !is_self)) continue;
-    if (const Result<> put = put_member(wish.first, member, is_self ? own.node : ""); !put) return fail(put);
-    if (!member.is_learner || own.is_forced) wish.first.voters.push_back({member.id});
+    if (const Result<> put = put_member(desired.first, member, is_self ? own.node : ""); !put) return fail(put);
+    if (!member.is_learner || own.is_forced) desired.first.voters.push_back({member.id});
   }
-  std::ranges::sort(wish.first.voters);
+  std::ranges::sort(desired.first.voters);
   const raft::Position first = own.has_data ? own.last : host::first_entries;
-  wish.first.notes[{}] = encode(ClusterNote{.id = own.cluster_id,
-                                            .initial_id = own.initial_id,
-                                            .first_term = first.term,
-                                            .first_index = first.index,
-                                            .is_imported = own.has_data,
-                                            .imported_bytes = own.store_bytes});
-  if (const Result<> good = wish.first.valid(); !good && !own.joins_only) return fail(good);
-  return wish;
+  desired.first.notes[{}] = encode(ClusterNote{.id = own.cluster_id,
+                                               .initial_id = own.initial_id,
+                                               .first_term = first.term,
+                                               .first_index = first.index,
+                                               .is_imported = own.has_data,
+                                               .imported_bytes = own.store_bytes});
+  if (const Result<> good = desired.first.valid(); !good && !own.joins_only) return fail(good);
+  return desired;
 }
 
 }  // namespace zraft::etcd

@@ -43,6 +43,6 @@ struct Candidacy {
 [[nodiscard]] Error removal_of(const std::string& places);
 
 // Errors: bad_request (a member has too many URLs).
-[[nodiscard]] Result<host::Wish> wish_of(const Candidacy& own, const std::string& group);
+[[nodiscard]] Result<host::DesiredGroup> desired_group(const Candidacy& own, const std::string& group);
 
 }  // namespace zraft::etcd

@@ -94,7 +94,8 @@ void GroupClient::begin_history(Instant deadline, Then<void> then) {
     history_ = History::begun;
     then({});
   };
-  writes_.write(encode(kv::RevisionCommand(kv::KeepHistory{})), until, std::move(done), {.is_vital = true});
+  writes_.write(encode(kv::RevisionCommand(kv::KeepHistory{})), until, std::move(done),
+                {.bypasses_overload_limit = true});
 }
 
 void GroupClient::probe(MoveOnlyFunction<void(bool)> then) {
@@ -262,9 +263,10 @@ void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, Bytes&
       if (write->audited) write->audited(error_in(outcome));
       take_outcome(outcome, write->deadline, done);
     };
-    write->number = writes_.write(
-        std::move(message), write->deadline, std::move(take),
-        {.is_vital = write->is_own, .is_single = write->sender.is_limited, .requesters = write->sender.requesters});
+    write->number = writes_.write(std::move(message), write->deadline, std::move(take),
+                                  {.bypasses_overload_limit = write->is_own,
+                                   .is_single = write->sender.is_limited,
+                                   .requesters = write->sender.requesters});
   };
   callers_.send_as<kv::RevisionOutcome>(write->sender.user, std::move(command), attempt, std::move(then));
 }

@@ -2,7 +2,7 @@
 //
 // The time to live of leases, as clients see it. Renewals that arrive while others are in flight share the next
 // request. Since group version 12 that is a query, so it waits neither for a disk nor behind large entries.
-// The leader ends the leases that nobody renews (host/store/lease_keeper.h).
+// The leader ends the leases that nobody renews (host/store/lease_expiry.h).
 #pragma once
 
 #include <cstdint>

@@ -193,7 +193,7 @@ bool GrpcCall::begin_message(std::size_t size, std::size_t copied) {
   if (is_finished()) return false;
   if (size > answer_bytes_max) {
     finish(answer_too_large(size));
-  } else if (!session()->outlet().can_hold(copied)) {
+  } else if (!session()->connection().can_hold(copied)) {
     finish(too_much_unread());
   } else if (!has_begun()) {
     constexpr std::array<HttpField, 2> fields = {{status_ok, grpc_content_type}};
@@ -230,7 +230,7 @@ void GrpcCall::send_part(BytesView part) {
   on_appended(part.size());
 }
 
-bool GrpcCall::has_room() const { return session() == nullptr || session()->outlet().has_room(); }
+bool GrpcCall::has_room() const { return session() == nullptr || session()->connection().has_room(); }
 
 std::shared_ptr<node::RoomSignal> GrpcCall::room_of_port() const {
   return session() == nullptr ? Answers::room_of_port() : session()->service().limits().room_for_answers();

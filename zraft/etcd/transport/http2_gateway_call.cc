@@ -157,9 +157,9 @@ void Http2GatewayCall::append(BytesView part) {
   on_appended(part.size());
 }
 
-bool Http2GatewayCall::has_room() const { return session()->outlet().has_room(); }
+bool Http2GatewayCall::has_room() const { return session()->connection().has_room(); }
 
-bool Http2GatewayCall::can_hold(std::size_t size) const { return session()->outlet().can_hold(size); }
+bool Http2GatewayCall::can_hold(std::size_t size) const { return session()->connection().can_hold(size); }
 
 const node::Principal* Http2GatewayCall::principal() const { return session()->client(); }
 

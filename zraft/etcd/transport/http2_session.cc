@@ -201,7 +201,8 @@ struct Http2Session::Callbacks {
   }
 };
 
-Http2Session::Http2Session(Service& service, http::Outlet& outlet) : service_(service), outlet_(outlet) {
+Http2Session::Http2Session(Service& service, http::ConnectionControl& connection)
+    : service_(service), connection_(connection) {
   CHECK(nghttp2_session_server_new2(&session_, Callbacks::all(), this, Callbacks::options()) == 0,
         "nghttp2 has no memory");
   const Limits& limits = service_.limits();
@@ -214,13 +215,13 @@ Http2Session::Http2Session(Service& service, http::Outlet& outlet) : service_(se
   }};
   nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings.data(), settings.size());
   nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, connection_window);
-  outlet_.want_flush();
+  connection_.want_flush();
 }
 
 Http2Session::~Http2Session() {
   while (!streams_.empty()) close_stream(*streams_.back());
   nghttp2_session_del(session_);
-  service_.forget(outlet_);
+  service_.forget(connection_);
 }
 
 bool Http2Session::receive(BytesView input) {
@@ -228,7 +229,7 @@ bool Http2Session::receive(BytesView input) {
   const ssize_t taken =
       nghttp2_session_mem_recv(session_, reinterpret_cast<const std::uint8_t*>(input.data()), input.size());
   if (taken < 0) return false;
-  if (nghttp2_session_want_write(session_) != 0 || is_over()) outlet_.want_flush();
+  if (nghttp2_session_want_write(session_) != 0 || is_over()) connection_.want_flush();
   return true;
 }
 
@@ -238,7 +239,7 @@ void Http2Session::produce(Bytes& out, std::size_t size_max) {
     out += view(goaway_before_streams.data(), goaway_before_streams.size());
     hold_ = Hold::has_dismissed;
   }
-  if (hold_ == Hold::has_dismissed || (hold_ == Hold::waits && service_.holds(outlet_))) return;
+  if (hold_ == Hold::has_dismissed || (hold_ == Hold::waits && service_.holds(connection_))) return;
   output_ = &out;
   output_max_ = size_max;
   const bool has_output = nghttp2_session_want_write(session_) != 0;
@@ -274,7 +275,7 @@ bool Http2Session::check(Instant now) {
   if (!has_settings_ && age_ > service_.limits().request_time) return false;
   if (hold_ == Hold::waits && service_.is_held() && age_ > hold_time) end_hold();
   for (const auto& stream : streams_) stream->on_check(now);
-  if (has_probe_) outlet_.want_flush();
+  if (has_probe_) connection_.want_flush();
   answer_probe();
   return true;
 }
@@ -299,27 +300,27 @@ void Http2Session::answer_probe() {
 // requests, and a write could be applied twice.
 void Http2Session::send_away() {
   nghttp2_submit_shutdown_notice(session_);
-  outlet_.want_flush();
+  connection_.want_flush();
 }
 
 void Http2Session::stop() {
   for (const auto& stream : streams_) stream->stop();
   nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session_),
                         NGHTTP2_NO_ERROR, nullptr, 0);
-  outlet_.want_flush();
+  connection_.want_flush();
 }
 
 void Http2Session::submit_head(Http2Stream& stream, std::span<const HttpField> fields, bool has_body) {
   const Fields headers(fields);
   const nghttp2_data_provider body{.source = {.ptr = &stream}, .read_callback = Callbacks::read_body};
   nghttp2_submit_response(session_, stream.id(), headers.all.data(), headers.size, has_body ? &body : nullptr);
-  outlet_.want_flush();
+  connection_.want_flush();
 }
 
 void Http2Session::on_appended(Http2Stream& stream, std::size_t size) {
   unsent_bytes_ += size;
   if (std::exchange(stream.is_deferred, false)) nghttp2_session_resume_data(session_, stream.id());
-  outlet_.want_flush();
+  connection_.want_flush();
 }
 
 void Http2Session::resume(Http2Stream& stream, std::size_t request_bytes) {
@@ -328,7 +329,7 @@ void Http2Session::resume(Http2Stream& stream, std::size_t request_bytes) {
   if (is_widened) nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, stream.id(), stream_window);
   if (!std::exchange(stream.is_paused, false)) return;
   nghttp2_session_consume_stream(session_, stream.id(), std::exchange(stream.unacknowledged, 0));
-  outlet_.want_flush();
+  connection_.want_flush();
 }
 
 bool Http2Session::count_waiting(Http2Stream& stream, std::size_t bytes) {
@@ -352,7 +353,7 @@ void Http2Session::open_stream(std::int32_t id, bool is_complete) {
   const Limits& limits = service_.limits();
   if (head_.size > limits.header_bytes) {
     opened.refuse({.code = Status::Code::resource_exhausted, .text = "the headers of the request are too large"});
-  } else if (outlet_.is_spare() && !http::is_for_spares(head_.path)) {
+  } else if (connection_.is_spare() && !http::is_for_spares(head_.path)) {
     opened.refuse({.code = Status::Code::unavailable, .text = http::too_many_connections});
   } else if (streams_.size() > limits.calls_per_connection && !http::is_probe(head_.path)) {
     opened.refuse(too_many_calls());

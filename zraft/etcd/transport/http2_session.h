@@ -21,7 +21,7 @@ namespace zraft::etcd {
 
 class Http2Session final : public http::Protocol {
  public:
-  Http2Session(Service& service, http::Outlet& outlet);
+  Http2Session(Service& service, http::ConnectionControl& connection);
   ~Http2Session() override;
   Http2Session(const Http2Session&) = delete;
   Http2Session& operator=(const Http2Session&) = delete;
@@ -37,10 +37,10 @@ class Http2Session final : public http::Protocol {
 
   // The streams of this session call the following functions.
   [[nodiscard]] Service& service() const { return service_; }
-  [[nodiscard]] const node::Principal* client() const { return outlet_.client(); }
-  [[nodiscard]] std::string client_address() const { return outlet_.client_address(); }
-  [[nodiscard]] std::string date() const { return outlet_.date(); }
-  [[nodiscard]] const http::Outlet& outlet() const { return outlet_; }
+  [[nodiscard]] const node::Principal* client() const { return connection_.client(); }
+  [[nodiscard]] std::string client_address() const { return connection_.client_address(); }
+  [[nodiscard]] std::string date() const { return connection_.date(); }
+  [[nodiscard]] const http::ConnectionControl& connection() const { return connection_; }
   void submit_head(Http2Stream& stream, std::span<const HttpField> fields, bool has_body);
   void on_appended(Http2Stream& stream, std::size_t size);
   // Acknowledges the input of a paused stream, and lets its client send a request of this size quickly.
@@ -65,7 +65,7 @@ class Http2Session final : public http::Protocol {
   [[nodiscard]] Http2Stream* find(std::int32_t id) const;
 
   Service& service_;
-  http::Outlet& outlet_;
+  http::ConnectionControl& connection_;
   nghttp2_session* session_ = nullptr;
   Hold hold_ = Hold::waits;
   Http2Head head_;  // the headers of the request that is arriving

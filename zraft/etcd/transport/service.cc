@@ -61,8 +61,8 @@ std::shared_ptr<http::Exchange> Service::begin(http::HttpAnswer& answer) {
   return std::make_shared<GatewayCall>(*this, answer);
 }
 
-std::unique_ptr<http::Protocol> Service::begin_http2(http::Outlet& outlet) {
-  return std::make_unique<Http2Session>(*this, outlet);
+std::unique_ptr<http::Protocol> Service::begin_http2(http::ConnectionControl& connection) {
+  return std::make_unique<Http2Session>(*this, connection);
 }
 
 http::HttpContent Service::explain(const http::HttpProblem& problem) const {
@@ -107,14 +107,14 @@ bool Service::has_lost_leader() {
   return lacks_leader() && now() - leaderless_since_.value_or(now()) >= limits().time_without_leader;
 }
 
-bool Service::holds(http::Outlet& outlet) {
-  if (is_held_) held_.insert(&outlet);
+bool Service::holds(http::ConnectionControl& connection) {
+  if (is_held_) held_.insert(&connection);
   return is_held_;
 }
 
 void Service::release() {
   is_held_ = false;
-  for (http::Outlet* outlet : std::exchange(held_, {})) outlet->want_flush();
+  for (http::ConnectionControl* connection : std::exchange(held_, {})) connection->want_flush();
 }
 
 node::Allowance::Share Service::take_call(const Method& method, std::size_t header_bytes, std::size_t others) const {

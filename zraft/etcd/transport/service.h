@@ -78,7 +78,7 @@ class Service final : public http::Application {
   [[nodiscard]] std::shared_ptr<http::Exchange> begin(http::HttpAnswer& answer) override;
   [[nodiscard]] http::Admission* admission() override { return &admission_; }
   [[nodiscard]] http::HttpContent explain(const http::HttpProblem& problem) const override;
-  [[nodiscard]] std::unique_ptr<http::Protocol> begin_http2(http::Outlet& outlet) override;
+  [[nodiscard]] std::unique_ptr<http::Protocol> begin_http2(http::ConnectionControl& connection) override;
   [[nodiscard]] Instant now() const { return loop_.now(); }
   [[nodiscard]] node::Loop& loop() const { return loop_; }
 
@@ -95,8 +95,8 @@ class Service final : public http::Application {
 
   // A held service sends nothing in HTTP/2, like an etcd that is not ready, so gRPC clients wait or use other nodes.
   // Returns true while held; release() then flushes the outlet, unless forget() comes first.
-  [[nodiscard]] bool holds(http::Outlet& outlet);
-  void forget(http::Outlet& outlet) { held_.erase(&outlet); }
+  [[nodiscard]] bool holds(http::ConnectionControl& connection);
+  void forget(http::ConnectionControl& connection) { held_.erase(&connection); }
   void release();
   [[nodiscard]] bool is_held() const { return is_held_; }
 
@@ -126,7 +126,7 @@ class Service final : public http::Application {
   const std::shared_ptr<Calls> ended_ = std::make_shared<Calls>();
   std::optional<Instant> leaderless_since_;
   bool is_held_ = options_.is_held;
-  std::set<http::Outlet*> held_;
+  std::set<http::ConnectionControl*> held_;
   const Presence presence_ = std::make_shared<const char>();
   const node::Allowance json_streams_ = limits().streams == 0 ? SIZE_MAX : limits().streams;
   http::Admission admission_{loop_, limits().admitted_bytes, limits().waiting_bytes};
@@ -141,7 +141,8 @@ constexpr std::uint32_t stream_window = 1 << 20;
 // The status for a call that the node has no memory for.
 [[nodiscard]] Status too_many_calls();
 
-// The status for a call whose answer does not fit into the memory for unread answers: see http::Outlet::can_hold().
+// The status for a call whose answer does not fit into the memory for unread answers: see
+// http::ConnectionControl::can_hold().
 [[nodiscard]] Status too_much_unread();
 
 // The status for a message with more than Limits::message_fields.

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Gives the guard (roles/guard.h) the roles that the RoleKeeper knows, and lets a request wait while the other nodes
+// Gives the guard (roles/guard.h) the roles that the RoleTracker knows, and lets a request wait while the other nodes
 // are asked for them. All methods run on the loop of the host.
 #pragma once
 
-#include "zraft/host/access/role_keeper.h"
 #include "zraft/host/access/role_members.h"
+#include "zraft/host/access/role_tracker.h"
 #include "zraft/roles/role_followers.h"
 
 namespace zraft::host {
 
 class Access {
  public:
-  Access(const Surroundings& around, const Formations& formations);
+  Access(const HostParts& parts, const Formations& formations);
 
-  [[nodiscard]] RoleKeeper& keeper() { return keeper_; }
+  [[nodiscard]] RoleTracker& role_tracker() { return role_tracker_; }
   [[nodiscard]] RoleMembers& members() { return members_; }
   // The listener is called after each change of the roles, until it returns false.
   void listen(std::function<bool(const roles::HasLost&)> listener) { listeners_.push_back(std::move(listener)); }
@@ -29,7 +29,7 @@ class Access {
 
   HostContext& host_;
   std::vector<std::function<bool(const roles::HasLost&)>> listeners_;
-  RoleKeeper keeper_;
+  RoleTracker role_tracker_;
   RoleMembers members_;
 };
 

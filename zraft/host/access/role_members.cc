@@ -86,7 +86,7 @@ void RoleMembers::change(const std::string& subject, client::MemberChange wanted
 }
 
 bool RoleMembers::begin(const std::string& subject) {
-  if (client_ == nullptr) client_ = around_.services.new_client();
+  if (client_ == nullptr) client_ = parts_.services.new_client();
   return in_progress_.size() < role_changes_max && in_progress_.insert(subject).second;
 }
 

@@ -21,7 +21,7 @@ namespace zraft::host {
 
 class RoleMembers {
  public:
-  explicit RoleMembers(const Surroundings& around) : around_(around) {}
+  explicit RoleMembers(const HostParts& parts) : parts_(parts) {}
 
   // Begins to add the member's node to `_roles`. Returns the error for the change of members that must wait for this.
   [[nodiscard]] Error enrol(const raft::Member& member);
@@ -38,8 +38,8 @@ class RoleMembers {
   [[nodiscard]] bool begin(const std::string& subject);
   [[nodiscard]] Instant deadline() const;
 
-  const Surroundings around_;
-  HostContext& host_ = around_.host;
+  const HostParts parts_;
+  HostContext& host_ = parts_.host;
   std::set<std::string> in_progress_;            // the subject of each change: a peer, a node, or `_roles` itself
   std::pair<std::string, Error> last_failure_;   // the subject of the last change that failed, and its error
   std::unique_ptr<client::AsyncClient> client_;  // null until the first change

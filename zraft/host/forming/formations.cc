@@ -20,7 +20,7 @@ constexpr Duration look_pause_for_each = Duration::milliseconds(1);  // of many 
 constexpr Duration look_pause_for_operator = Duration::seconds(1);
 constexpr Duration pause_after_disk_error = Duration::seconds(5);  // of the disk
 constexpr Duration wait_reminder = Duration::seconds(30);
-constexpr Duration life_of_foreign_wish = Duration::seconds(10);  // its sender repeats it
+constexpr Duration remote_request_lifetime = Duration::seconds(10);  // its sender repeats it
 constexpr std::int64_t attempts_of_a_client = 10;
 constexpr std::size_t answers_max = 1'000;  // that wait for one formation
 
@@ -54,23 +54,23 @@ bool is_hasty(const auto& step) {
   return false;
 }
 
-Wish wish_of(const net::EnsureGroup& body, const Options& options, const std::string& address) {
-  Wish wish{.group = body.group,
-            .backend = body.backend,
-            .node = options.name,
-            .address = address,
-            .first = body.first,
-            .needs_all = !body.founds_with_majority,
-            .version = options.version};
+DesiredGroup desired_group(const net::EnsureGroup& body, const Options& options, const std::string& address) {
+  DesiredGroup desired{.group = body.group,
+                       .backend = body.backend,
+                       .node = options.name,
+                       .address = address,
+                       .first = body.first,
+                       .needs_all = !body.founds_with_majority,
+                       .version = options.version};
   for (const raft::Member& member : body.first.members) {
     const auto peer = net::parse_peer(member.peer);
-    if (peer && peer->name != wish.node) wish.addresses.push_back(peer->address);
-    if (!peer || peer->name != wish.node) continue;
-    wish.self = member.id;
-    wish.address = peer->address;
-    wish.cluster_id = 1;
+    if (peer && peer->name != desired.node) desired.addresses.push_back(peer->address);
+    if (!peer || peer->name != desired.node) continue;
+    desired.self = member.id;
+    desired.address = peer->address;
+    desired.cluster_id = 1;
   }
-  return wish;
+  return desired;
 }
 
 }  // namespace
@@ -116,20 +116,21 @@ void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetS
   }
 }
 
-Formations::Formations(const Surroundings& around, directories::Destroyed destroyed)
-    : around_(around), destroyed_(std::move(destroyed)), saves_(host_.seams.front().worker) {}
+Formations::Formations(const HostParts& parts, directories::Destroyed destroyed)
+    : parts_(parts), destroyed_(std::move(destroyed)), saves_(host_.seams.front().worker) {}
 
-void Formations::want(Wish wish, Prepare prepare) {
-  if (!formations_.contains(wish.group)) begin(std::move(wish))->prepare = std::move(prepare);
+void Formations::want(DesiredGroup desired, Prepare prepare) {
+  if (!formations_.contains(desired.group)) begin(std::move(desired))->prepare = std::move(prepare);
 }
 
-void Formations::announce(const Wish& wish) {
-  if (!around_.shards.has(wish.group) && !destroyed_.find(wish.group)) announced_[wish.group] = candidate_of(wish);
+void Formations::announce(const DesiredGroup& desired) {
+  if (!parts_.shards.has(desired.group) && !destroyed_.find(desired.group))
+    announced_[desired.group] = candidate_of(desired);
 }
 
 void Formations::on(const net::EnsureGroup& body, Answer answer) {
-  Wish wish = wish_of(body, host_.options, around_.services.address());
-  const std::string own = wish.node + "@" + wish.address;
+  DesiredGroup desired = desired_group(body, host_.options, parts_.services.address());
+  const std::string own = desired.node + "@" + desired.address;
   Result<> good = body.first.valid();
   for (const raft::Member& member : body.first.members) {
     if (const auto parsed = net::parse_peer(member.peer); !parsed) good = fail(parsed);
@@ -139,17 +140,17 @@ void Formations::on(const net::EnsureGroup& body, Answer answer) {
   const auto known = formations_.find(body.group);
   const bool is_new = known == formations_.end();
   if (good && (is_new ? formations_.size() >= count_max : known->second->answers.size() >= answers_max)) {
-    good = fail(Code::busy, "node " + wish.node + " has too many requests to form groups; try again later");
+    good = fail(Code::busy, "node " + desired.node + " has too many requests to form groups; try again later");
   }
   if (!good) return answer(reply_of(good));
-  const Shared formation = is_new ? begin(wish) : known->second;
+  const Shared formation = is_new ? begin(desired) : known->second;
   // A wish of the node itself counts more than that of another, unless it was for a group that is destroyed.
   const bool is_renewed = body.may_begin_again && (body.is_lasting ? destroyed_.is_recent(body.group)
                                                                    : destroyed_.find(body.group).has_value());
   if (is_new || formation->until || (formation->prepare ? is_renewed : body.is_lasting)) {
-    formation->wish = std::move(wish);
+    formation->desired = std::move(desired);
     formation->prepare = nullptr;
-    formation->until = body.is_lasting ? std::nullopt : std::optional(loop_.now() + life_of_foreign_wish);
+    formation->until = body.is_lasting ? std::nullopt : std::optional(loop_.now() + remote_request_lifetime);
   }
   formation->may_begin_again |= is_renewed;
   formation->answers.emplace_back([is_renewed, answer = std::move(answer)](net::Reply reply) mutable {
@@ -160,9 +161,9 @@ void Formations::on(const net::EnsureGroup& body, Answer answer) {
 
 void Formations::on(const net::DestroyPeer& body, MoveOnlyFunction<void(Result<>)> go_on) {
   const auto announced = announced_.find(body.group);
-  const bool has_group = around_.shards.has(body.group, body.group_id);
+  const bool has_group = parts_.shards.has(body.group, body.group_id);
   // The group lists a member that this node has lost, or the request names the candidate.
-  const bool is_awaited = !around_.shards.has(body.group) && announced != announced_.end();
+  const bool is_awaited = !parts_.shards.has(body.group) && announced != announced_.end();
   if (body.only_at || (!has_group && !is_awaited)) return go_on({});
   const bool is_of_candidate = is_awaited && announced->second.group_id == body.group_id;
   announced_.erase(body.group);
@@ -208,23 +209,24 @@ void Formations::release(const std::string& group) {
 // The connections are renewed, because a name may have led to another node at first.
 client::AsyncClient& Formations::current_client() {
   if (client_ != nullptr && loop_.now() < client_until_) return *client_;
-  auto fresh = around_.services.new_client();
+  auto fresh = parts_.services.new_client();
   client_until_ = loop_.now() + fresh->attempt_timeout() * attempts_of_a_client;
   const bool is_idle = former_client_ == nullptr || former_client_->under_way() == 0;
   if (is_idle) former_client_ = std::exchange(client_, std::move(fresh));
   return *client_;
 }
 
-Formations::Shared Formations::begin(Wish wish) {
-  const Shared formation = std::make_shared<Formation>(Formation{.wish = std::move(wish), .step_since = loop_.now()});
-  formations_.emplace(formation->wish.group, formation);
+Formations::Shared Formations::begin(DesiredGroup desired) {
+  const Shared formation =
+      std::make_shared<Formation>(Formation{.desired = std::move(desired), .step_since = loop_.now()});
+  formations_.emplace(formation->desired.group, formation);
   loop_.post(while_formed(formation, [this](const Shared& it) { look(it); }));
   return formation;
 }
 
 void Formations::end(const Shared& formation, const Error& how) {
-  announced_.erase(formation->wish.group);
-  formations_.erase(formation->wish.group);
+  announced_.erase(formation->desired.group);
+  formations_.erase(formation->desired.group);
   for (Answer& answer : std::exchange(formation->answers, {})) answer(reply_of(how));
   loop_.post([this, life = lifetime_.watch()] {
     if (life.is_over() || !formations_.empty()) return;
@@ -235,84 +237,85 @@ void Formations::end(const Shared& formation, const Error& how) {
 
 void Formations::look(const Shared& formation) {
   if (formation->until && *formation->until < loop_.now()) return end(formation, {Code::timeout, formation->step});
-  if (around_.shards.is_loading()) return look_later(formation, around_.shards.still_loading().error);
-  around_.services.serve({.body = net::GetStatus{formation->wish.group}}, roles::Caller::this_node(),
-                         while_formed(formation, [this](const Shared& it, net::Reply reply) {
-                           auto* const status = std::get_if<net::Status>(&reply.body);
-                           Statuses own = status == nullptr ? Statuses() : std::move(status->peers);
-                           std::erase_if(own, is_candidate);
-                           // The node still lists a removed member, possibly beside a newer member of the same group.
-                           const auto best = std::ranges::max_element(
-                               own, {}, [](const net::PeerStatus& row) { return !row.is(net::MemberRole::removed); });
-                           ask_others(it, best == own.end() ? std::nullopt : std::optional(std::move(*best)));
-                         }));
+  if (parts_.shards.is_loading()) return look_later(formation, parts_.shards.still_loading().error);
+  parts_.services.serve({.body = net::GetStatus{formation->desired.group}}, roles::Caller::this_node(),
+                        while_formed(formation, [this](const Shared& it, net::Reply reply) {
+                          auto* const status = std::get_if<net::Status>(&reply.body);
+                          Statuses own = status == nullptr ? Statuses() : std::move(status->peers);
+                          std::erase_if(own, is_candidate);
+                          // The node still lists a removed member, possibly beside a newer member of the same group.
+                          const auto best = std::ranges::max_element(
+                              own, {}, [](const net::PeerStatus& row) { return !row.is(net::MemberRole::removed); });
+                          ask_others(it, best == own.end() ? std::nullopt : std::optional(std::move(*best)));
+                        }));
 }
 
 // The pause grows while nothing changes.
 void Formations::look_later(const Shared& formation, const Error& news) {
   for (Answer& answer : std::exchange(formation->answers, {})) answer(reply_of(news));
-  const Duration longest = std::max(announced_.contains(formation->wish.group) ? look_pause : look_pause_for_operator,
-                                    look_pause_for_each * std::ssize(formations_));
+  const Duration longest =
+      std::max(announced_.contains(formation->desired.group) ? look_pause : look_pause_for_operator,
+               look_pause_for_each * std::ssize(formations_));
   const Duration pause = std::clamp((loop_.now() - formation->step_since) / 4, look_pause_min, longest);
   loop_.wake_at(loop_.now() + pause, while_formed(formation, [this](const Shared& it) { look(it); }));
 }
 
 void Formations::ask_others(const Shared& formation, std::optional<net::PeerStatus> member) {
-  const Wish& wish = formation->wish;
-  const Callers callers = around_.services.callers();
+  const DesiredGroup& desired = formation->desired;
+  const Callers callers = parts_.services.callers();
   std::set<std::string> addresses = std::exchange(formation->learnt, {});
   if (member) {
     addresses.clear();
-    announced_.erase(wish.group);
+    announced_.erase(desired.group);
     // A removed member shows no members, and the advice depends on whether the others were recovered from an older
     // copy. A member without entries may know too few members to find the leader, which may have replaced it.
     const bool knows_too_few = member->is(net::MemberRole::removed) || member->last == raft::Index{};
-    if (knows_too_few) addresses.insert(wish.addresses.begin(), wish.addresses.end());
+    if (knows_too_few) addresses.insert(desired.addresses.begin(), desired.addresses.end());
     for (const raft::Member& one : member->membership.members) {
       if (member->leader.empty()) addresses.insert(net::address_in(one.peer));
     }
   } else {
-    announced_.try_emplace(wish.group, candidate_of(wish));
-    if (destroyed_.find(wish.group) && !formation->may_begin_again) announced_.erase(wish.group);
-    addresses.insert(wish.addresses.begin(), wish.addresses.end());
-    if (wish.self != raft::NodeId{}) addresses.insert(wish.address);
+    announced_.try_emplace(desired.group, candidate_of(desired));
+    if (destroyed_.find(desired.group) && !formation->may_begin_again) announced_.erase(desired.group);
+    addresses.insert(desired.addresses.begin(), desired.addresses.end());
+    if (desired.self != raft::NodeId{}) addresses.insert(desired.address);
     addresses.insert(callers.hosts.begin(), callers.hosts.end());
     addresses.insert(formation->used_at.begin(), formation->used_at.end());
     for (const std::string& spare : host_.options.spares) {
-      if (net::name_in(spare) != wish.node) addresses.insert(net::address_in(spare));
+      if (net::name_in(spare) != desired.node) addresses.insert(net::address_in(spare));
     }
   }
   const auto then = [this, member, callers](const Shared& it, Survey survey, const std::set<std::string>& silent) {
     const auto caller = std::ranges::find_first_of(callers.hosts, silent);
-    if (caller != callers.hosts.end() && around_.shards.is_empty()) survey.silent_caller = *caller;
+    if (caller != callers.hosts.end() && parts_.shards.is_empty()) survey.silent_caller = *caller;
     survey.member = member;
-    survey.destroyed = destroyed_.find(it->wish.group);
+    survey.destroyed = destroyed_.find(it->desired.group);
     survey.may_begin_again = it->may_begin_again;
     survey.calling_etcd = callers.etcd;
     survey.is_called = !callers.hosts.empty();
-    note_groups_in_use(it->wish, survey, it->used_at);
+    note_groups_in_use(it->desired, survey, it->used_at);
     survey.used_at = it->used_at;
     survey.uptime = loop_.now() - started_at_;
     survey.new_id = client::draw_group_id(host_.random);
-    if (it->own_id == raft::NodeId{}) it->own_id = draw_own_id(host_.random, it->wish.node, loop_.now());
+    if (it->own_id == raft::NodeId{}) it->own_id = draw_own_id(host_.random, it->desired.node, loop_.now());
     survey.own_id = it->own_id;
     decide(it, survey);
   };
   formation->asked = addresses;
-  survey_nodes(loop_, current_client(), {wish.group}, addresses, while_formed(formation, then), host_.options.cluster,
-               std::nullopt, around_.services.hello());
+  survey_nodes(loop_, current_client(), {desired.group}, addresses, while_formed(formation, then),
+               host_.options.cluster, std::nullopt, parts_.services.hello());
 }
 
 void Formations::decide(const Shared& formation, const Survey& survey) {
-  const Wish& wish = formation->wish;
+  const DesiredGroup& desired = formation->desired;
   for (const net::PeerStatus& row : survey.others) {
     if (const auto leader = net::parse_peer(row.leader)) formation->learnt.insert(leader->address);
     for (const raft::Member& member : row.membership.members) {
-      const bool is_needed = row.leader.empty() || wish.customs->is_own_member(row.membership, member, wish.node);
+      const bool is_needed = row.leader.empty() || desired.rules->is_own_member(row.membership, member, desired.node);
       if (const auto peer = net::parse_peer(member.peer); peer && is_needed) formation->learnt.insert(peer->address);
     }
   }
-  Step step = next_step(wish, survey);
+  Step step = next_step(desired, survey);
   if (auto* const replace = std::get_if<Replace>(&step))
     replace->through.peer = peer_as_reached(survey, replace->through);
   const auto* const found = std::get_if<Found>(&step);
@@ -323,7 +326,7 @@ void Formations::decide(const Shared& formation, const Survey& survey) {
   }
   const bool is_early = std::visit([](const auto& any) { return is_hasty(any); }, step);
   if (is_early && loop_.now() - formation->step_since < forming_patience) return take(formation, Wait{});
-  if (found != nullptr) announced_[wish.group] = candidate_of(wish, /*is_founding=*/true);
+  if (found != nullptr) announced_[desired.group] = candidate_of(desired, /*is_founding=*/true);
   if (const auto* why = std::get_if<Error>(&step)) return take(formation, *why);
   auto go_on = while_formed(formation, [this, step](const Shared& it, const Result<>& prepared) {
     if (!prepared) return take(it, prepared.error());
@@ -333,21 +336,21 @@ void Formations::decide(const Shared& formation, const Survey& survey) {
 }
 
 void Formations::start(const Shared& formation, const net::StartPeer& peer) {
-  const bool is_started = formation->wish.last != raft::Position{} && peer.membership.find(peer.self) != nullptr;
+  const bool is_started = formation->desired.last != raft::Position{} && peer.membership.find(peer.self) != nullptr;
   const bool is_destroyed = is_among_destroyed(destroyed_.find(peer.group), {peer.group_id, peer.self});
   if (is_started || is_destroyed || is_held(peer.group)) return look_later(formation, {Code::timeout, formation->step});
-  around_.services.serve({.body = peer}, roles::Caller::this_node(),
-                         while_formed(formation, [this](const Shared& it, const net::Reply& reply) {
-                           const Code code = reply.error.code;
-                           if (code == Code::ok) it->own_id = {};
-                           if (code == Code::ok && !it->prepare)
-                             say(*it, LogLevel::info, "this node" + it->step.substr(2));
-                           // Somebody else may have started this member, or may have undone its creation.
-                           const bool goes_on =
-                               code == Code::ok || code == Code::already_present || code == Code::conflict;
-                           if (!goes_on) return take(it, reply.error);
-                           look_later(it, {Code::timeout, code == Code::ok ? it->step : reply.error.text});
-                         }));
+  parts_.services.serve({.body = peer}, roles::Caller::this_node(),
+                        while_formed(formation, [this](const Shared& it, const net::Reply& reply) {
+                          const Code code = reply.error.code;
+                          if (code == Code::ok) it->own_id = {};
+                          if (code == Code::ok && !it->prepare)
+                            say(*it, LogLevel::info, "this node" + it->step.substr(2));
+                          // Somebody else may have started this member, or may have undone its creation.
+                          const bool goes_on =
+                              code == Code::ok || code == Code::already_present || code == Code::conflict;
+                          if (!goes_on) return take(it, reply.error);
+                          look_later(it, {Code::timeout, code == Code::ok ? it->step : reply.error.text});
+                        }));
 }
 
 // A twin may run at the address under which the group lists this node, so that address is asked first.
@@ -373,7 +376,7 @@ void Formations::take(const Shared& formation, const GiveWay& step) {
   const net::PeerStatus& member = step.member;
   say(*formation, LogLevel::info, member.peer + " gives way, because its group cannot use it. It has had no data");
   if (!step.address.empty()) formation->learnt = {step.address};
-  around_.services.serve(
+  parts_.services.serve(
       {.body = net::DestroyPeer{member.group, member.group_id, member.self, false, member.last}},
       roles::Caller::this_node(),
       while_formed(formation, [this](const Shared& it, const net::Reply& /*reply*/) { take(it, Wait{}); }));
@@ -392,12 +395,12 @@ void Formations::yield_to_twin(const std::string& address) {
       shared.emplace_back(row.group_id, row.self);
     }
     for (const auto& key : shared) {
-      around_.shards.at(around_.shards.shard_of(key.first), [key](Shard& shard) { shard.members().remove(key); });
+      parts_.shards.at(parts_.shards.shard_of(key.first), [key](Shard& shard) { shard.members().remove(key); });
     }
   };
   const auto compare = [this, yield](const Survey& twin, const std::set<std::string>& /*silent*/) {
-    around_.services.serve({.body = net::GetStatus{}}, roles::Caller::this_node(),
-                           while_alive(lifetime_, std::bind_front(yield, twin.others)));
+    parts_.services.serve({.body = net::GetStatus{}}, roles::Caller::this_node(),
+                          while_alive(lifetime_, std::bind_front(yield, twin.others)));
   };
   survey_nodes(loop_, current_client(), {}, {address}, while_alive(lifetime_, compare));
 }
@@ -413,11 +416,11 @@ void Formations::take(const Shared& formation, const Wait& step) {
   const bool needs_no_member = !formation->prepare && step.what == For::addition && is_sure;
   if (needs_no_member && !formation->answers.empty()) return end(formation, {});
   const bool is_settled = needs_no_member || (!formation->prepare && is_on_purpose);
-  if (is_settled && !formation->until) formation->until = loop_.now() + life_of_foreign_wish;
+  if (is_settled && !formation->until) formation->until = loop_.now() + remote_request_lifetime;
   if (step.what == For::twin) yield_to_twin(net::address_in(step.about.peer));
-  const auto announced = announced_.find(formation->wish.group);
+  const auto announced = announced_.find(formation->desired.group);
   if (announced != announced_.end()) {
-    announced->second = candidate_of(formation->wish);
+    announced->second = candidate_of(formation->desired);
     if (!formation->used_at.empty()) announced->second.group_id = {};  // so that no founder counts this node
     announced->second.addition = step.addition;
     announced->second.problem = "it waits to join its cluster" + (words.empty() ? "" : ": " + words);
@@ -444,7 +447,7 @@ void Formations::take(const Shared& formation, const Error& why) {
 }
 
 void Formations::say(const Formation& formation, LogLevel level, const std::string& text) const {
-  host_.say(level, "group " + formation.wish.group + ": " + text);
+  host_.say(level, "group " + formation.desired.group + ": " + text);
 }
 
 }  // namespace zraft::host

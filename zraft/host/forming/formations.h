@@ -34,12 +34,12 @@ class Formations {
   // is not performed. An owner whose wish brings data starts the founder itself.
   using Prepare = std::function<void(const Step& step, MoveOnlyFunction<void(Result<>)> go_on)>;
 
-  Formations(const Surroundings& around, directories::Destroyed destroyed);
+  Formations(const HostParts& parts, directories::Destroyed destroyed);
 
   // Pursues the wish until its member has a leader, or the step is an Error. Does nothing if the group is being formed.
-  void want(Wish wish, Prepare prepare);
+  void want(DesiredGroup desired, Prepare prepare);
   // Reports this node as a candidate already, before want().
-  void announce(const Wish& wish);
+  void announce(const DesiredGroup& desired);
   void on(const net::EnsureGroup& body, Answer answer);
   // Remembers or forgets the member, and then calls `go_on`.
   void on(const net::DestroyPeer& body, MoveOnlyFunction<void(Result<>)> go_on);
@@ -61,7 +61,7 @@ class Formations {
 
  private:
   struct Formation {
-    Wish wish;
+    DesiredGroup desired;
     Prepare prepare = nullptr;
     std::optional<Instant> until = {};  // nothing: the wish is this node's own, and lasts
     bool may_begin_again = false;
@@ -77,7 +77,7 @@ class Formations {
   using Shared = std::shared_ptr<Formation>;
 
   [[nodiscard]] client::AsyncClient& current_client();
-  Shared begin(Wish wish);
+  Shared begin(DesiredGroup desired);
   void end(const Shared& formation, const Error& how);
   void look(const Shared& formation);
   void look_later(const Shared& formation, const Error& news);
@@ -94,8 +94,8 @@ class Formations {
   void start(const Shared& formation, const net::StartPeer& peer);
   void say(const Formation& formation, LogLevel level, const std::string& text) const;
 
-  const Surroundings around_;
-  HostContext& host_ = around_.host;
+  const HostParts parts_;
+  HostContext& host_ = parts_.host;
   node::Loop& loop_ = host_.loop();
   const Instant started_at_ = loop_.now();
   directories::Destroyed destroyed_;

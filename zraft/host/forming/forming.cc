@@ -25,8 +25,8 @@ using net::name_in;
 bool is_unready(const net::PeerStatus& row) { return row.is(MemberRole::loading, MemberRole::damaged); }
 
 // Only the founder can begin the first election, so there has been none.
-bool is_unelected_founder(const Wish& wish, const net::PeerStatus& row) {
-  return row.last != raft::Index{} && wish.customs->first_term(row) == row.term;
+bool is_unelected_founder(const DesiredGroup& desired, const net::PeerStatus& row) {
+  return row.last != raft::Index{} && desired.rules->first_term(row) == row.term;
 }
 
 // True if `holds` for the member of each other voter, or if `lacks_member` for the voter.
@@ -54,26 +54,27 @@ Wait wait_for_twin(const std::string& address) {
 }
 
 // The id begins like the first id of this node. So among the removed members, it shows that the node was a member.
-raft::NodeId id_in(raft::GroupId group, const Wish& wish, raft::NodeId random) {
+raft::NodeId id_in(raft::GroupId group, const DesiredGroup& desired, raft::NodeId random) {
   constexpr std::uint64_t random_bits = (std::uint64_t{1} << 40) - 1;
-  return {(client::first_id_of(group, wish.node).value & ~random_bits) | (random.value & random_bits)};
+  return {(client::first_id_of(group, desired.node).value & ~random_bits) | (random.value & random_bits)};
 }
 
-Join join_as(const Wish& wish, const net::PeerStatus& row, const raft::Member& self) {
-  return {.start = start_of_joiner(row, self.id, wish.node + "@" + address_in(self.peer)), .through = row};
+Join join_as(const DesiredGroup& desired, const net::PeerStatus& row, const raft::Member& self) {
+  return {.start = start_of_joiner(row, self.id, desired.node + "@" + address_in(self.peer)), .through = row};
 }
 
 // Has a member with the own id of this node put in the place of `lost`.
-Step step_over(const Wish& wish, const Survey& survey, const net::PeerStatus& row, const raft::Member& lost) {
+Step step_over(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& row,
+               const raft::Member& lost) {
   const raft::Membership& now = row.membership;
-  const bool is_founder = is_unelected_founder(wish, row);
+  const bool is_founder = is_unelected_founder(desired, row);
   if (now.voters == std::vector{lost.id}) {
-    return Error{Code::conflict, "this node was the only voter of " + wish.group +
+    return Error{Code::conflict, "this node was the only voter of " + desired.group +
                                      ", and has lost its data. Recover the group from a learner, or restore a backup"};
   }
   // The founder of an earlier release expects the first members to take the ids that it has given them.
   const bool is_early = row.version_newest < versions::v14 || raft::founder_in(now, row.term) != row.self;
-  if (is_founder && is_early) return join_as(wish, row, lost);
+  if (is_founder && is_early) return join_as(desired, row, lost);
   if (!is_founder && !row.is(MemberRole::leader) && !client::can_go_on_alone(row, lost.id)) {
     if (!row.leader.empty()) return Wait{For::answer, "the leader " + row.leader + " does not answer"};
     return Wait{For::leader, "it has no data, so it can join only when the other members have elected a leader",
@@ -82,12 +83,12 @@ Step step_over(const Wish& wish, const Survey& survey, const net::PeerStatus& ro
   if (row.version_newest < versions::v14) {
     return Wait{For::replacement, "it has no data, and the release of " + row.peer + " cannot replace its member",
                 "Upgrade the leader, or run: " +
-                    client::shell_line(client::renewal_of(address_in(row.peer), wish.group, lost.peer)),
+                    client::shell_line(client::renewal_of(address_in(row.peer), desired.group, lost.peer)),
                 row};
   }
   if (now.is_joint() && row.is(MemberRole::leader)) return Wait{};
 
-  const bool has_moved = wish.self != raft::NodeId{} && survey.own_at.contains(wish.address) &&
+  const bool has_moved = desired.self != raft::NodeId{} && survey.own_at.contains(desired.address) &&
                          !survey.own_at.contains(address_in(lost.peer));
   // A node behind a NAT may not reach its own address, but the others do.
   if (!has_moved && !survey.own_at.contains(address_in(lost.peer)) && !survey.is_called) {
@@ -99,9 +100,9 @@ Step step_over(const Wish& wish, const Survey& survey, const net::PeerStatus& ro
   const auto runs = [&](raft::NodeId id) { return runs_elsewhere(survey, row.group_id, id); };
   if (is_restored && raft::is_quorum(now, runs)) return Wait{};
 
-  const raft::Member own{id_in(row.group_id, wish, survey.own_id),
-                         wish.node + "@" + (has_moved ? wish.address : address_in(lost.peer))};
-  net::ChangeMembers change{wish.group, row.membership_index,
+  const raft::Member own{id_in(row.group_id, desired, survey.own_id),
+                         desired.node + "@" + (has_moved ? desired.address : address_in(lost.peer))};
+  net::ChangeMembers change{desired.group, row.membership_index,
                             client::with_successor(client::with_promised_votes(now, survey.others), lost.id, own),
                             lost.id};
   if (is_founder && now.is_voter(lost.id)) {
@@ -112,53 +113,54 @@ Step step_over(const Wish& wish, const Survey& survey, const net::PeerStatus& ro
   return Replace{std::move(change), row, lost.peer, own.id, /*is_hasty=*/is_restored};
 }
 
-Step step_into(const Wish& wish, const Survey& survey, const net::PeerStatus& row) {
-  for (const raft::NodeId id : {id_in(row.group_id, wish, survey.own_id), survey.own_id}) {
+Step step_into(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& row) {
+  for (const raft::NodeId id : {id_in(row.group_id, desired, survey.own_id), survey.own_id}) {
     const raft::Member* const own = row.membership.find(id);
     if (own == nullptr) continue;
     // A learner would keep the entries of a leader whose change is rolled back.
     const bool is_sure = row.membership.is_voter(own->id) || row.membership_index <= row.commit;
-    return is_sure ? Step(join_as(wish, row, *own)) : Wait{};
+    return is_sure ? Step(join_as(desired, row, *own)) : Wait{};
   }
-  const raft::Member* self = wish.customs->own_member(row, wish.node);
+  const raft::Member* self = desired.rules->own_member(row, desired.node);
   if (self == nullptr) {
     const bool was_member =
-        std::ranges::any_of(row.membership.removed, [&](auto id) { return id == id_in(row.group_id, wish, id); }) ||
-        raft::was_removed(row.membership, client::founder_id_of(row.group_id, wish.node, first_entries.term));
-    const auto adding = client::command_of(address_in(row.peer), "add", {wish.group, wish.node + "@" + wish.address});
+        std::ranges::any_of(row.membership.removed, [&](auto id) { return id == id_in(row.group_id, desired, id); }) ||
+        raft::was_removed(row.membership, client::founder_id_of(row.group_id, desired.node, first_entries.term));
+    const auto adding =
+        client::command_of(address_in(row.peer), "add", {desired.group, desired.node + "@" + desired.address});
     return Wait{was_member ? For::second_addition : For::addition,
-                was_member ? "its member was removed from the group " + wish.group
-                           : "the group " + wish.group + " of " + row.peer + " has no member for this node",
+                was_member ? "its member was removed from the group " + desired.group
+                           : "the group " + desired.group + " of " + row.peer + " has no member for this node",
                 "To add one, run: " + client::shell_line(adding), row, adding};
   }
   const raft::NodeId id = self->id;
   // Without a group id, the node was destroyed while it had no member yet.
   if (is_among_destroyed(survey.destroyed, {row.group_id, id}) || survey.destroyed == directories::PeerKey{}) {
-    return Wait{For::destroyed, "its member of " + wish.group + " was destroyed on purpose",
+    return Wait{For::destroyed, "its member of " + desired.group + " was destroyed on purpose",
                 "To get a new one, run: " +
-                    client::shell_line(client::renewal_of(address_in(row.peer), wish.group, self->peer)),
+                    client::shell_line(client::renewal_of(address_in(row.peer), desired.group, self->peer)),
                 row};
   }
   if (runs_elsewhere(survey, row.group_id, id)) {
     return Wait{For::answer, "another node runs its member " + self->peer, "Stop that node, or rename this one"};
   }
   if (survey.twin_at.contains(address_in(self->peer))) return wait_for_twin(address_in(self->peer));
-  return step_over(wish, survey, row, *self);
+  return step_over(desired, survey, row, *self);
 }
 
 // Chooses the member through which to join: preferably a leader, then one whose group lists this node, then the longest
 // log. Waits if even that member has an empty log, because it has only just joined.
-Step join_one_of(const Wish& wish, const Survey& survey, const Statuses& members) {
+Step join_one_of(const DesiredGroup& desired, const Survey& survey, const Statuses& members) {
   const net::PeerStatus& best = *std::ranges::max_element(members, {}, [&](const net::PeerStatus& row) {
     const auto is_its_leader = [&row](const net::PeerStatus& any) {
       return any.group_id == row.group_id && any.is(MemberRole::leader) && row.term <= any.term;
     };
     const bool is_outdated = !row.is(MemberRole::leader) && std::ranges::any_of(members, is_its_leader);
-    return std::tuple(!is_outdated, wish.customs->own_member(row, wish.node) != nullptr, !row.leader.empty(),
-                      has_seen_election(*wish.customs, row), row.is(MemberRole::leader) ? row.term : raft::Term{},
+    return std::tuple(!is_outdated, desired.rules->own_member(row, desired.node) != nullptr, !row.leader.empty(),
+                      has_seen_election(*desired.rules, row), row.is(MemberRole::leader) ? row.term : raft::Term{},
                       row.last, ~row.group_id.value);
   });
-  if (best.last != raft::Index{}) return step_into(wish, survey, best);
+  if (best.last != raft::Index{}) return step_into(desired, survey, best);
   return Wait{For::answer, best.peer + " has joined the cluster, but has not received its data yet"};
 }
 
@@ -176,67 +178,67 @@ raft::Membership with_new_ids(const raft::Membership& first, raft::NodeId founde
   return renamed;
 }
 
-Step found_with(const Wish& wish, const Survey& survey, const Statuses& candidates, bool has_all) {
-  const bool has_data = wish.last != raft::Position{};
+Step found_with(const DesiredGroup& desired, const Survey& survey, const Statuses& candidates, bool has_all) {
+  const bool has_data = desired.last != raft::Position{};
   if (!has_data && !survey.silent_caller.empty()) {
     return Wait{For::answer,
                 "the node at " + survey.silent_caller + " takes this one for a member, but does not answer",
                 "Add it to the first members, or stop it"};
   }
-  if (!has_data && wish.first.members.size() == 1 && survey.uptime < forming_patience) return Wait{};
-  net::StartPeer start{wish.group, survey.new_id, wish.backend, wish.self, {}, wish.first, wish.version};
+  if (!has_data && desired.first.members.size() == 1 && survey.uptime < forming_patience) return Wait{};
+  net::StartPeer start{desired.group, survey.new_id, desired.backend, desired.self, {}, desired.first, desired.version};
   for (raft::Member& member : start.membership.members) {
     const auto row = std::ranges::find(candidates, member.id, &net::PeerStatus::self);
     if (row != candidates.end()) start.version = std::min(start.version, row->version_newest);
     if (row != candidates.end()) member.peer = name_in(row->peer) + "@" + address_in(member.peer);
-    if (member.id == wish.self) start.peer = member.peer;
+    if (member.id == desired.self) start.peer = member.peer;
   }
-  if (!wish.keeps_ids) {
-    start.membership = with_new_ids(start.membership, wish.self, start.group_id);
-    start.self = client::founder_id_of(start.group_id, wish.node, first_entries.term);
+  if (!desired.keeps_ids) {
+    start.membership = with_new_ids(start.membership, desired.self, start.group_id);
+    start.self = client::founder_id_of(start.group_id, desired.node, first_entries.term);
   }
-  start.membership.removed = {raft::founder_mark(start.self, has_data ? wish.last.term : first_entries.term)};
+  start.membership.removed = {raft::founder_mark(start.self, has_data ? desired.last.term : first_entries.term)};
   return Found{.start = std::move(start), .is_hasty = !has_all};
 }
 
 // Decides which node founds the group. `candidates`: the other candidates of the same cluster.
-Step elect_founder(const Wish& wish, const Survey& survey, const Statuses& candidates) {
-  const bool has_data = wish.last != raft::Position{};
+Step elect_founder(const DesiredGroup& desired, const Survey& survey, const Statuses& candidates) {
+  const bool has_data = desired.last != raft::Position{};
   for (const net::PeerStatus& row : candidates) {
     if (row.is(net::MemberRole::founding)) return Wait{For::founder, row.peer + " founds the cluster"};
     if (!has_data && row.last != raft::Index{}) return Wait{For::answer, row.peer + " has data to found it with"};
   }
-  const auto rank = [&wish](raft::Position last, raft::NodeId id) {
-    return std::tuple(wish.first.is_voter(id), last, wish.first.find(id)->priority, ~id.value);
+  const auto rank = [&desired](raft::Position last, raft::NodeId id) {
+    return std::tuple(desired.first.is_voter(id), last, desired.first.find(id)->priority, ~id.value);
   };
   std::size_t present = 0;
   std::string missing;
   std::string better;
-  for (const raft::NodeId id : wish.first.voters) {
+  for (const raft::NodeId id : desired.first.voters) {
     const auto row = std::ranges::find(candidates, id, &net::PeerStatus::self);
     const bool is_there = row != candidates.end() && (row->last != raft::Index{}) == has_data;
-    if (is_there && rank(wish.last, wish.self) < rank({row->term, row->last}, id)) better = row->peer;
-    if (is_there || id == wish.self) {
+    if (is_there && rank(desired.last, desired.self) < rank({row->term, row->last}, id)) better = row->peer;
+    if (is_there || id == desired.self) {
       ++present;
     } else {
-      missing += (missing.empty() ? "" : ", ") + wish.first.find(id)->peer;
+      missing += (missing.empty() ? "" : ", ") + desired.first.find(id)->peer;
     }
   }
-  if (wish.needs_all && !missing.empty()) return Wait{For::nodes, "all first members must run. Missing: " + missing};
-  if (present <= wish.first.voters.size() / 2) {
+  if (desired.needs_all && !missing.empty()) return Wait{For::nodes, "all first members must run. Missing: " + missing};
+  if (present <= desired.first.voters.size() / 2) {
     return Wait{For::nodes, "a majority of the first members must run. Missing: " + missing};
   }
   if (!better.empty()) return Wait{For::founder, better + " is to found the cluster"};
-  return found_with(wish, survey, candidates, missing.empty());
+  return found_with(desired, survey, candidates, missing.empty());
 }
 
-Step step_of_candidate(const Wish& wish, const Survey& survey) {
-  if (survey.twin_at.contains(wish.address)) return wait_for_twin(wish.address);
+Step step_of_candidate(const DesiredGroup& desired, const Survey& survey) {
+  if (survey.twin_at.contains(desired.address)) return wait_for_twin(desired.address);
   Statuses members;
   Statuses candidates;
   for (const net::PeerStatus& row : survey.others) {
-    if (is_candidate(row) && row.group_id.value == wish.cluster_id) candidates.push_back(row);
-    if (!row.membership.members.empty() && wish.customs->is_own_group(row)) members.push_back(row);
+    if (is_candidate(row) && row.group_id.value == desired.cluster_id) candidates.push_back(row);
+    if (!row.membership.members.empty() && desired.rules->is_own_group(row)) members.push_back(row);
   }
   // A member that cannot show its log may have seen more than the others.
   const auto unready = std::ranges::find_if(survey.others, is_unready);
@@ -244,17 +246,17 @@ Step step_of_candidate(const Wish& wish, const Survey& survey) {
   if (unready != survey.others.end() && std::ranges::none_of(members, is_led)) {
     return Wait{For::answer, unready->peer + " has a member that is " + unready->role};
   }
-  if (!members.empty()) return join_one_of(wish, survey, members);
+  if (!members.empty()) return join_one_of(desired, survey, members);
   if (survey.destroyed && !survey.may_begin_again) {
-    return Wait{For::destroyed, "the group " + wish.group + " was destroyed here on purpose",
+    return Wait{For::destroyed, "the group " + desired.group + " was destroyed here on purpose",
                 "Restore it with `zraft restore`, or begin an empty one with `zraft create`"};
   }
-  if (wish.cluster_id == 0) return Wait{For::group, "no node that it knows has a member of " + wish.group};
+  if (desired.cluster_id == 0) return Wait{For::group, "no node that it knows has a member of " + desired.group};
   if (!survey.used_at.empty()) {
     return Wait{For::choice, "the node at " + *survey.used_at.begin() + " has had a group of this name in use",
                 "To begin an empty one, stop the nodes of that group, and restart this node"};
   }
-  return elect_founder(wish, survey, candidates);
+  return elect_founder(desired, survey, candidates);
 }
 
 // --- with a member ---
@@ -268,19 +270,20 @@ bool is_left_out(const net::PeerStatus& member, const net::PeerStatus& row) {
 
 // True if the group has another member for this node, and has never used this one. A change by an operator may be about
 // to put a successor in its place.
-bool is_superseded(const Wish& wish, const Survey& survey, const net::PeerStatus& member, const net::PeerStatus& row) {
-  const bool decides = row.is(MemberRole::leader) || is_unelected_founder(wish, row);
+bool is_superseded(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& member,
+                   const net::PeerStatus& row) {
+  const bool decides = row.is(MemberRole::leader) || is_unelected_founder(desired, row);
   if (!decides || row.group_id != member.group_id || row.membership.find(member.self) != nullptr) return false;
-  const raft::Member* const listed = wish.customs->own_member(row, wish.node);
+  const raft::Member* const listed = desired.rules->own_member(row, desired.node);
   return listed != nullptr && !runs_elsewhere(survey, row.group_id, listed->id) &&
          !client::is_successor(member.self, listed->id, true) && !client::is_successor(member.self, listed->id, false);
 }
 
 // True if a creator has started too few of the members, and the other nodes are empty. Without a founder, only a leader
 // could give them members.
-bool is_half_created(const Wish& wish, const Survey& survey, const net::PeerStatus& member) {
-  const auto is_unelected = [&wish](const net::PeerStatus& row) {
-    return !has_seen_election(*wish.customs, row) && !is_unelected_founder(wish, row);
+bool is_half_created(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& member) {
+  const auto is_unelected = [&desired](const net::PeerStatus& row) {
+    return !has_seen_election(*desired.rules, row) && !is_unelected_founder(desired, row);
   };
   // The name counts, because the address may lead to another node.
   const auto is_empty = [&survey](const raft::Member& voter) {
@@ -293,23 +296,23 @@ bool is_half_created(const Wish& wish, const Survey& survey, const net::PeerStat
          do_all_show(survey, member, member.self, is_unelected, is_empty);
 }
 
-Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatus& member) {
+Step step_of_member(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& member) {
   const auto any = [&survey](const auto& holds) { return std::ranges::any_of(survey.others, holds); };
   const bool is_fresh = member.is(MemberRole::learner, MemberRole::follower, MemberRole::candidate) &&
-                        member.leader.empty() && is_blank(member) && !has_seen_election(*wish.customs, member);
-  if (is_fresh && any([&](const auto& row) { return is_superseded(wish, survey, member, row); }))
+                        member.leader.empty() && is_blank(member) && !has_seen_election(*desired.rules, member);
+  if (is_fresh && any([&](const auto& row) { return is_superseded(desired, survey, member, row); }))
     return GiveWay{member};
-  if (is_fresh && is_half_created(wish, survey, member)) return GiveWay{.member = member, .is_hasty = true};
+  if (is_fresh && is_half_created(desired, survey, member)) return GiveWay{.member = member, .is_hasty = true};
   if (member.is(MemberRole::removed) || any([&](const auto& row) { return is_left_out(member, row); })) {
     if (client::is_beyond_recovery(member, survey.others)) {
-      return Wait{For::removed, "the group " + wish.group + " was recovered from an older copy than " + member.peer,
+      return Wait{For::removed, "the group " + desired.group + " was recovered from an older copy than " + member.peer,
                   "To save this copy, or to give it up, see zraft health"};
     }
     const bool is_led = any([](const auto& row) { return !row.leader.empty(); });
-    return Wait{For::removed, member.peer + " was removed from the group " + wish.group,
+    return Wait{For::removed, member.peer + " was removed from the group " + desired.group,
                 std::string(is_led ? "" : "If the group gets no leader, start this node on an empty directory. ") +
                     "To delete its data and join again, run: " +
-                    client::shell_line(client::renewal_of(wish.address, wish.group, member.peer))};
+                    client::shell_line(client::renewal_of(desired.address, desired.group, member.peer))};
   }
   if (!member.leader.empty()) return Formed{};
   if (survey.twin_at.contains(address_in(member.peer)) && runs_elsewhere(survey, member.group_id, member.self)) {
@@ -317,15 +320,15 @@ Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatu
   }
   if (is_unready(member)) return Wait{};
   const auto is_in_use = [&](const net::PeerStatus& row) {
-    return row.group_id == member.group_id && (is_unready(row) || has_seen_election(*wish.customs, row));
+    return row.group_id == member.group_id && (is_unready(row) || has_seen_election(*desired.rules, row));
   };
   const bool is_unused = !is_in_use(member) && !any(is_in_use);
   for (const net::PeerStatus& rival : survey.others) {
     if (rival.group_id == member.group_id || raft::continues(rival.membership, member.group_id)) continue;
-    const bool may_yield = is_unused && wish.customs->may_yield(member, rival);
+    const bool may_yield = is_unused && desired.rules->may_yield(member, rival);
     // Two founders may each have too few of the others.
-    const bool is_preferred = is_blank(member) && is_unelected_founder(wish, member) &&
-                              is_unelected_founder(wish, rival) && rival.group_id < member.group_id;
+    const bool is_preferred = is_blank(member) && is_unelected_founder(desired, member) &&
+                              is_unelected_founder(desired, rival) && rival.group_id < member.group_id;
     if (may_yield && (!rival.leader.empty() || is_preferred)) return GiveWay{member, address_in(rival.peer)};
     if (rival.leader.empty()) continue;
     return Wait{For::choice, rival.peer + " has begun the cluster again, without the data of this node",
@@ -349,45 +352,45 @@ Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatu
 
 }  // namespace
 
-bool Customs::is_own_member(const raft::Membership& /*membership*/, const raft::Member& member,
-                            const std::string& node) const {
+bool FormingRules::is_own_member(const raft::Membership& /*membership*/, const raft::Member& member,
+                                 const std::string& node) const {
   return name_in(member.peer) == node;
 }
 
-const raft::Member* Customs::own_member(const net::PeerStatus& row, const std::string& node) const {
+const raft::Member* FormingRules::own_member(const net::PeerStatus& row, const std::string& node) const {
   const auto found = std::ranges::find_if(
       row.membership.members, [&](const raft::Member& member) { return is_own_member(row.membership, member, node); });
   return found == row.membership.members.end() ? nullptr : &*found;
 }
 
-std::optional<raft::Term> Customs::first_term(const net::PeerStatus& member) const {
+std::optional<raft::Term> FormingRules::first_term(const net::PeerStatus& member) const {
   const bool is_founder = member.self == client::founder_id_of(member.group_id, member.peer, member.term);
   return is_founder ? std::optional(member.term) : std::nullopt;
 }
 
-bool Customs::may_yield(const net::PeerStatus& member, const net::PeerStatus& /*rival*/) const {
+bool FormingRules::may_yield(const net::PeerStatus& member, const net::PeerStatus& /*rival*/) const {
   return is_blank(member);
 }
 
-Step next_step(const Wish& wish, const Survey& survey) {
-  Step step = survey.member ? step_of_member(wish, survey, *survey.member) : step_of_candidate(wish, survey);
+Step next_step(const DesiredGroup& desired, const Survey& survey) {
+  Step step = survey.member ? step_of_member(desired, survey, *survey.member) : step_of_candidate(desired, survey);
   if (const auto* const giving = std::get_if<GiveWay>(&step)) {
     const net::PeerStatus& member = giving->member;
     Statuses rows = survey.others;
     rows.push_back(member);
-    const raft::Position first{wish.customs->first_term(member).value_or(first_entries.term), member.last};
+    const raft::Position first{desired.rules->first_term(member).value_or(first_entries.term), member.last};
     if (!client::check_deletion(member, rows, first)) step = Wait{};
   }
-  return wish.customs->amend(std::move(step), survey);
+  return desired.rules->amend(std::move(step), survey);
 }
 
-void note_groups_in_use(const Wish& wish, const Survey& survey, std::set<std::string>& used_at) {
-  if (survey.member || survey.may_begin_again || wish.last != raft::Position{}) return used_at.clear();
+void note_groups_in_use(const DesiredGroup& desired, const Survey& survey, std::set<std::string>& used_at) {
+  if (survey.member || survey.may_begin_again || desired.last != raft::Position{}) return used_at.clear();
   for (const auto& [address, rows] : survey.at) {
-    const bool is_first_member = std::ranges::count(wish.addresses, address) != 0;
+    const bool is_first_member = std::ranges::count(desired.addresses, address) != 0;
     for (const net::PeerStatus& row : rows) {
-      const bool is_used = !row.membership.members.empty() && has_seen_election(*wish.customs, row);
-      if (is_used && (is_first_member || wish.customs->is_own_group(row))) used_at.insert(address);
+      const bool is_used = !row.membership.members.empty() && has_seen_election(*desired.rules, row);
+      if (is_used && (is_first_member || desired.rules->is_own_group(row))) used_at.insert(address);
       if (is_candidate(row) && row.last == raft::Index{} && rows.size() == 1) used_at.erase(address);
     }
   }
@@ -407,22 +410,22 @@ net::StartPeer start_of_joiner(const net::PeerStatus& through, raft::NodeId id, 
 }
 
 // The status has an empty membership, so that nobody mistakes a candidate for a member.
-net::PeerStatus candidate_of(const Wish& wish, bool is_founding) {
+net::PeerStatus candidate_of(const DesiredGroup& desired, bool is_founding) {
   net::PeerStatus status;
-  status.group = wish.group;
-  status.group_id = {wish.cluster_id};
-  status.peer = wish.node + "@" + wish.address;
-  status.self = wish.self;
+  status.group = desired.group;
+  status.group_id = {desired.cluster_id};
+  status.peer = desired.node + "@" + desired.address;
+  status.self = desired.self;
   status.set_state(is_founding ? net::MemberRole::founding : net::MemberRole::forming);
-  status.term = wish.last.term;
-  status.last = wish.last.index;
-  status.version_newest = wish.version;
+  status.term = desired.last.term;
+  status.last = desired.last.index;
+  status.version_newest = desired.version;
   return status;
 }
 
 // A term above the first one proves an election, because the term rises only after a majority has granted a pre-vote.
-bool has_seen_election(const Customs& customs, const net::PeerStatus& member) {
-  return customs.first_term(member).value_or(first_entries.term) < member.term;
+bool has_seen_election(const FormingRules& rules, const net::PeerStatus& member) {
+  return rules.first_term(member).value_or(first_entries.term) < member.term;
 }
 
 // A founder appends the changes of its first members in the first term.

@@ -112,9 +112,9 @@ struct Formed {};  // the member of this node knows a leader
 using Step = std::variant<Found, Replace, Join, GiveWay, Wait, Formed, Error>;
 
 // What a front end that stores facts about the group and its members adds to the rules. These are the library's own.
-class Customs {
+class FormingRules {
  public:
-  virtual ~Customs() = default;
+  virtual ~FormingRules() = default;
   // False if the member belongs to a group that only has the same name.
   [[nodiscard]] virtual bool is_own_group(const net::PeerStatus& /*member*/) const { return true; }
   [[nodiscard]] virtual bool is_own_member(const raft::Membership& membership, const raft::Member& member,
@@ -130,7 +130,7 @@ class Customs {
 };
 
 // The group that a node wants.
-struct Wish {
+struct DesiredGroup {
   std::string group = {};
   std::string backend = {};
   std::string node = {};                     // the name of this node
@@ -143,14 +143,14 @@ struct Wish {
   bool keeps_ids = false;                    // false: the ids in `first` only tell the candidates apart
   raft::Position last = {};                  // of the data that this node brings; 0: none
   raft::Version version = versions::newest;  // the latest that this node supports
-  std::shared_ptr<const Customs> customs = std::make_shared<Customs>();
+  std::shared_ptr<const FormingRules> rules = std::make_shared<FormingRules>();
 };
 
-[[nodiscard]] Step next_step(const Wish& wish, const Survey& survey);
+[[nodiscard]] Step next_step(const DesiredGroup& desired, const Survey& survey);
 
 // Updates `used_at` from one round of answers. It has the addresses at which an empty node has seen a group that has
 // had an election (rule 6). While it has any, the node must not report itself as a candidate of its cluster.
-void note_groups_in_use(const Wish& wish, const Survey& survey, std::set<std::string>& used_at);
+void note_groups_in_use(const DesiredGroup& desired, const Survey& survey, std::set<std::string>& used_at);
 
 // `destroyed`: what the node remembers. Without the id of a member, it stands for the whole group.
 [[nodiscard]] inline bool is_among_destroyed(std::optional<directories::PeerKey> destroyed,
@@ -166,9 +166,9 @@ void note_groups_in_use(const Wish& wish, const Survey& survey, std::set<std::st
 // Starts an empty member in the group of `through`. Requires: no other directory has had this id.
 [[nodiscard]] net::StartPeer start_of_joiner(const net::PeerStatus& through, raft::NodeId id, std::string peer);
 // The status that a node without a member reports. `is_founding`: it has decided to found the group.
-[[nodiscard]] net::PeerStatus candidate_of(const Wish& wish, bool is_founding = false);
+[[nodiscard]] net::PeerStatus candidate_of(const DesiredGroup& desired, bool is_founding = false);
 // Whether the group of this member has had an election, as far as the member knows.
-[[nodiscard]] bool has_seen_election(const Customs& customs, const net::PeerStatus& member);
+[[nodiscard]] bool has_seen_election(const FormingRules& rules, const net::PeerStatus& member);
 // True if the log of the member has nothing but what each new group begins with.
 [[nodiscard]] bool is_blank(const net::PeerStatus& member);
 

@@ -23,16 +23,16 @@ constexpr std::size_t names_told_max = 3;
 
 // With etcd's flags, a node has only the group of its settings.
 void MissingMembers::on_start(const raft::Membership& membership) {
-  if (std::exchange(has_started_member_, true) || around_.host.options.serves_only_peers) return;
+  if (std::exchange(has_started_member_, true) || parts_.host.options.serves_only_peers) return;
   for (const raft::Member& member : membership.members) {
-    if (net::name_in(member.peer) != around_.host.options.name) addresses_.insert(net::address_in(member.peer));
+    if (net::name_in(member.peer) != parts_.host.options.name) addresses_.insert(net::address_in(member.peer));
   }
   is_first_look_ = true;
   look();
 }
 
 void MissingMembers::on_turned_away(raft::GroupId group) {
-  if (around_.shards.has(group) || around_.host.options.serves_only_peers) return;
+  if (parts_.shards.has(group) || parts_.host.options.serves_only_peers) return;
   if (forget_at_ <= loop_.now()) {
     turned_away_.clear();
     forget_at_ = loop_.now() + turned_away_memory;
@@ -66,18 +66,18 @@ std::string MissingMembers::silent_peer() const {
 
 // A member that is being formed reports its own problem.
 bool MissingMembers::has_member_of(const std::string& group) const {
-  return around_.shards.has(group) || formations_.announced().contains(group);
+  return parts_.shards.has(group) || formations_.announced().contains(group);
 }
 
 void MissingMembers::look() {
   must_look_again_ = std::exchange(is_looking_, true);
   if (must_look_again_) return;
   std::set<std::string> addresses = addresses_;
-  for (std::string& caller : around_.services.callers().hosts) addresses.insert(std::move(caller));
+  for (std::string& caller : parts_.services.callers().hosts) addresses.insert(std::move(caller));
   for (const auto& [group, peer] : missing_) addresses.insert(net::address_in(peer));
-  client_ = around_.services.new_client();
+  client_ = parts_.services.new_client();
   survey_nodes(loop_, *client_, {}, addresses, while_alive(lifetime_, std::bind_front(&MissingMembers::take, this)),
-               around_.host.options.cluster);
+               parts_.host.options.cluster);
 }
 
 // What a silent node has said last stays true, unless another one tells of the same group.
@@ -90,7 +90,7 @@ void MissingMembers::take(const Survey& survey, const std::set<std::string>& sil
     const net::PeerStatus* const best = client::best_informed(rows, id);
     if (best != nullptr && is_missing(*best)) missing_.emplace(best->group, best->peer);
   }
-  std::erase_if(missing_, [this](const auto& one) { return around_.shards.has(one.first); });
+  std::erase_if(missing_, [this](const auto& one) { return parts_.shards.has(one.first); });
   addresses_.clear();
   silent_ = silent;
   is_first_look_ = false;
@@ -100,7 +100,7 @@ void MissingMembers::take(const Survey& survey, const std::set<std::string>& sil
     warn_at_ = loop_.now() + warning_delay;
   } else if (*warn_at_ <= loop_.now()) {
     warn_at_ = Instant::never();
-    around_.host.say(LogLevel::warning, problem());
+    parts_.host.say(LogLevel::warning, problem());
   }
   timer_ =
       loop_.wake_at(loop_.now() + std::max(survey_pause, survey_pause_for_each * std::ssize(survey.others)), [this] {
@@ -117,7 +117,7 @@ bool MissingMembers::is_missing(const net::PeerStatus& other) const {
   const std::optional<directories::PeerKey> destroyed = formations_.destroyed(other.group);
   if (destroyed && destroyed->first == other.group_id && other.leader.empty()) return false;
   return std::ranges::any_of(other.membership.members, [&](const raft::Member& member) {
-    return net::name_in(member.peer) == around_.host.options.name && other.membership.will_vote(member.id);
+    return net::name_in(member.peer) == parts_.host.options.name && other.membership.will_vote(member.id);
   });
 }
 

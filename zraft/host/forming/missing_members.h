@@ -20,7 +20,7 @@ namespace zraft::host {
 class MissingMembers {
  public:
   // Requires: `formations` outlives this object.
-  MissingMembers(const Surroundings& around, const Formations& formations) : around_(around), formations_(formations) {}
+  MissingMembers(const HostParts& parts, const Formations& formations) : parts_(parts), formations_(formations) {}
   ~MissingMembers() { loop_.cancel(timer_); }
   MissingMembers(const MissingMembers&) = delete;
   MissingMembers& operator=(const MissingMembers&) = delete;
@@ -40,16 +40,16 @@ class MissingMembers {
   [[nodiscard]] bool has_member_of(const std::string& group) const;
   [[nodiscard]] bool is_missing(const net::PeerStatus& other) const;
 
-  const Surroundings around_;
+  const HostParts parts_;
   const Formations& formations_;
-  node::Loop& loop_ = around_.host.loop();
+  node::Loop& loop_ = parts_.host.loop();
   // The peer that lists this node, by the name of the group.
   std::map<std::string, std::string> missing_;
   std::set<std::string> silent_;         // the addresses that did not answer the last look
   std::set<std::string> addresses_;      // to ask, besides those of the connected nodes
   std::set<raft::GroupId> turned_away_;  // the groups that have caused a look since `forget_at_`
   Instant forget_at_;
-  bool has_started_member_ = !around_.shards.is_empty();
+  bool has_started_member_ = !parts_.shards.is_empty();
   bool is_first_look_ = false;  // since the first member was started
   bool is_looking_ = false;     // or a timer is set
   bool must_look_again_ = false;

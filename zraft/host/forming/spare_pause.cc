@@ -37,7 +37,7 @@ void SparePause::on(const net::PauseSpare& body, const roles::Caller& caller, An
   const std::string node = "node " + host_.options.name;
   if (host_.options.serves_only_peers)
     return answer(reply_of({Code::denied, node + " serves only other nodes (peers_only)"}));
-  if (around_.shards.is_empty() && caller.sender() != nullptr && !caller.sender()->may_be_host) {
+  if (parts_.shards.is_empty() && caller.sender() != nullptr && !caller.sender()->may_be_host) {
     return answer(reply_of(
         {Code::denied, node + " has no member, and so cannot know the roles of clients: ask the node of a member"}));
   }
@@ -67,9 +67,9 @@ void SparePause::pass_on(const net::PauseSpare& body, Answer answer) {
   if (std::ranges::count(host_.options.spares, body.spare) == 0) {
     return answer(reply_of({Code::not_found, "node " + host_.options.name + " has no such spare in its settings"}));
   }
-  if (client_ == nullptr) client_ = around_.services.new_client();
+  if (client_ == nullptr) client_ = parts_.services.new_client();
   client_->ask(net::address_in(body.spare), net::PauseSpare{.is_paused = body.is_paused},
-               around_.host.loop().now() + spare_timeout,
+               parts_.host.loop().now() + spare_timeout,
                [answer = std::move(answer)](const net::Reply& reply) mutable { answer(reply_of(reply.error)); });
 }
 

@@ -15,7 +15,7 @@ namespace zraft::host {
 
 class SparePause {
  public:
-  explicit SparePause(const Surroundings& around) : around_(around), saves_(host_.seams.front().worker) {}
+  explicit SparePause(const HostParts& parts) : parts_(parts), saves_(host_.seams.front().worker) {}
 
   // Reads the state from the disk. Blocks. Errors: io.
   [[nodiscard]] Result<> open();
@@ -27,8 +27,8 @@ class SparePause {
   void save(bool is_paused, Answer answer);
   void pass_on(const net::PauseSpare& body, Answer answer);
 
-  const Surroundings around_;
-  const HostContext& host_ = around_.host;
+  const HostParts parts_;
+  const HostContext& host_ = parts_.host;
   snapshots::TaskQueue saves_;
   std::size_t under_way_ = 0;
   bool is_paused_ = false;

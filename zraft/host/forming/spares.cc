@@ -62,7 +62,7 @@ Replacement next_replacement(const net::PeerStatus& leader, raft::NodeId dead, c
   return next;
 }
 
-Spares::Spares(const Surroundings& around) : around_(around) {
+Spares::Spares(const HostParts& parts) : parts_(parts) {
   timer_ = loop_.wake_at(loop_.now(), [this] { look(); });
 }
 
@@ -72,8 +72,8 @@ void Spares::look() {
   std::erase_if(led_, [this](const auto& group) { return group.second.round < round_; });
   ++round_;
   if (changing_.empty()) client_.reset();  // a name may have led to another node
-  for (std::size_t number = 0; number < around_.shards.all().size(); ++number) {
-    around_.shards.at(number, [this, &host = host_, life = lifetime_.watch()](Shard& shard) {
+  for (std::size_t number = 0; number < parts_.shards.all().size(); ++number) {
+    parts_.shards.at(number, [this, &host = host_, life = lifetime_.watch()](Shard& shard) {
       for (const auto& [key, group] : shard.peers()) {
         if (!group->node().core().is_leader() || group->node().stopped()) continue;
         net::PeerStatus status = group->status(shard.loop().now());
@@ -189,7 +189,7 @@ void Spares::add(const net::PeerStatus& leader, const std::string& spare) {
 }
 
 void Spares::ask(const std::string& spare, net::RequestBody request, std::function<void(const net::Reply&)> then) {
-  if (!client_) client_ = around_.services.new_client();
+  if (!client_) client_ = parts_.services.new_client();
   client_->ask(net::address_in(spare), std::move(request), loop_.now() + client_->attempt_timeout() * 5,
                std::move(then));
 }
@@ -227,7 +227,7 @@ void Spares::change(const net::PeerStatus& leader, const net::ChangeMembers& wan
     end_change(leader.group_id);
     tell(leader, reply.error.code == Code::ok ? news : "a spare cannot take over yet: " + reply.error.text);
   };
-  around_.services.serve({.body = wanted}, roles::Caller::this_node(), then);
+  parts_.services.serve({.body = wanted}, roles::Caller::this_node(), then);
 }
 
 void Spares::tell(const net::PeerStatus& leader, const std::string& text) {

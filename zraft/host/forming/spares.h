@@ -40,7 +40,7 @@ struct Replacement {
 
 class Spares {
  public:
-  explicit Spares(const Surroundings& around);
+  explicit Spares(const HostParts& parts);
   ~Spares() { loop_.cancel(timer_); }
 
  private:
@@ -67,8 +67,8 @@ class Spares {
               bool may_repeat = true);
   void tell(const net::PeerStatus& leader, const std::string& text);
 
-  const Surroundings around_;
-  HostContext& host_ = around_.host;
+  const HostParts parts_;
+  HostContext& host_ = parts_.host;
   node::Loop& loop_ = host_.loop();
   std::map<raft::GroupId, Led> led_;  // the groups with a silent member
   std::uint64_t round_ = 0;

@@ -168,7 +168,7 @@ Result<> Inbound::greet(const SharedBytes& body) {
   remote_.caller = caller_of(*theirs);
   rights_ = present_rights();
   if (remote_.sender.address.empty()) return {};
-  access_.keeper().on_stranger();
+  access_.role_tracker().on_stranger();
   shards_.at_each([sender = remote_.sender](Shard& shard) {
     if (shard.mesh() != nullptr) shard.mesh()->heard_at(sender.address, sender.name);
   });
@@ -237,7 +237,7 @@ roles::Caller Inbound::caller_of(const net::Hello& theirs) const {
 
 roles::Rights Inbound::present_rights() const {
   const net::Requesters& client = remote_.caller.requesters();
-  return client.empty() ? roles::Rights() : roles::rights_of(access_.keeper().roles(), *client.front());
+  return client.empty() ? roles::Rights() : roles::rights_of(access_.role_tracker().roles(), *client.front());
 }
 
 void Inbound::update_rights() {

@@ -55,7 +55,7 @@ class Inbound final : public ServedLink {
   void close();
 
   Access& access_ = links_.access();
-  HostServices& services_ = links_.around().services;
+  HostServices& services_ = links_.parts().services;
   node::TimerId hello_timer_;  // running until the hello arrives
   bool has_greeted_ = false;
   roles::Rights rights_;                                  // by which its watches and transfers were allowed

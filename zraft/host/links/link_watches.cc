@@ -13,14 +13,14 @@ namespace zraft::host {
 session::WatchId LinkWatches::id_of(std::uint64_t request) const { return {connection_.remote().link, request}; }
 
 void LinkWatches::at(std::size_t shard, Shards::Task task) {
-  Shards& shards = links_.around().shards;
+  Shards& shards = links_.parts().shards;
   shard == connection_.owning_shard() ? task(*shards.all()[shard]) : shards.post_to(shard, std::move(task));
 }
 
 // The removal is posted, because the group may be iterating over its watches, or may be about to add this watch.
 void LinkWatches::unwatch_later(Links& links, Place place, session::WatchId watch) {
-  links.around().shards.post_to(place.shard,
-                                [group = std::move(place.group), watch](Shard& shard) { shard.unwatch(group, watch); });
+  links.parts().shards.post_to(place.shard,
+                               [group = std::move(place.group), watch](Shard& shard) { shard.unwatch(group, watch); });
 }
 
 // A watch that is set after its connection has closed is removed again.
@@ -58,17 +58,17 @@ void LinkWatches::end_all() {
   for (auto& [request, place] : std::exchange(places_, {})) unwatch_later(links_, std::move(place), id_of(request));
 }
 
-void LinkWatches::tell(const WatchTold& told) {
+void LinkWatches::tell(const WatchNotification& told) {
   const auto found = places_.find(told.watch.request);
   if (found == places_.end()) return;  // the watch has ended, and the client knows
-  if (connection_.queued_bytes() > links_.around().host.options.watch_queue_bytes_max) return cut_off();
+  if (connection_.queued_bytes() > links_.parts().host.options.watch_queue_bytes_max) return cut_off();
   if (told.is_last) places_.erase(found);
   send_event(told);
 }
 
 void LinkWatches::cut_off() {
-  links_.around().host.say(LogLevel::warning, connection_.remote().address + " reads watch events too slowly; its " +
-                                                  std::to_string(places_.size()) + " watches were closed");
+  links_.parts().host.say(LogLevel::warning, connection_.remote().address + " reads watch events too slowly; its " +
+                                                 std::to_string(places_.size()) + " watches were closed");
   for (const auto& [request, place] : places_) {
     send_event({.watch = id_of(request),
                 .what = net::WatchEvent::What::closed,
@@ -80,7 +80,7 @@ void LinkWatches::cut_off() {
   end_all();
 }
 
-void LinkWatches::send_event(const WatchTold& told) {
+void LinkWatches::send_event(const WatchNotification& told) {
   net::WatchEvent event{.watch = told.watch.request,
                         .what = told.what,
                         .is_last = told.is_last,

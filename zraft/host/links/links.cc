@@ -17,8 +17,8 @@ constexpr Duration shedding_interval = Duration::seconds(1);
 
 }  // namespace
 
-Links::Links(const Surroundings& around, Access& access)
-    : around_(around), access_(access), moved_(around.host.seams.size()), last_encoded_(around.host.seams.size()) {
+Links::Links(const HostParts& parts, Access& access)
+    : parts_(parts), access_(access), moved_(parts.host.seams.size()), last_encoded_(parts.host.seams.size()) {
   access.listen([this](const roles::HasLost& /*has_lost*/) {
     for (const auto& [id, inbound] : inbound_) inbound->update_rights();
     return true;
@@ -71,7 +71,7 @@ void Links::count_link_of(std::uint64_t run, bool is_open) {
   std::size_t& count = links_of_run_[run];
   if (is_open ? count++ > 0 : --count > 0) return;
   if (!is_open) links_of_run_.erase(run);
-  around_.shards.at_each([run, is_open](Shard& shard) {
+  parts_.shards.at_each([run, is_open](Shard& shard) {
     if (shard.mesh() != nullptr) shard.mesh()->set_connected(run, is_open);
   });
 }
@@ -117,12 +117,12 @@ Inbound* Links::find(std::uint64_t link) const {
 // First asks the shards whether one of their groups continues that of the sender.
 void Links::turn_away(std::uint64_t link, net::TurnedAway told, std::size_t first_shard) {
   if (first_shard == moved_.size()) {
-    access_.keeper().on_stranger();
+    access_.role_tracker().on_stranger();
     if (Inbound* const inbound = find(link)) inbound->turn_away(told);
     return;
   }
   const auto question = [former = told.group](const Shard& shard) { return shard.notice_for(former); };
-  around_.shards.ask(first_shard, question, [this, link, told, first_shard](std::optional<std::string> notice) mutable {
+  parts_.shards.ask(first_shard, question, [this, link, told, first_shard](std::optional<std::string> notice) mutable {
     if (notice) told.why = std::move(*notice);
     turn_away(link, std::move(told), first_shard + 1);
   });
@@ -139,14 +139,14 @@ LinkWatches* Links::watches_at(std::size_t shard, std::uint64_t link) const {
 
 void Links::with_watches(std::size_t from, std::uint64_t link, LinkWatches::Task task) {
   if (LinkWatches* const here = watches_at(from, link)) return task(here);
-  around_.shards.at_host(from, [this, link, task = std::move(task)]() mutable {
+  parts_.shards.at_host(from, [this, link, task = std::move(task)]() mutable {
     Inbound* const inbound = find(link);
     inbound == nullptr ? task(nullptr) : inbound->with_watches(std::move(task));
   });
 }
 
 // Delivers directly where possible: a task for each event would slow a write with many watches by a tenth.
-void Links::deliver(std::size_t from, const WatchTold& told) {
+void Links::deliver(std::size_t from, const WatchNotification& told) {
   if (LinkWatches* const here = watches_at(from, told.watch.link)) return here->tell(told);
   with_watches(from, told.watch.link, [told](LinkWatches* watches) {
     if (watches != nullptr) watches->tell(told);
@@ -190,7 +190,7 @@ void Links::on_call_of_etcd(const std::string& remote) {
   const Instant now = loop_.now();
   const std::string from = remote.substr(0, remote.rfind(':'));
   const bool is_due = !call_of_etcd_ || now - call_of_etcd_->logged >= Duration::seconds(60);
-  if (is_due) around_.host.say(LogLevel::warning, "a member at " + from + " still runs etcd; swap it too");
+  if (is_due) parts_.host.say(LogLevel::warning, "a member at " + from + " still runs etcd; swap it too");
   call_of_etcd_ = {.from = from, .at = now, .logged = is_due ? now : call_of_etcd_->logged};
 }
 

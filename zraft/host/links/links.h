@@ -17,7 +17,7 @@ constexpr std::size_t host_links_max = 8'000;  // connections from other hosts: 
 
 class Links {
  public:
-  Links(const Surroundings& around, Access& access);
+  Links(const HostParts& parts, Access& access);
   ~Links();
 
   // --- for the host ---
@@ -27,14 +27,14 @@ class Links {
   void turn_away(std::uint64_t link, net::TurnedAway told, std::size_t first_shard = 0);
   // Sends an event over the connection of its watch. Call it on the loop of shard `from`. A client that reads too
   // slowly loses all its watches, and gets an error for each. So it never slows down the group.
-  void deliver(std::size_t from, const WatchTold& told);
+  void deliver(std::size_t from, const WatchNotification& told);
   [[nodiscard]] Callers callers() const;
   void on_call_of_etcd(const std::string& remote);
   void add_transfers(net::Status& status) const;
   void add_load(monitoring::Load& load) const;
 
   // --- for the connections ---
-  [[nodiscard]] const Surroundings& around() const { return around_; }
+  [[nodiscard]] const HostParts& parts() const { return parts_; }
   [[nodiscard]] Access& access() const { return access_; }
   [[nodiscard]] snapshots::RateLimiter& bulk_rate() { return bulk_rate_; }
   [[nodiscard]] Result<> admit(std::uint64_t link, const net::Hello& theirs, bool has_tls);
@@ -64,10 +64,10 @@ class Links {
   void shed_clients_later();
   void shed_clients();
 
-  const Surroundings around_;
+  const HostParts parts_;
   Access& access_;
-  const Options& options_ = around_.host.options;
-  node::Loop& loop_ = around_.host.loop();
+  const Options& options_ = parts_.host.options;
+  node::Loop& loop_ = parts_.host.loop();
   snapshots::RateLimiter bulk_rate_{loop_, options_.snapshot_rate};
   std::map<std::uint64_t, std::unique_ptr<Inbound>> inbound_;  // oldest first
   std::vector<Moved> moved_;                                   // by shard

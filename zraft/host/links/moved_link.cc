@@ -23,8 +23,8 @@ class MovedLink::StandIn final : public node::Link {
   StandIn(Links& links, std::size_t shard, Remote remote, std::optional<node::Principal> principal)
       : links_(links), shard_(shard), remote_(std::move(remote)), principal_(std::move(principal)) {}
   ~StandIn() override {
-    links_.around().shards.at(shard_,
-                              [&moved = links_.moved_to(shard_), id = remote_.link](Shard&) { moved.erase(id); });
+    links_.parts().shards.at(shard_,
+                             [&moved = links_.moved_to(shard_), id = remote_.link](Shard&) { moved.erase(id); });
   }
   StandIn(const StandIn&) = delete;
   StandIn& operator=(const StandIn&) = delete;
@@ -58,7 +58,7 @@ bool MovedLink::move(Links& links, std::size_t shard, std::unique_ptr<node::Link
   remote.load->queued_bytes = link->queued_bytes();
   if (!link->suspend()) return false;
   auto real = std::exchange(link, std::make_unique<StandIn>(links, shard, remote, std::move(principal)));
-  links.around().shards.at(shard, [&links, shard, real = std::move(real), remote = std::move(remote)](Shard&) mutable {
+  links.parts().shards.at(shard, [&links, shard, real = std::move(real), remote = std::move(remote)](Shard&) mutable {
     const std::uint64_t id = remote.link;
     links.moved_to(shard).emplace(id, std::make_unique<MovedLink>(links, shard, std::move(real), std::move(remote)));
   });
@@ -66,7 +66,7 @@ bool MovedLink::move(Links& links, std::size_t shard, std::unique_ptr<node::Link
 }
 
 void MovedLink::at_shard(Links& links, std::size_t shard, std::uint64_t id, MoveOnlyFunction<void(MovedLink&)> task) {
-  links.around().shards.at(shard, [&moved = links.moved_to(shard), id, task = std::move(task)](Shard&) mutable {
+  links.parts().shards.at(shard, [&moved = links.moved_to(shard), id, task = std::move(task)](Shard&) mutable {
     if (const auto found = moved.find(id); found != moved.end()) task(*found->second);
   });
 }

@@ -56,8 +56,8 @@ class ServedLink : protected node::LinkHandler {
   void publish_queue() const;
 
   Links& links_;
-  HostContext& host_ = links_.around().host;
-  Shards& shards_ = links_.around().shards;
+  HostContext& host_ = links_.parts().host;
+  Shards& shards_ = links_.parts().shards;
   const std::size_t owning_shard_;    // whose loop runs this object
   std::unique_ptr<node::Link> link_;  // null: closed
   Remote remote_;

@@ -220,7 +220,7 @@ void MemberRequests::destroy_member(bool is_forced, Instant deadline, Done<void>
 }
 
 void MemberRequests::take_snapshot(Instant deadline, Done<void> done) {
-  client_->ask(client_->home(), net::SaveSnapshot{client_->group()}, deadline,
+  client_->ask(client_->own_host(), net::SaveSnapshot{client_->group()}, deadline,
                [done = tracked(std::move(done))](net::Reply reply) mutable { done(without_body(std::move(reply))); });
 }
 

@@ -11,7 +11,7 @@
 #include "zraft/base/codec.h"
 #include "zraft/directories/member_files.h"
 #include "zraft/host/members/member_parts.h"
-#include "zraft/host/store/store_keeper.h"
+#include "zraft/host/store/quota_manager.h"
 #include "zraft/net/peer_name.h"
 #include "zraft/snapshots/staged_snapshot.h"
 

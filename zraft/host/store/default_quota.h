@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The default quota of a store, as a pure function of the room that the members report (store_keeper.h).
+// The default quota of a store, as a pure function of the room that the members report (quota_manager.h).
 //
 // A store may take its present size plus the least room that a member has left, also one that is down. But a quota that
 // falls refuses writes and compacts history for all. So the trouble of a minority does not lower it:

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "zraft/host/machine_rules.h"
-#include "zraft/host/store/lease_keeper.h"
-#include "zraft/host/store/store_keeper.h"
+#include "zraft/host/store/lease_expiry.h"
+#include "zraft/host/store/quota_manager.h"
 #include "zraft/host/store/store_users.h"
 #include "zraft/node/large_state.h"
 
@@ -21,7 +21,7 @@ class StoreRules final : public MachineRules {
   StoreRules(Member member, kv::Store& store)
       : member_(std::move(member)),
         store_(store),
-        keeper_(member_, usage_ = store.usage()),
+        quota_manager_(member_, usage_ = store.usage()),
         leases_(member_.shard.loop, member_.node, member_.writes, store, usage_),
         users_(member_.node, usage_, member_.shard.options.name) {
     on_state_changed();
@@ -31,7 +31,7 @@ class StoreRules final : public MachineRules {
   void begin_leadership() override { leases_.begin_leadership(); }
   void end_leadership() override { leases_.end_leadership(); }
   void on_answering(raft::Index first) override { leases_.on_answering(first); }
-  void on_saved() override { keeper_.on_applied(); }  // it may want another one
+  void on_saved() override { quota_manager_.on_applied(); }  // it may want another one
 
   // A store with a history has clients of etcd. They read and watch at any member without asking the leader, and
   // expect it to know of a write as soon as the writer does.
@@ -44,7 +44,7 @@ class StoreRules final : public MachineRules {
   }
 
   void on_applied() override {
-    keeper_.on_applied();
+    quota_manager_.on_applied();
     leases_.on_applied();
     tell_roots();
     const std::pair now(usage_.has_alarm, usage_.account_changes != 0);
@@ -54,24 +54,24 @@ class StoreRules final : public MachineRules {
   void add_to(net::PeerStatus& status) const override {
     status.data_bytes = usage_.counted_bytes;
     status.history_bytes = usage_.history_bytes;
-    status.quota_bytes = keeper_.quota();
+    status.quota_bytes = quota_manager_.quota();
     status.has_revisions = usage_.has_revisions;
     status.has_alarm = usage_.has_alarm;
-    status.lacks_reserve = keeper_.lacks_reserve();
-    if (member_.node.core().is_leader()) status.too_small = keeper_.too_small();
+    status.lacks_reserve = quota_manager_.lacks_reserve();
+    if (member_.node.core().is_leader()) status.too_small = quota_manager_.too_small();
   }
 
-  [[nodiscard]] std::uint64_t memory_limit() const override { return keeper_.memory_limit(); }
+  [[nodiscard]] std::uint64_t memory_limit() const override { return quota_manager_.memory_limit(); }
 
   Result<Check> limit_leases(const std::vector<kv::KeyPrefix>& prefixes, raft::Version version,
                              net::RequestBody& request) override {
     if (!usage_.has_revisions) return MachineRules::limit_leases(prefixes, version, request);
     return users_.limit_leases(prefixes, version, request);
   }
-  Result<Check> admit(const node::Principal* outsider, net::RequestBody& request) override {
-    return users_.admit(outsider, request);
+  Result<Check> admit(const node::Principal* sender, net::RequestBody& request) override {
+    return users_.admit(sender, request);
   }
-  Result<Check> admit_admin(const node::Principal& outsider) override { return users_.admit_root(outsider); }
+  Result<Check> admit_admin(const node::Principal& sender) override { return users_.admit_root(sender); }
   [[nodiscard]] Result<> check_local_read() const override { return users_.check_restrictions(); }
   [[nodiscard]] std::uint64_t rights_version() const override { return usage_.account_changes; }
 
@@ -84,7 +84,7 @@ class StoreRules final : public MachineRules {
     return usage_.has_revisions &&
            (is_for_lease(std::get_if<net::Query>(&request)) || is_for_lease(std::get_if<net::Propose>(&request)));
   }
-  [[nodiscard]] bool admits_at_home() const override { return usage_.has_revisions; }
+  [[nodiscard]] bool admits_before_forwarding() const override { return usage_.has_revisions; }
   [[nodiscard]] bool may_restrict(const net::RequestBody& request) const override {
     return usage_.has_revisions && may_restrict_users(request);
   }
@@ -99,8 +99,8 @@ class StoreRules final : public MachineRules {
 
   const Member member_;
   kv::Store& store_;
-  StoreKeeper keeper_;
-  LeaseKeeper leases_;
+  QuotaManager quota_manager_;
+  LeaseExpiry leases_;
   StoreUsers users_;
   std::optional<std::uint64_t> roots_read_at_;  // kv::StoreUsage::account_changes
   std::optional<std::vector<Bytes>> untold_roots_;

@@ -250,12 +250,12 @@ Result<MachineRules::Check> StoreUsers::limit_leases(const std::vector<kv::KeyPr
 }
 
 // The store checks the reads that a node sends for its clients too. While authentication is on, root always exists.
-Result<MachineRules::Check> StoreUsers::admit(const node::Principal* outsider, net::RequestBody& request) {
-  const bool is_trusted = outsider == nullptr || trusts(*outsider);
-  if (outsider == nullptr || outsider->common_name != kv::root_name) {
+Result<MachineRules::Check> StoreUsers::admit(const node::Principal* sender, net::RequestBody& request) {
+  const bool is_trusted = sender == nullptr || trusts(*sender);
+  if (sender == nullptr || sender->common_name != kv::root_name) {
     const bool is_local = is_local_read(request);
     const bool needs_users = is_local || (!is_trusted && !is_open_to_all(request));
-    const bool has_certificate = !is_trusted && !(outsider->names.empty() && outsider->common_name.empty());
+    const bool has_certificate = !is_trusted && !(sender->names.empty() && sender->common_name.empty());
     // A write is sent on to the leader, and reads are checked where they are served.
     const bool lacks_restriction = needs_users && !is_for_member(request) && !check_restrictions();
     if (lacks_restriction || (needs_users && !are_known()) || (is_local && has_certificate && is_joining())) {
@@ -263,16 +263,16 @@ Result<MachineRules::Check> StoreUsers::admit(const node::Principal* outsider, n
     }
   }
   if (is_trusted) return nullptr;
-  const auto needs = sign_for_store(usage_, *outsider, request);
+  const auto needs = sign_for_store(usage_, *sender, request);
   if (!needs) return fail(needs);
-  return *needs ? check_of(member_, caller_of(*outsider), **needs) : nullptr;
+  return *needs ? check_of(member_, caller_of(*sender), **needs) : nullptr;
 }
 
-Result<MachineRules::Check> StoreUsers::admit_root(const node::Principal& outsider) {
-  if (trusts(outsider)) return nullptr;
+Result<MachineRules::Check> StoreUsers::admit_root(const node::Principal& sender) {
+  if (trusts(sender)) return nullptr;
   const bool can_judge = are_known() && check_restrictions();
-  if (!can_judge && outsider.common_name != kv::root_name) return std::unexpected(unknown_users());
-  return usage_.account_changes == 0 ? nullptr : check_of(member_, caller_of(outsider), {.rank = Rank::root});
+  if (!can_judge && sender.common_name != kv::root_name) return std::unexpected(unknown_users());
+  return usage_.account_changes == 0 ? nullptr : check_of(member_, caller_of(sender), {.rank = Rank::root});
 }
 
 }  // namespace zraft::host

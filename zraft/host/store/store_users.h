@@ -34,8 +34,8 @@ class StoreUsers {
   // See MachineRules.
   [[nodiscard]] Result<MachineRules::Check> limit_leases(const std::vector<kv::KeyPrefix>& prefixes,
                                                          raft::Version version, net::RequestBody& request);
-  [[nodiscard]] Result<MachineRules::Check> admit(const node::Principal* outsider, net::RequestBody& request);
-  [[nodiscard]] Result<MachineRules::Check> admit_root(const node::Principal& outsider);
+  [[nodiscard]] Result<MachineRules::Check> admit(const node::Principal* sender, net::RequestBody& request);
+  [[nodiscard]] Result<MachineRules::Check> admit_root(const node::Principal& sender);
   // False until the store has applied the changes of the users that were in the log at the start.
   [[nodiscard]] bool are_known() const;
   // The leader has answered a write of this node that may take rights away. Until this member has applied that entry,

@@ -136,7 +136,7 @@ bool LongWork::adds_data(BytesView command) const {
   return operations != nullptr ? has_put(*operations) : decoded && std::holds_alternative<kv::GrantLease>(*decoded);
 }
 
-bool LongWork::is_vital(BytesView command) const {
+bool LongWork::outlives_deadline(BytesView command) const {
   command = kv::split_signed(command).message;
   if (kv::view_put(command) || !kv::is_revision_command(command)) return false;
   const auto decoded = kv::decode_revision_command_without_values(command);

@@ -56,7 +56,7 @@ class LongWork final : public node::LargeState, public kv::Store {
   [[nodiscard]] std::vector<std::string> take_corrected_parts() override { return disk_->take_corrected(); }
   [[nodiscard]] MoveOnlyFunction<void()> take_chore() override;
   [[nodiscard]] bool adds_data(BytesView command) const override;
-  [[nodiscard]] bool is_vital(BytesView command) const override;  // a renewal of leases
+  [[nodiscard]] bool outlives_deadline(BytesView command) const override;  // a renewal of leases
 
  private:
   [[nodiscard]] bool has_many_steps(BytesView command) const;

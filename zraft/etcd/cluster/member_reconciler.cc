@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See keeper.h. Each round begins with look(), and ends with look_later() or look_at_change().
-#include "zraft/etcd/cluster/keeper.h"
+// See member_reconciler.h. Each round begins with look(), and ends with look_later() or look_at_change().
+#include "zraft/etcd/cluster/member_reconciler.h"
 
 #include <algorithm>
 #include <memory>
@@ -26,7 +26,7 @@ constexpr Duration reminder_pause = Duration::seconds(30);
 
 }  // namespace
 
-ClusterKeeper::ClusterKeeper(node::Loop& loop, node::Network& network, Options options, Random random)
+MemberReconciler::MemberReconciler(node::Loop& loop, node::Network& network, Options options, Random random)
     : loop_(loop),
       options_(std::move(options)),
       client_(loop, network,
@@ -39,11 +39,11 @@ ClusterKeeper::ClusterKeeper(node::Loop& loop, node::Network& network, Options o
   look_later({});
 }
 
-void ClusterKeeper::look_later(Duration pause) {
+void MemberReconciler::look_later(Duration pause) {
   loop_.wake_at(loop_.now() + pause, [this] { look(); });
 }
 
-void ClusterKeeper::look_at_change(Duration pause_max) {
+void MemberReconciler::look_at_change(Duration pause_max) {
   client_.ask(options_.own_address, net::AwaitStatus{group_, stamp_}, loop_.now() + pause_max * 2,
               [this](const net::Reply& reply) {
                 const auto* report = std::get_if<net::Data>(&reply.body);
@@ -52,7 +52,7 @@ void ClusterKeeper::look_at_change(Duration pause_max) {
               });
 }
 
-void ClusterKeeper::look() {
+void MemberReconciler::look() {
   host::survey_nodes(loop_, client_, {group_}, {options_.own_address}, [this](host::Survey own, const auto& silent) {
     if (!silent.empty()) return look_later(forming_pause);
     // The node still lists a removed member, possibly beside a newer member of the same group.
@@ -63,7 +63,7 @@ void ClusterKeeper::look() {
   });
 }
 
-void ClusterKeeper::warn(const std::string& why) {
+void MemberReconciler::warn(const std::string& why) {
   if (why != told_ || loop_.now() - told_at_ >= reminder_pause) {
     options_.log(LogLevel::warning, "this node waits: " + why);
     told_ = why;
@@ -75,7 +75,7 @@ void ClusterKeeper::warn(const std::string& why) {
 // --- without a member ---
 
 // The steps cross from the loop of the host to that of this object, and their results cross back.
-void ClusterKeeper::want() {
+void MemberReconciler::want() {
   if (has_ended_) return;
   const auto here = [this](const host::Step& step, GoOn go_on) {
     GoOn there = [this, go_on = std::move(go_on)](Result<> result) mutable {
@@ -89,14 +89,15 @@ void ClusterKeeper::want() {
         },
         step);
   };
-  options_.at_host([wish = options_.wish, at_keeper = options_.at_keeper, here](host::Host& host) {
-    host.formations().want(wish, [at_keeper, here](const host::Step& step, GoOn go_on) {
-      at_keeper([here, step, go_on = std::move(go_on)]() mutable { here(step, std::move(go_on)); });
-    });
-  });
+  options_.at_host(
+      [desired = options_.desired, post_to_reconciler = options_.post_to_reconciler, here](host::Host& host) {
+        host.formations().want(desired, [post_to_reconciler, here](const host::Step& step, GoOn go_on) {
+          post_to_reconciler([here, step, go_on = std::move(go_on)]() mutable { here(step, std::move(go_on)); });
+        });
+      });
 }
 
-void ClusterKeeper::prepare(const host::Found& step, GoOn go_on) {
+void MemberReconciler::prepare(const host::Found& step, GoOn go_on) {
   const Candidacy& own = options_.own;
   options_.log(LogLevel::info, "this node founds the cluster " + text_of_id(own.cluster_id) +
                                    (own.has_data ? ", with its data of etcd" : ""));
@@ -112,27 +113,27 @@ void ClusterKeeper::prepare(const host::Found& step, GoOn go_on) {
   imported ? go_on({}) : prepare(imported.error(), std::move(go_on));
 }
 
-void ClusterKeeper::prepare(const host::Join& step, GoOn go_on) {
+void MemberReconciler::prepare(const host::Join& step, GoOn go_on) {
   options_.log(LogLevel::info, "this node joins the cluster " + text_of_id(cluster_note_of(step.through).id) +
                                    " as the member " +
                                    text_of_id(public_id_of(step.through.membership, step.start.self)));
   go_on({});
 }
 
-void ClusterKeeper::prepare(const host::Wait& step, GoOn go_on) {
+void MemberReconciler::prepare(const host::Wait& step, GoOn go_on) {
   using For = host::Wait::For;
   if (step.what == For::founder && options_.own.has_data && options_.stage) std::exchange(options_.stage, nullptr)();
   if (step.what == For::removed) options_.on_removed(removal_of(options_.own.places));
   go_on({});
 }
 
-void ClusterKeeper::prepare(const Error& why, GoOn /*go_on*/) {
+void MemberReconciler::prepare(const Error& why, GoOn /*go_on*/) {
   if (!std::exchange(has_ended_, true)) options_.on_end(why);
 }
 
 // --- with a member ---
 
-void ClusterKeeper::keep(const net::PeerStatus& member) {
+void MemberReconciler::keep(const net::PeerStatus& member) {
   if (const directories::PeerKey key{member.group_id, member.self}; std::exchange(member_, key) != key) {
     started_at_ = loop_.now();
     is_introduced_ = is_ready_ = false;
@@ -145,7 +146,7 @@ void ClusterKeeper::keep(const net::PeerStatus& member) {
                 options_.own.places + ", and start this node again. Without them, restore a snapshot");
   }
   if (member.membership.members.empty()) return look_later(forming_pause);  // the member is loading, or damaged
-  if (options_.on_formed && host::has_seen_election(*options_.wish.customs, member)) {
+  if (options_.on_formed && host::has_seen_election(*options_.desired.rules, member)) {
     std::exchange(options_.on_formed, nullptr)();
   }
   if (member.leader.empty()) return look_later(is_ready_ ? keeping_pause : quick_pause);
@@ -159,7 +160,7 @@ void ClusterKeeper::keep(const net::PeerStatus& member) {
   introduce(member);
 }
 
-void ClusterKeeper::introduce(const net::PeerStatus& member) {
+void MemberReconciler::introduce(const net::PeerStatus& member) {
   const auto change = [self = options_.own.self, node = options_.own.node, id = member.self](
                           const net::PeerStatus& leader, bool /*was_sent*/) mutable -> Changed {
     if (leader.membership.find(id) == nullptr) return std::unexpected(statuses::member_not_found);
@@ -177,11 +178,11 @@ void ClusterKeeper::introduce(const net::PeerStatus& member) {
 
 // Reports a second cluster with the same id, as when one node founded a new group during a partition, or two were
 // forced to be alone.
-void ClusterKeeper::compare(const net::PeerStatus& member) {
+void MemberReconciler::compare(const net::PeerStatus& member) {
   compared_at_ = loop_.now();
   const auto ask = [this, member](const std::vector<std::string>& callers) {
     std::set<std::string> addresses(callers.begin(), callers.end());
-    addresses.insert(options_.wish.addresses.begin(), options_.wish.addresses.end());
+    addresses.insert(options_.desired.addresses.begin(), options_.desired.addresses.end());
     for (const raft::Member& other : member.membership.members) {
       if (other.id != member.self) addresses.insert(address_of(other));
     }
@@ -191,13 +192,13 @@ void ClusterKeeper::compare(const net::PeerStatus& member) {
                          look_later(keeping_pause);
                        });
   };
-  options_.at_host([at_keeper = options_.at_keeper, ask](const host::Host& host) {
-    at_keeper([ask, callers = host.callers().hosts] { ask(callers); });
+  options_.at_host([post_to_reconciler = options_.post_to_reconciler, ask](const host::Host& host) {
+    post_to_reconciler([ask, callers = host.callers().hosts] { ask(callers); });
   });
 }
 
 // If somebody has cloned a member for a test, this cluster has all its members, so it stays ready.
-void ClusterKeeper::look_for_rivals(const net::PeerStatus& member, host::Statuses rows) {
+void MemberReconciler::look_for_rivals(const net::PeerStatus& member, host::Statuses rows) {
   const auto is_copy = [&member](const net::PeerStatus& row) { return is_forced_copy(member, row); };
   const auto copy = std::ranges::find_if(rows, is_copy);
   if (!std::exchange(has_copy_, copy != rows.end()) && has_copy_) {
@@ -218,7 +219,7 @@ void ClusterKeeper::look_for_rivals(const net::PeerStatus& member, host::Statuse
   options_.at_host([group = group_, problem](host::Host& host) { host.set_problem(group, problem); });
 }
 
-void ClusterKeeper::configure_store(const net::PeerStatus& member) {
+void MemberReconciler::configure_store(const net::PeerStatus& member) {
   // Until a new leader has applied its log, it may report an earlier version, whose rules would drop history at once.
   if (log_as_new_leader_.term != member.term) log_as_new_leader_ = {.term = member.term, .index = member.last};
   if (member.applied < log_as_new_leader_.index) return look_later(quick_pause);
@@ -245,7 +246,7 @@ void ClusterKeeper::configure_store(const net::PeerStatus& member) {
 }
 
 // A read confirmed by the leader proves that the member has applied all committed entries, including its introduction.
-void ClusterKeeper::await_ready(const net::PeerStatus& member) {
+void MemberReconciler::await_ready(const net::PeerStatus& member) {
   const raft::Member* self = member.membership.find(member.self);
   const bool has_place = self != nullptr && !member.membership.is_joint() && !member.is(net::MemberRole::incomplete) &&
                          member_of(member.membership, *self).is_learner != member.membership.is_voter(member.self);

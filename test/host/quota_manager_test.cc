@@ -8,7 +8,7 @@
 
 #include "test/host/host_world.h"
 #include "zraft/base/versions.h"
-#include "zraft/host/store/store_keeper.h"
+#include "zraft/host/store/quota_manager.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/memory_kv.h"

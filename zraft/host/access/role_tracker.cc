@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See role_keeper.h.
-#include "zraft/host/access/role_keeper.h"
+// See role_tracker.h.
+#include "zraft/host/access/role_tracker.h"
 
 #include <algorithm>
 #include <iomanip>
@@ -37,55 +37,55 @@ constexpr Duration save_pause = Duration::seconds(5);          // after a failur
 
 }  // namespace
 
-RoleKeeper::RoleKeeper(const Surroundings& around, const Formations& formations, Changed changed)
-    : around_(around), formations_(formations), changed_(std::move(changed)), saves_(host_.seams.front().worker) {}
+RoleTracker::RoleTracker(const HostParts& parts, const Formations& formations, Changed changed)
+    : parts_(parts), formations_(formations), changed_(std::move(changed)), saves_(host_.seams.front().worker) {}
 
-Result<> RoleKeeper::open() {
-  if (around_.shards.has(roles::roles_group)) own_.state = State::unknown;
+Result<> RoleTracker::open() {
+  if (parts_.shards.has(roles::roles_group)) own_.state = State::unknown;
   if (may_ask_) {
     const Result<Bytes> saved = storage::read_file(host_.seams.front().files, guarded_file, guarded_bytes_max);
     if (!saved && saved.error().code != Code::not_found) return fail(saved);
     std::istringstream lines(saved.value_or(""));
     for (std::string first, second; lines >> first;) {
       if (const std::optional<raft::GroupId> group = directories::log_named(first)) {
-        if (lines >> std::quoted(second) && around_.shards.has(*group)) roots_[*group].insert(second);
+        if (lines >> std::quoted(second) && parts_.shards.has(*group)) roots_[*group].insert(second);
       } else if (first == "member") {
         had_member_ = true;
       } else if (first == "rival" && lines >> second) {
         if (!rival_) rival_ = {.state = State::unknown};
         rival_->addresses.insert(second);
       } else {
-        keepers_.insert(first);
+        member_addresses_.insert(first);
       }
     }
-    if (rival_ && own_.state == State::off) keepers_ = std::exchange(rival_, {})->addresses;
-    if (around_.shards.is_empty() && keepers_.empty()) awaited_ = host_.options.initial_nodes;
-    is_starting_ = !around_.shards.is_empty() || !keepers_.empty() || !awaited_.empty();
+    if (rival_ && own_.state == State::off) member_addresses_ = std::exchange(rival_, {})->addresses;
+    if (parts_.shards.is_empty() && member_addresses_.empty()) awaited_ = host_.options.initial_nodes;
+    is_starting_ = !parts_.shards.is_empty() || !member_addresses_.empty() || !awaited_.empty();
   }
   publish();
   return {};
 }
 
 // Its disk may be a copy from the time before the roles.
-void RoleKeeper::on_loaded() {
+void RoleTracker::on_loaded() {
   if (!is_starting_) return;
   is_looking_ = true;
   publish();
-  around_.services.serve({.body = net::GetStatus{}}, roles::Caller::this_node(),
-                         [this, life = lifetime_.watch()](const net::Reply& reply) {
-                           if (life.is_over()) return;
-                           meet(net::address_in(reply.leader));
-                           for (const net::PeerStatus& row : std::get<net::Status>(reply.body).peers) {
-                             for (const raft::Member& member : row.membership.members) {
-                               if (member.id != row.self) meet(net::address_in(member.peer));
-                             }
-                           }
-                           is_looking_ = false;
-                           look_soon({});
-                         });
+  parts_.services.serve({.body = net::GetStatus{}}, roles::Caller::this_node(),
+                        [this, life = lifetime_.watch()](const net::Reply& reply) {
+                          if (life.is_over()) return;
+                          meet(net::address_in(reply.leader));
+                          for (const net::PeerStatus& row : std::get<net::Status>(reply.body).peers) {
+                            for (const raft::Member& member : row.membership.members) {
+                              if (member.id != row.self) meet(net::address_in(member.peer));
+                            }
+                          }
+                          is_looking_ = false;
+                          look_soon({});
+                        });
 }
 
-void RoleKeeper::on_report(roles::KnownRoles own) {
+void RoleTracker::on_report(roles::KnownRoles own) {
   const bool has_started = own.state == State::unknown && !own.hosts.empty();
   if (has_started && own_.state == State::known) return;  // a second member
   if (own_.state == State::known) told_ = {.hosts = own_.hosts};
@@ -101,17 +101,17 @@ void RoleKeeper::on_report(roles::KnownRoles own) {
     set_open();
     looked_at_ = loop_.now();  // the other members need a moment to follow
   } else if (own_.state == State::off) {
-    set_guarded(keepers_);
+    set_guarded(member_addresses_);
   }
   publish();
   if (own_.state != State::known) look_soon(is_over ? roles_pause : Duration{});
 }
 
-void RoleKeeper::on_stranger() {
+void RoleTracker::on_stranger() {
   if (timer_ == node::TimerId{}) look_soon(std::max(looked_at_ + roles_pause - loop_.now(), Duration{}));
 }
 
-void RoleKeeper::on_roots(raft::GroupId group, const std::vector<Bytes>& users) {
+void RoleTracker::on_roots(raft::GroupId group, const std::vector<Bytes>& users) {
   if (!may_ask_) return;
   const auto some = users | std::views::take(roots_max);
   const std::set<std::string> now(some.begin(), some.end());
@@ -120,7 +120,7 @@ void RoleKeeper::on_roots(raft::GroupId group, const std::vector<Bytes>& users) 
   if (has_changed) save();
 }
 
-bool RoleKeeper::was_root(raft::GroupId group, const node::Principal* client) const {
+bool RoleTracker::was_root(raft::GroupId group, const node::Principal* client) const {
   const auto roots = roots_.find(group);
   if (roots == roots_.end()) return true;
   if (client == nullptr) return false;
@@ -128,7 +128,7 @@ bool RoleKeeper::was_root(raft::GroupId group, const node::Principal* client) co
   return is_own_node || client->common_name == kv::root_name || roots->second.contains(client->common_name);
 }
 
-bool RoleKeeper::must_ask_before(const net::RequestBody& request) {
+bool RoleTracker::must_ask_before(const net::RequestBody& request) {
   if (!can_look() || roles_.state != State::off) return false;
   bool must_ask = false;
   for (const raft::Member& member : roles::membership_in(request).members | std::views::take(met_max / 2)) {
@@ -140,30 +140,30 @@ bool RoleKeeper::must_ask_before(const net::RequestBody& request) {
   return must_ask;
 }
 
-void RoleKeeper::after_look(node::Task task) {
+void RoleTracker::after_look(node::Task task) {
   (is_starting_ ? served_ : waiting_).push_back(std::move(task));
   if (!is_starting_) look_soon({});
 }
 
-void RoleKeeper::meet(const std::string& address) {
+void RoleTracker::meet(const std::string& address) {
   if (met_.size() >= met_max) met_.clear();
   if (net::parse_address(address)) met_.insert(address);
 }
 
 // If a working group on these nodes has roles, then any majority of the nodes includes one that knows them.
-bool RoleKeeper::has_heard_majority(const std::vector<std::string>& others, bool counts_self) const {
+bool RoleTracker::has_heard_majority(const std::vector<std::string>& others, bool counts_self) const {
   const auto heard = std::ranges::count_if(others, [this](const std::string& one) { return heard_.contains(one); });
   return others.empty() || (2 * heard) + (counts_self ? 1 : 0) > std::ssize(others);
 }
 
-client::AsyncClient& RoleKeeper::client() {
-  if (client_ == nullptr) client_ = around_.services.new_client();
+client::AsyncClient& RoleTracker::client() {
+  if (client_ == nullptr) client_ = parts_.services.new_client();
   return *client_;
 }
 
 // --- a look at the other nodes ---
 
-void RoleKeeper::look_soon(Duration pause) {
+void RoleTracker::look_soon(Duration pause) {
   if (!can_look()) return;
   is_due_ = is_looking_;
   if (is_looking_) return;
@@ -171,16 +171,16 @@ void RoleKeeper::look_soon(Duration pause) {
   timer_ = loop_.wake_at(loop_.now() + pause, [this] { look(); });
 }
 
-void RoleKeeper::look() {
+void RoleTracker::look() {
   timer_ = {};
   is_looking_ = true;
   std::ranges::move(std::exchange(waiting_, {}), std::back_inserter(served_));
   std::set<std::string> addresses = met_;
   if (rival_) addresses.insert(rival_->addresses.begin(), rival_->addresses.end());
   addresses.insert(own_.addresses.begin(), own_.addresses.end());
-  addresses.insert(keepers_.begin(), keepers_.end());
+  addresses.insert(member_addresses_.begin(), member_addresses_.end());
   addresses.insert(awaited_.begin(), awaited_.end());
-  for (std::string& caller : around_.services.callers().hosts) addresses.insert(std::move(caller));
+  for (std::string& caller : parts_.services.callers().hosts) addresses.insert(std::move(caller));
   if (addresses.empty()) return take({});
   client::gather_status(
       loop_, client(), {addresses.begin(), addresses.end()}, roles::roles_group,
@@ -191,30 +191,30 @@ void RoleKeeper::look() {
         for (const client::MemberStatus& row : rows) {
           if (row.error.code == Code::ok || row.error.code == Code::not_found) heard_.insert(row.address);
         }
-        const bool is_outdated = own_.state == State::off && before != State::off && keepers_.empty();
+        const bool is_outdated = own_.state == State::off && before != State::off && member_addresses_.empty();
         is_outdated ? end_look() : take(rows);
       },
       client::Former::leads_on);
 }
 
-bool RoleKeeper::is_destroyed(raft::GroupId group) const {
+bool RoleTracker::is_destroyed(raft::GroupId group) const {
   return formations_.destroyed(roles::roles_group) == directories::PeerKey{group, {}};
 }
 
 // Somebody may have created a second group with this name on empty nodes.
-bool RoleKeeper::is_own_group(const net::PeerStatus& row) const {
+bool RoleTracker::is_own_group(const net::PeerStatus& row) const {
   return own_.roles.empty() || row.group_id == own_.group || raft::continues(row.membership, own_.group);
 }
 
 // For answers without a copy of the group. Nodes that have lost their disks have none either. A client before version
 // 13 destroys a group member by member, so each of them must remember that. A node before version 13 remembers
 // nothing, and leaves the file as it was before the downgrade.
-bool RoleKeeper::has_ended(const Rows& rows) const {
+bool RoleTracker::has_ended(const Rows& rows) const {
   bool is_gone = false;
   bool are_all_destroyed = true;
   const bool was_downgraded = had_member_ && !formations_.destroyed(roles::roles_group);
   for (const client::MemberStatus& row : rows) {
-    if (!keepers_.contains(row.address)) continue;
+    if (!member_addresses_.contains(row.address)) continue;
     is_gone = is_gone || (row.is_group_gone && client_->node_at(row.address) != host_.options.name);
     are_all_destroyed = are_all_destroyed && (was_downgraded ? row.error.code == Code::not_found : row.was_destroyed);
   }
@@ -222,7 +222,7 @@ bool RoleKeeper::has_ended(const Rows& rows) const {
 }
 
 // Any group can list this node as a learner. That must not stop a node whose own group has others.
-void RoleKeeper::find_rival(const Rows& rows) {
+void RoleTracker::find_rival(const Rows& rows) {
   std::map<raft::GroupId, std::set<std::string>> nodes{{own_.group, {host_.options.name}}};
   const raft::Membership* own = nullptr;
   bool may_be_hidden = false;
@@ -249,7 +249,7 @@ void RoleKeeper::find_rival(const Rows& rows) {
   }
 }
 
-void RoleKeeper::take(const Rows& rows) {
+void RoleTracker::take(const Rows& rows) {
   if (!own_.hosts.empty()) find_rival(rows);
   if (own_.state == State::known) return end_look();
   std::vector<net::PeerStatus> copies;
@@ -259,7 +259,8 @@ void RoleKeeper::take(const Rows& rows) {
     const net::PeerStatus& copy = row.status;
     if (row.error.code != Code::ok || is_candidate(copy) || copy.is(net::MemberRole::removed)) continue;
     // A minority may have missed the destruction. If the group still has a leader, the destruction has failed.
-    const bool is_left_over = is_destroyed(copy.group_id) && keepers_.empty() && !copy.is(net::MemberRole::leader);
+    const bool is_left_over =
+        is_destroyed(copy.group_id) && member_addresses_.empty() && !copy.is(net::MemberRole::leader);
     if (is_left_over || !is_own_group(copy)) continue;
     copies.push_back(copy);
     if (best == nullptr || rank(best->status) < rank(copy)) best = &row;
@@ -280,10 +281,10 @@ void RoleKeeper::take(const Rows& rows) {
   if (!is_new) set_guarded(found.addresses);
   // A member that is loading looks like an old one. If this node stayed closed after it has turned out to be new, it
   // would refuse the creator, and the group would never have a leader.
-  const auto is_silent_keeper = [this](const client::MemberStatus& row) {
-    return keepers_.contains(row.address) && row.error.code != Code::ok && row.error.code != Code::not_found;
+  const auto is_silent_member = [this](const client::MemberStatus& row) {
+    return member_addresses_.contains(row.address) && row.error.code != Code::ok && row.error.code != Code::not_found;
   };
-  if (is_new && own_.state == State::off && !had_member_ && std::ranges::none_of(rows, is_silent_keeper)) {
+  if (is_new && own_.state == State::off && !had_member_ && std::ranges::none_of(rows, is_silent_member)) {
     set_guarded({});
   }
   if (own_.state == State::off && !is_new) join(copies);
@@ -293,13 +294,14 @@ void RoleKeeper::take(const Rows& rows) {
   end_look();
 }
 
-void RoleKeeper::join(const std::vector<net::PeerStatus>& copies) {
-  const Wish wish{.group = roles::roles_group, .node = host_.options.name, .address = around_.services.address()};
-  if (own_id_ == raft::NodeId{}) own_id_ = draw_own_id(host_.random, wish.node, loop_.now());
-  const Step step = next_step(wish, {.others = copies,
-                                     .destroyed = formations_.destroyed(wish.group),
-                                     .own_id = own_id_,
-                                     .is_called = !around_.services.callers().hosts.empty()});
+void RoleTracker::join(const std::vector<net::PeerStatus>& copies) {
+  const DesiredGroup desired{
+      .group = roles::roles_group, .node = host_.options.name, .address = parts_.services.address()};
+  if (own_id_ == raft::NodeId{}) own_id_ = draw_own_id(host_.random, desired.node, loop_.now());
+  const Step step = next_step(desired, {.others = copies,
+                                        .destroyed = formations_.destroyed(desired.group),
+                                        .own_id = own_id_,
+                                        .is_called = !parts_.services.callers().hosts.empty()});
   const bool is_listed = std::ranges::any_of(copies, [this](const auto& row) { return row.membership.find(own_id_); });
   // The next look repeats a step that has failed.
   const auto* const replacing = std::get_if<Replace>(&step);
@@ -314,14 +316,14 @@ void RoleKeeper::join(const std::vector<net::PeerStatus>& copies) {
   } else if (const auto* joining = std::get_if<Join>(&step)) {
     publish();
     own_id_ = {};
-    around_.services.serve({.body = joining->start}, roles::Caller::this_node(), [](const net::Reply& /*reply*/) {});
+    parts_.services.serve({.body = joining->start}, roles::Caller::this_node(), [](const net::Reply& /*reply*/) {});
   }
 }
 
-void RoleKeeper::read_at(const client::MemberStatus& leader) {
+void RoleTracker::read_at(const client::MemberStatus& leader) {
   publish();
   const auto then = [this, group = leader.status](const net::Reply& reply) {
-    if (is_destroyed(group.group_id) && keepers_.empty()) return end_look();
+    if (is_destroyed(group.group_id) && member_addresses_.empty()) return end_look();
     told_ = roles::unknown_roles_of(group.group_id, group.membership);
     const auto* const answer = reply.error.code == Code::ok ? std::get_if<net::Data>(&reply.body) : nullptr;
     if (auto read = roles::roles_in_answer(answer == nullptr ? BytesView() : answer->data)) {
@@ -335,10 +337,10 @@ void RoleKeeper::read_at(const client::MemberStatus& leader) {
                loop_.now() + client().attempt_timeout(), then);
 }
 
-void RoleKeeper::end_look() {
+void RoleTracker::end_look() {
   is_starting_ = is_looking_ = false;
   looked_at_ = loop_.now();
-  if (!keepers_.empty() || !around_.shards.is_empty() || has_heard_majority(awaited_, /*counts_self=*/true))
+  if (!member_addresses_.empty() || !parts_.shards.is_empty() || has_heard_majority(awaited_, /*counts_self=*/true))
     awaited_.clear();
   publish();
   const bool is_settled = (own_.state == State::known && !rival_) || roles_.state == State::off;
@@ -354,10 +356,10 @@ void RoleKeeper::end_look() {
 
 // --- what follows from it ---
 
-void RoleKeeper::publish() {
+void RoleTracker::publish() {
   roles::KnownRoles now = own_.state != State::known && told_.state == State::known ? told_ : own_;
   if (now.state != State::known) {
-    if (is_starting_ || !keepers_.empty() || !awaited_.empty()) now.state = State::unknown;
+    if (is_starting_ || !member_addresses_.empty() || !awaited_.empty()) now.state = State::unknown;
     if (!told_.hosts.empty()) now.hosts = told_.hosts;
     now.has_no_leader = told_.has_no_leader;
     now.is_starting = is_starting();
@@ -369,23 +371,23 @@ void RoleKeeper::publish() {
   if (now != roles_) changed_(std::exchange(roles_, std::move(now)));
 }
 
-void RoleKeeper::set_guarded(std::set<std::string> keepers) {
-  const bool has_member = !keepers.empty() && own_.state != State::off;
-  if (keepers == keepers_ && has_member == had_member_) return;
-  keepers_ = std::move(keepers);
+void RoleTracker::set_guarded(std::set<std::string> addresses) {
+  const bool has_member = !addresses.empty() && own_.state != State::off;
+  if (addresses == member_addresses_ && has_member == had_member_) return;
+  member_addresses_ = std::move(addresses);
   had_member_ = has_member;
   save();
 }
 
-void RoleKeeper::set_rival(std::optional<roles::KnownRoles> rival) {
+void RoleTracker::set_rival(std::optional<roles::KnownRoles> rival) {
   if (rival == rival_) return;
   rival_ = std::move(rival);
   save();
 }
 
-void RoleKeeper::save() {
+void RoleTracker::save() {
   std::ostringstream lines;
-  for (const std::string& address : keepers_) lines << address << '\n';
+  for (const std::string& address : member_addresses_) lines << address << '\n';
   if (had_member_) lines << "member\n";
   if (rival_) {
     for (const std::string& address : rival_->addresses) lines << "rival " << address << '\n';
@@ -406,13 +408,14 @@ void RoleKeeper::save() {
       });
 }
 
-void RoleKeeper::set_open() {
+void RoleTracker::set_open() {
   told_ = {};
-  if (!keepers_.empty()) host_.say(LogLevel::warning, "the roles were destroyed: every client may do everything");
+  if (!member_addresses_.empty())
+    host_.say(LogLevel::warning, "the roles were destroyed: every client may do everything");
   set_guarded({});
 }
 
-Result<> RoleKeeper::check_start(const net::RequestBody& request) const {
+Result<> RoleTracker::check_start(const net::RequestBody& request) const {
   const raft::Membership& members = roles::membership_in(request);
   const auto* const start = std::get_if<net::StartPeer>(&request);
   if (start != nullptr && start->group == roles::roles_group && is_replacing_) {
@@ -428,7 +431,7 @@ Result<> RoleKeeper::check_start(const net::RequestBody& request) const {
       voters.push_back(net::address_in(member.peer));
   }
   const bool is_listed = voters.size() < members.voters.size();
-  if (may_ask_ && roles_.state == State::off && around_.shards.is_empty() && !has_heard_majority(voters, is_listed)) {
+  if (may_ask_ && roles_.state == State::off && parts_.shards.is_empty() && !has_heard_majority(voters, is_listed)) {
     return fail(Code::loading, "the node " + self + " cannot ask most voters of " + start->group +
                                    " whether there are roles; they must run, and it must reach them");
   }
@@ -439,12 +442,12 @@ Result<> RoleKeeper::check_start(const net::RequestBody& request) const {
                               ", so they may have other roles; see zraft health");
 }
 
-bool RoleKeeper::refuses_clients(const std::string& group) const {
+bool RoleTracker::refuses_clients(const std::string& group) const {
   const bool refuses = group != roles::roles_group && (roles_.state == State::unknown || roles_.has_left);
   return refuses && !is_starting_ && awaited_.empty() && own_.hosts.empty();
 }
 
-std::string RoleKeeper::problem(const std::string& group) const {
+std::string RoleTracker::problem(const std::string& group) const {
   if (rival_) return std::string("its node ") + has_rival;
   if (!refuses_clients(group)) return {};
   if (told_.has_no_leader && told_.hosts.empty()) {

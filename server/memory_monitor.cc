@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See memory_keeper.h.
-#include "server/memory_keeper.h"
+// See memory_monitor.h.
+#include "server/memory_monitor.h"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -45,7 +45,7 @@ std::uint64_t anonymous_bytes(int sizes) {
 }  // namespace
 
 // The thread takes no signals, because the host may begin to catch them later.
-MemoryKeeper::MemoryKeeper(std::shared_ptr<node::MemoryAccount> account, Options options)
+MemoryMonitor::MemoryMonitor(std::shared_ptr<node::MemoryAccount> account, Options options)
     : account_(std::move(account)),
       options_(std::move(options)),
       sizes_(::open("/proc/self/statm", O_RDONLY | O_CLOEXEC)) {
@@ -58,7 +58,7 @@ MemoryKeeper::MemoryKeeper(std::shared_ptr<node::MemoryAccount> account, Options
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
-MemoryKeeper::~MemoryKeeper() {
+MemoryMonitor::~MemoryMonitor() {
   {
     const std::scoped_lock lock(mutex_);
     is_ending_ = true;
@@ -68,14 +68,14 @@ MemoryKeeper::~MemoryKeeper() {
   if (sizes_ >= 0) ::close(sizes_);
 }
 
-void MemoryKeeper::run() {
+void MemoryMonitor::run() {
   node::name_thread("memory");
   while (run_with_limit(account_->limit())) {
   }
 }
 
 // Returns true when the limit has changed.
-bool MemoryKeeper::run_with_limit(std::int64_t limit) {
+bool MemoryMonitor::run_with_limit(std::int64_t limit) {
   const auto interval = limit < little_memory ? short_interval : usual_interval;
   IdleHeap idle(static_cast<std::size_t>(limit / free_share), period / interval);
   Clock::time_point next_sample = Clock::now() + interval;
@@ -107,7 +107,7 @@ bool MemoryKeeper::run_with_limit(std::int64_t limit) {
 }
 
 // The allocator's free memory counts as free, so it must go as soon as others may need its place.
-void MemoryKeeper::measure() {
+void MemoryMonitor::measure() {
   const std::uint64_t held = anonymous_bytes(sizes_);
   const std::size_t unused = free_heap_bytes();
   account_->note_measured(held - std::min<std::uint64_t>(held, unused));
@@ -116,7 +116,7 @@ void MemoryKeeper::measure() {
   if (unused > 1 && std::cmp_greater(held, limit / 4 * 3)) return_free_memory(unused);
 }
 
-void MemoryKeeper::follow_limit() {
+void MemoryMonitor::follow_limit() {
   const std::optional<std::uint64_t> memory = usable_memory_if_readable();
   if (!memory || std::cmp_equal(*memory, account_->limit())) return;
   account_->set_limit(*memory);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Ports that cannot be opened at first.
-#include "server/port_keeper.h"
+#include "server/port_opener.h"
 
 #include <gtest/gtest.h>
 
@@ -10,7 +10,7 @@
 namespace zraft::server {
 namespace {
 
-TEST(PortKeeper, ReportsARequiredPortUntilItIsOpen) {
+TEST(PortOpener, ReportsARequiredPortUntilItIsOpen) {
   int attempts = 0;
   int errors = 0;
   std::vector<std::string> problems;
@@ -18,7 +18,7 @@ TEST(PortKeeper, ReportsARequiredPortUntilItIsOpen) {
   const auto third_time = [&attempts]() -> Result<> { return ++attempts == 3 ? Result<>() : fail(Code::io, "in use"); };
   const auto never = []() -> Result<> { return fail(Code::io, "in use"); };
   {
-    const PortKeeper keeper(
+    const PortOpener port_opener(
         {{"admin", false, never}, {"etcd", true, third_time}}, Duration::milliseconds(1),
         [&errors](LogLevel level, std::string_view) { errors += level == LogLevel::error ? 1 : 0; },
         [&](const std::string& problem) {

@@ -19,7 +19,7 @@
 
 namespace zraft::etcd {
 
-class ClusterKeeper {
+class MemberReconciler {
  public:
   // What the leader sets, by the version of the group.
   struct StoreSettings {
@@ -30,13 +30,13 @@ class ClusterKeeper {
     std::string own_address = {};                        // this node's "host:port"
     std::shared_ptr<client::LocalNode> local_node = {};  // null: the keeper connects to this node too
     Candidacy own = {};
-    host::Wish wish = {};  // of `own`
+    host::DesiredGroup desired = {};  // of `own`
     StoreSettings store = {};
     Duration election_timeout = Duration::seconds(1);
 
     // Any thread may call these two. They run the task on the loop of the host, and on the loop of this object.
     std::function<void(MoveOnlyFunction<void(host::Host&)>)> at_host = {};
-    std::function<void(node::Task)> at_keeper = {};
+    std::function<void(node::Task)> post_to_reconciler = {};
     // Starts the first member with the data of etcd. May block.
     std::function<Result<>(const net::RestorePeer& first)> import = {};
     // Called at most once, when this node has data of etcd and another node founds the group. May block.
@@ -55,7 +55,7 @@ class ClusterKeeper {
   };
 
   // Requires: the loop and the network outlive this object, and the loop does not run after its destruction.
-  ClusterKeeper(node::Loop& loop, node::Network& network, Options options, Random random);
+  MemberReconciler(node::Loop& loop, node::Network& network, Options options, Random random);
 
  private:
   using GoOn = MoveOnlyFunction<void(Result<>)>;
@@ -83,7 +83,7 @@ class ClusterKeeper {
 
   node::Loop& loop_;
   Options options_;
-  const std::string group_ = options_.wish.group;
+  const std::string group_ = options_.desired.group;
   client::AsyncClient client_;
   directories::PeerKey member_;  // the last one that this node had
   std::string told_;             // the last warning

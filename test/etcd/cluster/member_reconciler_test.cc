@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Real hosts and keepers on simulated seams. KEEPER_SEEDS sets the number of random runs.
-#include "zraft/etcd/cluster/keeper.h"
+// Real hosts and keepers on simulated seams. RECONCILER_SEEDS sets the number of random runs.
+#include "zraft/etcd/cluster/member_reconciler.h"
 
 #include <gtest/gtest.h>
 
@@ -25,7 +25,7 @@ class Cluster {
   struct Node {
     std::unique_ptr<HostWorld> host;
     ClusterSettings settings;
-    std::optional<ClusterKeeper> keeper;
+    std::optional<MemberReconciler> reconciler;
     bool is_ready = false;
     std::string ending;
     bool has_formed = false;
@@ -76,27 +76,28 @@ class Cluster {
     if (host.is_up()) return;
     host.options.seed = random.next();
     host.must_start();
-    ClusterKeeper::Options options{.own_address = host.options.listen, .own = *candidacy_of(node.settings, name_of(n))};
+    MemberReconciler::Options options{.own_address = host.options.listen,
+                                      .own = *candidacy_of(node.settings, name_of(n))};
     options.store = store;
     options.own.last = node.end_of_etcd;
     options.own.has_data = node.end_of_etcd != raft::Position{};
     options.import = [](const net::RestorePeer&) { return fail(Code::cancelled, "it imports"); };
     options.stage = [&node] { ++node.stagings; };
-    options.wish = wish_of(options.own, "kv").value();
+    options.desired = desired_group(options.own, "kv").value();
     options.at_host = [&host](MoveOnlyFunction<void(host::Host&)> task) {
       host.loop().post([&host, task = std::move(task)]() mutable { task(host.host()); });
     };
-    options.at_keeper = [&host](node::Task task) { host.loop().post(std::move(task)); };
+    options.post_to_reconciler = [&host](node::Task task) { host.loop().post(std::move(task)); };
     options.on_ready = [&node](const net::PeerStatus&) { node.is_ready = true; };
     options.on_formed = [&node] { node.has_formed = true; };
     options.on_end = options.on_removed = [&node](const Error& why) { node.ending = why.text; };
     options.log = [&host](LogLevel, std::string_view text) { host.said.emplace_back(text); };
-    node.keeper.emplace(host.loop(), host.network(), std::move(options), random.fork());
+    node.reconciler.emplace(host.loop(), host.network(), std::move(options), random.fork());
   }
   void kill(std::size_t n) {
     if (!nodes[n].host->is_up()) return;
     nodes[n].host->kill();
-    nodes[n].keeper.reset();
+    nodes[n].reconciler.reset();
     nodes[n].host->end();
     nodes[n].is_ready = false;
   }
@@ -158,7 +159,7 @@ class Cluster {
   }
 
   Random random;
-  ClusterKeeper::StoreSettings store;
+  MemberReconciler::StoreSettings store;
   std::deque<Node> nodes;
   std::set<raft::GroupId> led;  // the groups that have had a leader
 
@@ -168,7 +169,7 @@ class Cluster {
   std::deque<sim::Disk> disks_;
 };
 
-TEST(ClusterKeeper, AnEmptyNodeDoesNotElectAMemberThatLacksWrites) {
+TEST(MemberReconciler, AnEmptyNodeDoesNotElectAMemberThatLacksWrites) {
   Cluster cluster(3, 1);
   ASSERT_TRUE(cluster.becomes_ready());
   cluster.kill(2);
@@ -185,7 +186,7 @@ TEST(ClusterKeeper, AnEmptyNodeDoesNotElectAMemberThatLacksWrites) {
   EXPECT_TRUE(cluster.has(1, "acknowledged"));
 }
 
-TEST(ClusterKeeper, TheFirstNodeOfAGrownClusterRejoinsAlthoughItsSettingsNameNobodyElse) {
+TEST(MemberReconciler, TheFirstNodeOfAGrownClusterRejoinsAlthoughItsSettingsNameNobodyElse) {
   Cluster cluster(1, 2);
   ASSERT_TRUE(cluster.becomes_ready());
   cluster.grow();
@@ -197,7 +198,7 @@ TEST(ClusterKeeper, TheFirstNodeOfAGrownClusterRejoinsAlthoughItsSettingsNameNob
   EXPECT_EQ(cluster.led.size(), 1U);
 }
 
-TEST(ClusterKeeper, BothSidesTellIfTheFirstNodeBeganAgainWhileItWasCutOff) {
+TEST(MemberReconciler, BothSidesTellIfTheFirstNodeBeganAgainWhileItWasCutOff) {
   Cluster cluster(1, 2);
   ASSERT_TRUE(cluster.becomes_ready());
   cluster.grow();
@@ -216,7 +217,7 @@ TEST(ClusterKeeper, BothSidesTellIfTheFirstNodeBeganAgainWhileItWasCutOff) {
   EXPECT_EQ(cluster.status(1).problem, "");
 }
 
-TEST(ClusterKeeper, AForcedCopyIsARivalOnlyAtTheAddressOfAMember) {
+TEST(MemberReconciler, AForcedCopyIsARivalOnlyAtTheAddressOfAMember) {
   const net::PeerStatus member{.group_id = {7},
                                .membership = raft::membership_of({{{1}, "n1@n1:1"}, {{2}, "n2@n2:1"}})};
   net::PeerStatus copy{.group_id = {8}, .peer = "n2@test:1", .leader = "n2@n2:1"};
@@ -227,7 +228,7 @@ TEST(ClusterKeeper, AForcedCopyIsARivalOnlyAtTheAddressOfAMember) {
   EXPECT_FALSE(is_forced_copy(member, copy));
 }
 
-TEST(ClusterKeeper, AMemberWithDataNeverMixesWithAClusterThatBeganAgain) {
+TEST(MemberReconciler, AMemberWithDataNeverMixesWithAClusterThatBeganAgain) {
   Cluster cluster(3, 3);
   ASSERT_TRUE(cluster.becomes_ready());
   const net::PeerStatus before = cluster.status(2);
@@ -245,7 +246,7 @@ TEST(ClusterKeeper, AMemberWithDataNeverMixesWithAClusterThatBeganAgain) {
   EXPECT_FALSE(cluster.nodes[2].waits().contains("ID mismatch")) << "Bitnami's image would delete the only data";
 }
 
-TEST(ClusterKeeper, AMemberSaysThatTheOthersHaveBecomeAnotherCluster) {
+TEST(MemberReconciler, AMemberSaysThatTheOthersHaveBecomeAnotherCluster) {
   Cluster cluster(3, 3);
   ASSERT_TRUE(cluster.becomes_ready());
   cluster.kill(2);
@@ -261,7 +262,7 @@ TEST(ClusterKeeper, AMemberSaysThatTheOthersHaveBecomeAnotherCluster) {
   EXPECT_TRUE(cluster.nodes[2].waits().contains("cluster ID mismatch")) << cluster.nodes[2].waits();
 }
 
-TEST(ClusterKeeper, EmptyNodesFoundNothingWhileTheLastMemberStillRunsEtcd) {
+TEST(MemberReconciler, EmptyNodesFoundNothingWhileTheLastMemberStillRunsEtcd) {
   Cluster cluster(3, 6);
   cluster.start(0);
   cluster.start(1);
@@ -274,7 +275,7 @@ TEST(ClusterKeeper, EmptyNodesFoundNothingWhileTheLastMemberStillRunsEtcd) {
 }
 
 // n2 listens on another port than the membership says.
-TEST(ClusterKeeper, NodesWithDataStageItOnceWhileAnotherOneImports) {
+TEST(MemberReconciler, NodesWithDataStageItOnceWhileAnotherOneImports) {
   Cluster cluster(3, 1);
   cluster.nodes[0].end_of_etcd = {{2}, {8}};
   cluster.nodes[1].end_of_etcd = {{2}, {9}};
@@ -289,7 +290,7 @@ TEST(ClusterKeeper, NodesWithDataStageItOnceWhileAnotherOneImports) {
   EXPECT_EQ(cluster.nodes[1].stagings + cluster.nodes[2].stagings, 0);
 }
 
-TEST(ClusterKeeper, ChangesOfMembersReachALeaderThatHasMoved) {
+TEST(MemberReconciler, ChangesOfMembersReachALeaderThatHasMoved) {
   Cluster cluster(3, 7);
   ASSERT_TRUE(cluster.becomes_ready());
   cluster.kill(1);
@@ -304,7 +305,7 @@ TEST(ClusterKeeper, ChangesOfMembersReachALeaderThatHasMoved) {
       cluster.edit([moved](const auto& leader) { return with_peer_urls(leader, moved.value, {"http://n2:2"}); }));
 }
 
-TEST(ClusterKeeper, ALeaderThatStopsDoesNotHandOverToANodeThatHasJustStopped) {
+TEST(MemberReconciler, ALeaderThatStopsDoesNotHandOverToANodeThatHasJustStopped) {
   for (const std::size_t distance : {1U, 2U}) {
     Cluster cluster(3, 8);
     ASSERT_TRUE(cluster.becomes_ready());
@@ -319,7 +320,7 @@ TEST(ClusterKeeper, ALeaderThatStopsDoesNotHandOverToANodeThatHasJustStopped) {
 }
 
 // Until it has applied its log, a member that has just started reports the version of its snapshot, or none.
-TEST(ClusterKeeper, ALeaderThatStillAppliesItsLogDoesNotSetTheRetentionOfAnEarlierVersion) {
+TEST(MemberReconciler, ALeaderThatStillAppliesItsLogDoesNotSetTheRetentionOfAnEarlierVersion) {
   Cluster cluster(3, 1);
   const kv::Retention retention{.by = kv::Retention::By::revisions, .amount = 1};
   cluster.store = {.now = {.retention = retention, .is_of_etcd = true}, .before_etcd_rules = {.retention = retention}};
@@ -337,7 +338,7 @@ TEST(ClusterKeeper, ALeaderThatStillAppliesItsLogDoesNotSetTheRetentionOfAnEarli
   }
 }
 
-TEST(ClusterKeeper, ClientsAreToldToTryAgainWhileANodeWaits) {
+TEST(MemberReconciler, ClientsAreToldToTryAgainWhileANodeWaits) {
   Cluster cluster(3, 5);
   cluster.start(0);
   cluster.run_ms(500);
@@ -348,7 +349,7 @@ TEST(ClusterKeeper, ClientsAreToldToTryAgainWhileANodeWaits) {
   EXPECT_TRUE(std::ranges::all_of(cluster.nodes, &Cluster::Node::has_formed));
 }
 
-TEST(ClusterKeeper, ANodeEndsWhenItsMemberIsRemoved) {
+TEST(MemberReconciler, ANodeEndsWhenItsMemberIsRemoved) {
   Cluster cluster(3, 4);
   ASSERT_TRUE(cluster.becomes_ready());
   const std::uint64_t id = cluster.status(1).self.value;
@@ -357,7 +358,7 @@ TEST(ClusterKeeper, ANodeEndsWhenItsMemberIsRemoved) {
   EXPECT_TRUE(cluster.nodes[1].ending.contains("permanently removed"));
 }
 
-TEST(ClusterKeeper, ANodeThatWasDownWhileItsMemberWasRemovedEndsAtOnce) {
+TEST(MemberReconciler, ANodeThatWasDownWhileItsMemberWasRemovedEndsAtOnce) {
   Cluster cluster(3, 4);
   ASSERT_TRUE(cluster.becomes_ready());
   const std::uint64_t id = cluster.status(1).self.value;
@@ -378,8 +379,8 @@ void block_at_random(Cluster& cluster) {
 }
 
 // Nodes start in any order, are killed, and are cut off. Later one of them loses its disk.
-TEST(ClusterKeeper, OneClusterFormsAndKeepsItsWritesWhateverHappens) {
-  const char* const wanted = std::getenv("KEEPER_SEEDS");
+TEST(MemberReconciler, OneClusterFormsAndKeepsItsWritesWhateverHappens) {
+  const char* const wanted = std::getenv("RECONCILER_SEEDS");
   for (std::uint64_t seed = 1; seed <= (wanted == nullptr ? 20 : std::strtoull(wanted, nullptr, 10)); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     Cluster cluster(2 + seed % 4, seed);

@@ -16,7 +16,7 @@
 
 namespace zraft::server {
 
-class MemoryKeeper {
+class MemoryMonitor {
  public:
   struct Options {
     bool follows_limit = true;               // false: the operator has set it
@@ -24,10 +24,10 @@ class MemoryKeeper {
     LogSink log = {};
   };
 
-  MemoryKeeper(std::shared_ptr<node::MemoryAccount> account, Options options);
-  ~MemoryKeeper();
-  MemoryKeeper(const MemoryKeeper&) = delete;
-  MemoryKeeper& operator=(const MemoryKeeper&) = delete;
+  MemoryMonitor(std::shared_ptr<node::MemoryAccount> account, Options options);
+  ~MemoryMonitor();
+  MemoryMonitor(const MemoryMonitor&) = delete;
+  MemoryMonitor& operator=(const MemoryMonitor&) = delete;
 
  private:
   void run();

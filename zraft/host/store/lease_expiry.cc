@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See lease_keeper.h. A round goes from look() through await_writes() and propose() to look_again_after().
-#include "zraft/host/store/lease_keeper.h"
+// See lease_expiry.h. A round goes from look() through await_writes() and propose() to look_again_after().
+#include "zraft/host/store/lease_expiry.h"
 
 #include <algorithm>
 #include <memory>
 #include <utility>
 
-#include "zraft/host/store/store_keeper.h"
+#include "zraft/host/store/quota_manager.h"
 
 namespace zraft::host {
 namespace {
@@ -20,18 +20,18 @@ constexpr Duration pause_after_failed_end = Duration::seconds(1);
 
 }  // namespace
 
-void LeaseKeeper::begin_leadership() {
+void LeaseExpiry::begin_leadership() {
   end_leadership();
   leadership_ = std::make_unique<Leadership>(node_.core().cluster_time(loop_.now()).value_or(ClusterTime{}));
   on_applied();
 }
 
-void LeaseKeeper::end_leadership() {
+void LeaseExpiry::end_leadership() {
   if (leadership_) loop_.cancel(leadership_->timer);
   leadership_.reset();
 }
 
-void LeaseKeeper::on_applied() {
+void LeaseExpiry::on_applied() {
   const std::optional<ClusterTime> due = usage_.lease_due;
   if (!due || !leadership_ || leadership_->is_ending) return;
   const ClusterTime now = node_.core().cluster_time(loop_.now()).value_or(*due);
@@ -39,13 +39,13 @@ void LeaseKeeper::on_applied() {
   if (loop_.now() + pause < leadership_->due) after(pause, [this] { look(); });
 }
 
-void LeaseKeeper::on_answering(raft::Index first) {
+void LeaseExpiry::on_answering(raft::Index first) {
   if (!usage_.lease_due) return;
   if (const auto now = node_.core().cluster_time(loop_.now())) store_.on_answered(first.value, *now);
 }
 
 // A late timer shows that the process has stood still, and renewals may wait in its sockets.
-void LeaseKeeper::after(Duration pause, node::Task then) {
+void LeaseExpiry::after(Duration pause, node::Task then) {
   loop_.cancel(leadership_->timer);
   leadership_->due = loop_.now() + pause;
   leadership_->timer = loop_.wake_at(leadership_->due, [this, then = std::move(then)]() mutable {
@@ -55,7 +55,7 @@ void LeaseKeeper::after(Duration pause, node::Task then) {
   });
 }
 
-void LeaseKeeper::look() {
+void LeaseExpiry::look() {
   leadership_->is_ending = true;
   const std::optional<ClusterTime> now = node_.core().cluster_time(loop_.now());
   if (!now) return;
@@ -68,7 +68,7 @@ void LeaseKeeper::look() {
 }
 
 // A write that changes nothing ends after those before it. The longer that takes, the more renewals were held up.
-void LeaseKeeper::await_writes(std::vector<Bytes> ends) {
+void LeaseExpiry::await_writes(std::vector<Bytes> ends) {
   auto then = [this, life = leadership_->lifetime.watch(), began = loop_.now(),
                ends = std::move(ends)](const node::Reply& reply) mutable {
     if (life.is_over()) return;
@@ -86,7 +86,7 @@ void LeaseKeeper::await_writes(std::vector<Bytes> ends) {
 }
 
 // Each lease ends with an entry of its own, so its keys get a revision of their own, as when a client revokes it.
-void LeaseKeeper::propose(std::vector<Bytes> ends) {
+void LeaseExpiry::propose(std::vector<Bytes> ends) {
   struct Round {
     std::size_t missing = 0;
     Duration pause = {};
@@ -99,7 +99,7 @@ void LeaseKeeper::propose(std::vector<Bytes> ends) {
   for (Bytes& end : ends) node_.propose(from_node(usage_, std::move(end)), loop_.now() + timeout_of_end, done);
 }
 
-void LeaseKeeper::look_again_after(Duration pause) {
+void LeaseExpiry::look_again_after(Duration pause) {
   after(pause, [this] {
     leadership_->is_ending = false;
     leadership_->due = Instant::never();

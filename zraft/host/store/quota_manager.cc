@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See store_keeper.h.
-#include "zraft/host/store/store_keeper.h"
+// See quota_manager.h.
+#include "zraft/host/store/quota_manager.h"
 
 #include <algorithm>
 #include <utility>
@@ -72,19 +72,19 @@ std::uint64_t SharedRoom::memory_needed() const {
   return empty_node_bytes + static_cast<std::uint64_t>(static_cast<double>(total) * factor);
 }
 
-StoreKeeper::StoreKeeper(const MachineRules::Member& member, const kv::StoreUsage& usage)
+QuotaManager::QuotaManager(const MachineRules::Member& member, const kv::StoreUsage& usage)
     : member_(member), usage_(usage) {
   if (room_ != nullptr && member_.entry.group != roles::roles_group) ++room_->stores;
   on_applied();
 }
 
-StoreKeeper::~StoreKeeper() {
+QuotaManager::~QuotaManager() {
   loop_.cancel(timer_);
   count(0, false, 0);
   if (room_ != nullptr && member_.entry.group != roles::roles_group) --room_->stores;
 }
 
-void StoreKeeper::on_applied() {
+void QuotaManager::on_applied() {
   const kv::StoreUsage& usage = usage_;
   const std::uint64_t bytes = usage.memory_bytes;
   if (bytes < bytes_ || !reports_.empty()) note_reports(bytes < bytes_);
@@ -99,12 +99,12 @@ void StoreKeeper::on_applied() {
 }
 
 // The other members' reports of their room may predate a shrinking of the store.
-std::uint64_t StoreKeeper::recent_bytes() const {
+std::uint64_t QuotaManager::recent_bytes() const {
   return std::max(bytes_, loop_.now() < peak_until_ ? peak_bytes_ : 0);
 }
 
 // The report of a member that is down never changes. Yet it will have more room when it has applied the deletions.
-void StoreKeeper::note_reports(bool shrinks) {
+void QuotaManager::note_reports(bool shrinks) {
   std::erase_if(reports_, [this](const auto& one) {
     return member_.transport.room_of(one.first).value_or(node::Room{}).left != one.second.left;
   });
@@ -115,7 +115,7 @@ void StoreKeeper::note_reports(bool shrinks) {
   }
 }
 
-void StoreKeeper::count(std::uint64_t bytes, bool is_doubled, std::uint64_t chosen_quota) {
+void QuotaManager::count(std::uint64_t bytes, bool is_doubled, std::uint64_t chosen_quota) {
   const auto set = [](std::uint64_t& own, std::uint64_t now, std::atomic<std::int64_t>* all) {
     const auto added = static_cast<std::int64_t>(now - std::exchange(own, now));
     if (all != nullptr && added != 0) all->fetch_add(added, std::memory_order_relaxed);
@@ -130,12 +130,12 @@ void StoreKeeper::count(std::uint64_t bytes, bool is_doubled, std::uint64_t chos
 }
 
 // The reservation also fails if other stores have taken the memory before the quota was chosen.
-bool StoreKeeper::lacks_reserve() const {
+bool QuotaManager::lacks_reserve() const {
   if (room_ == nullptr || usage_.chosen_quota == 0 || room_->stores < 2) return false;
   return claimed_ == 0 || std::cmp_less(room_->now().reserved, room_->unfilled.load());
 }
 
-void StoreKeeper::warn_of_reserve() {
+void QuotaManager::warn_of_reserve() {
   if (has_warned_of_reserve_ && usage_.chosen_quota == 0) has_warned_of_reserve_ = false;
   if (has_warned_of_reserve_ || !lacks_reserve()) return;
   has_warned_of_reserve_ = true;
@@ -144,7 +144,7 @@ void StoreKeeper::warn_of_reserve() {
 
 // Subtracts what the other stores of the node have reserved. A store with a chosen quota may use twice its default
 // quota, so the result is halved for such a store.
-std::optional<node::Room> StoreKeeper::without_reserve_of_others(std::optional<node::Room> room) const {
+std::optional<node::Room> QuotaManager::without_reserve_of_others(std::optional<node::Room> room) const {
   if (!room || room->claimed <= claimed_) return room;
   const std::uint64_t reserved = std::min<std::uint64_t>(room->reserved, room_max);
   const auto of_others = static_cast<std::int64_t>(reserved - std::min(reserved, unfilled_));
@@ -156,7 +156,7 @@ std::optional<node::Room> StoreKeeper::without_reserve_of_others(std::optional<n
 }
 
 // Returns the report of a member as if this store had recent_bytes() there.
-std::optional<node::Room> StoreKeeper::room_of(raft::NodeId member) const {
+std::optional<node::Room> QuotaManager::room_of(raft::NodeId member) const {
   const auto recent = static_cast<std::int64_t>(recent_bytes());
   if (member == node_.core().config().self) {
     node::Room own = room_ == nullptr ? node::Room{} : room_->now();
@@ -172,7 +172,7 @@ std::optional<node::Room> StoreKeeper::room_of(raft::NodeId member) const {
   return there;
 }
 
-DefaultQuota StoreKeeper::default_quota() const {
+DefaultQuota QuotaManager::default_quota() const {
   if (!usage_.default_quota) return {};
   const StoreSize size{.bytes = static_cast<std::int64_t>(recent_bytes()),
                        .needed = static_cast<std::int64_t>(bytes_ - (doubled_ / 2)),
@@ -181,17 +181,17 @@ DefaultQuota StoreKeeper::default_quota() const {
                            [this](raft::NodeId member) { return without_reserve_of_others(room_of(member)); });
 }
 
-std::uint64_t StoreKeeper::quota() const {
+std::uint64_t QuotaManager::quota() const {
   const std::uint64_t quota = usage_.quota_bytes;
   return quota != 0 ? quota : default_quota().bytes.value_or(0);
 }
 
-std::uint64_t StoreKeeper::memory_limit() const {
+std::uint64_t QuotaManager::memory_limit() const {
   if (usage_.memory_limit != 0) return usage_.memory_limit;
   return default_quota().bytes.value_or(0) * (usage_.has_chosen_quota ? 2 : 1);
 }
 
-void StoreKeeper::warn(const kv::StoreUsage& usage) {
+void QuotaManager::warn(const kv::StoreUsage& usage) {
   const std::uint64_t tenths = has_warned_ ? relieved_tenths : nearly_full_tenths;
   const bool is_nearly_full = usage.quota_bytes != 0 && usage.counted_bytes * 10 >= usage.quota_bytes * tenths;
   if (std::exchange(has_warned_, is_nearly_full) == is_nearly_full) return;
@@ -204,7 +204,7 @@ void StoreKeeper::warn(const kv::StoreUsage& usage) {
                              "raise the quota, or give each node more memory if the quota is the default");
 }
 
-void StoreKeeper::warn_of(std::vector<raft::NodeId> too_small) {
+void QuotaManager::warn_of(std::vector<raft::NodeId> too_small) {
   for (const raft::NodeId id : too_small) {
     if (std::ranges::count(told_small_, id) != 0) continue;
     say(LogLevel::warning, client::problem_of_small(node_.core().membership().find(id)->peer, memory_needed()));
@@ -212,7 +212,7 @@ void StoreKeeper::warn_of(std::vector<raft::NodeId> too_small) {
   told_small_ = std::move(too_small);
 }
 
-void StoreKeeper::tend() {
+void QuotaManager::tend() {
   const std::optional<ClusterTime> now = node_.core().cluster_time(loop_.now());
   if (!now || is_proposing_) return;
   const kv::StoreUsage& usage = usage_;
@@ -253,7 +253,7 @@ void StoreKeeper::tend() {
 }
 
 // The proposal is posted, because this function may run inside a callback of the node.
-void StoreKeeper::propose(const kv::RevisionCommand& command) {
+void QuotaManager::propose(const kv::RevisionCommand& command) {
   is_proposing_ = true;
   const auto go_on = while_alive(lifetime_, [this] {
     is_proposing_ = false;

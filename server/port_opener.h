@@ -15,7 +15,7 @@
 
 namespace zraft::server {
 
-class PortKeeper {
+class PortOpener {
  public:
   struct Port {
     std::string name = {};    // "etcd" for the setting etcd_listen
@@ -26,7 +26,7 @@ class PortKeeper {
   using Report = std::function<void(const std::string& problem)>;
 
   // Makes the first attempt before it returns. Retries run on a separate thread, until this object is destroyed.
-  PortKeeper(std::vector<Port> ports, Duration pause, LogSink log, Report report);
+  PortOpener(std::vector<Port> ports, Duration pause, LogSink log, Report report);
 
  private:
   void attempt(bool is_first);

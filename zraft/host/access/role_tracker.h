@@ -34,12 +34,12 @@ namespace zraft::host {
 
 class Formations;
 
-class RoleKeeper {
+class RoleTracker {
  public:
   using Changed = std::function<void(const roles::KnownRoles& before)>;
 
-  RoleKeeper(const Surroundings& around, const Formations& formations, Changed changed);
-  ~RoleKeeper() { loop_.cancel(timer_); }
+  RoleTracker(const HostParts& parts, const Formations& formations, Changed changed);
+  ~RoleTracker() { loop_.cancel(timer_); }
 
   // Reads the file, and blocks. Errors: io.
   [[nodiscard]] Result<> open();
@@ -55,8 +55,8 @@ class RoleKeeper {
   // True if the request starts a member, and must wait for after_look(), because its group's nodes may have roles.
   [[nodiscard]] bool must_ask_before(const net::RequestBody& request);
   // True from the start until the other nodes have been asked.
-  [[nodiscard]] bool is_starting() const { return is_starting_ && !around_.shards.is_loading(); }
-  [[nodiscard]] bool can_look() const { return may_ask_ && !around_.shards.is_loading(); }
+  [[nodiscard]] bool is_starting() const { return is_starting_ && !parts_.shards.is_loading(); }
+  [[nodiscard]] bool can_look() const { return may_ask_ && !parts_.shards.is_loading(); }
   void after_look(node::Task task);  // Requires: can_look()
 
   // Refuses a member of a group whose nodes may have other roles. Errors: busy, loading.
@@ -82,15 +82,15 @@ class RoleKeeper {
   void read_at(const client::MemberStatus& leader);
   void end_look();
   void publish();
-  void set_guarded(std::set<std::string> keepers);
+  void set_guarded(std::set<std::string> addresses);
   void set_rival(std::optional<roles::KnownRoles> rival);
   void set_open();
   void save();
   [[nodiscard]] bool is_destroyed(raft::GroupId group) const;
   [[nodiscard]] client::AsyncClient& client();
 
-  const Surroundings around_;
-  HostContext& host_ = around_.host;
+  const HostParts parts_;
+  HostContext& host_ = parts_.host;
   const Formations& formations_;
   const Changed changed_;
   node::Loop& loop_ = host_.loop();
@@ -98,11 +98,11 @@ class RoleKeeper {
   roles::KnownRoles roles_;                               // those that count
   roles::KnownRoles own_;                                 // as its member has reported
   roles::KnownRoles told_;                                // by the other nodes
-  std::set<std::string> keepers_;     // the addresses of the group's members, as in the file; empty: not guarded
-  std::set<std::string> met_;         // addresses of other nodes
-  std::set<std::string> asked_;       // in the last look
-  std::set<std::string> heard_;       // the addresses in `asked_` that have answered
-  std::vector<std::string> awaited_;  // Options::initial_nodes, until a majority has answered
+  std::set<std::string> member_addresses_;  // the addresses of the group's members, as in the file; empty: not guarded
+  std::set<std::string> met_;               // addresses of other nodes
+  std::set<std::string> asked_;             // in the last look
+  std::set<std::string> heard_;             // the addresses in `asked_` that have answered
+  std::vector<std::string> awaited_;        // Options::initial_nodes, until a majority has answered
   std::map<raft::GroupId, std::set<std::string>> roots_;  // no entry: authentication is off
   std::optional<roles::KnownRoles> rival_;                // see 7
   raft::NodeId own_id_;                                   // see Survey::own_id

@@ -52,11 +52,11 @@ struct SharedRoom {
 // Returns a command that the node itself proposes to its store: signed, if the store checks users.
 [[nodiscard]] Bytes from_node(const kv::StoreUsage& store, Bytes command);
 
-class StoreKeeper {
+class QuotaManager {
  public:
   // The arguments must outlive this object. `usage` follows the store.
-  StoreKeeper(const MachineRules::Member& member, const kv::StoreUsage& usage);
-  ~StoreKeeper();
+  QuotaManager(const MachineRules::Member& member, const kv::StoreUsage& usage);
+  ~QuotaManager();
 
   // Call when the member has applied entries or a snapshot.
   void on_applied();

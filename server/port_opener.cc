@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See port_keeper.h.
-#include "server/port_keeper.h"
+// See port_opener.h.
+#include "server/port_opener.h"
 
 #include <chrono>
 #include <condition_variable>
@@ -13,7 +13,7 @@
 
 namespace zraft::server {
 
-PortKeeper::PortKeeper(std::vector<Port> ports, Duration pause, LogSink log, Report report)
+PortOpener::PortOpener(std::vector<Port> ports, Duration pause, LogSink log, Report report)
     : closed_(std::move(ports)), log_(std::move(log)), report_(std::move(report)) {
   attempt(/*is_first=*/true);
   if (closed_.empty()) return;
@@ -29,7 +29,7 @@ PortKeeper::PortKeeper(std::vector<Port> ports, Duration pause, LogSink log, Rep
   });
 }
 
-void PortKeeper::attempt(bool is_first) {
+void PortOpener::attempt(bool is_first) {
   std::string problem;
   for (Port& port : std::exchange(closed_, {})) {
     const Result<> opened = port.open();

@@ -20,14 +20,14 @@
 
 namespace zraft::host {
 
-class LeaseKeeper {
+class LeaseExpiry {
  public:
   // Requires: the arguments outlive this object. `usage` follows the store, and this object updates it.
-  LeaseKeeper(node::Loop& loop, node::Node& node, node::WriteQueue& writes, kv::Store& store, kv::StoreUsage& usage)
+  LeaseExpiry(node::Loop& loop, node::Node& node, node::WriteQueue& writes, kv::Store& store, kv::StoreUsage& usage)
       : loop_(loop), node_(node), writes_(writes), store_(store), usage_(usage) {}
-  ~LeaseKeeper() { end_leadership(); }
-  LeaseKeeper(const LeaseKeeper&) = delete;
-  LeaseKeeper& operator=(const LeaseKeeper&) = delete;
+  ~LeaseExpiry() { end_leadership(); }
+  LeaseExpiry(const LeaseExpiry&) = delete;
+  LeaseExpiry& operator=(const LeaseExpiry&) = delete;
 
   void begin_leadership();  // the member leads, and has applied an entry of its term
   void end_leadership();
