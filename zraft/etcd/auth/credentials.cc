@@ -67,7 +67,7 @@ kv::Caller Credentials::caller_of(const Answers& call) {
   if (call.proved_user()) return {.kind = kv::Caller::Kind::user, .name = *call.proved_user()};
   if (call.token().empty()) {
     const node::Principal* client = settings_.has_certificate_users ? call.client() : nullptr;
-    // As in etcd, a certificate without a common name is nobody in JSON. In gRPC it is a user who has no rights.
+    // As in etcd, a certificate without a common name is anonymous in JSON. In gRPC it counts as a user without rights.
     if (client == nullptr || client->is_anonymous || (client->common_name.empty() && call.is_json())) return {};
     return {.kind = kv::Caller::Kind::user, .name = client->common_name};
   }
@@ -106,7 +106,7 @@ void Credentials::check_password_of_jwt(const Answers& call, Judge who, Then<voi
     if (!read && !group_.callers().lacks_accounts(read.error())) return then(std::unexpected(read.error()));
     const auto* const found = read ? std::get_if<kv::AccountsRead>(&*read) : nullptr;
     const kv::Accounts now = found == nullptr ? kv::Accounts() : found->accounts;
-    // The store refuses a user who does not exist.
+    // An unknown user passes this check, because the store will refuse the request itself.
     if (!now.is_on || now.revision <= claims.revision || now.users.empty()) return then({});
     if (claims.password == claim_of_password(now.users.front().hash.value_or(""))) return then({});
     then(std::unexpected(status_of(kv::Denial::old_revision)));

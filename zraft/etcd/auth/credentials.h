@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Tells the store who a client is, from its token or its certificate, and makes new tokens.
+// Identifies a client for the store, by its token or its certificate, and issues new tokens.
 //
-// A simple token is random. The store has its SHA-256, so the token works at every node. A token lasts as long as a
-// client uses it: each node renews the tokens that it has seen, with one write per tenth of their lifetime. A JWT needs
-// no state, but all nodes need the JWT key, and clocks that agree.
+// A simple token is a random string. The store keeps its SHA-256, so the token works at every node. A token stays valid
+// as long as a client uses it: each node renews the tokens that it has seen, with one write per tenth of their
+// lifetime. A JWT needs no state, but all nodes need the JWT key, and clocks that agree.
 #pragma once
 
 #include <cstdint>
@@ -38,10 +38,12 @@ class Credentials {
   // Returns a new simple token, and puts its digest into `login`. Returns nothing if the system has no random numbers.
   [[nodiscard]] std::optional<std::string> draw_token(kv::LogIn& login) const;
   [[nodiscard]] Jwt::Claims claims_for(const kv::Admitted& login, BytesView hash) const;
-  // The member that checks a password. leader_if_any: the leader, or this node's member if no leader answers soon.
+  // Selects the member that checks a password. `leader_if_any` means the leader, or this node's member if no leader
+  // answers soon.
   enum class Judge : std::uint8_t { leader, leader_if_any, own_member };
-  // As in etcd, the store takes an outdated JWT for all that needs no key, so one login can make several changes of
-  // users. This refuses a JWT whose password has changed since.
+  // Refuses the call's JWT if the user's password has changed since the JWT was issued. The store does not check this:
+  // as in etcd, it accepts an outdated JWT for all requests that touch no key, so that one login can make several
+  // changes to users.
   void check_password_of_jwt(const Answers& call, Judge who, Then<void> then);
 
  private:

@@ -22,7 +22,7 @@ class Jwt {
     std::uint64_t revision = 0;   // the revision of the rights when the token was issued
     std::int64_t not_before = 0;  // in seconds since 1970
     std::int64_t expires = INT64_MAX;
-    std::string password = {};  // a digest of the salted hash of the user's password; empty: etcd has issued the token
+    std::string password = {};  // a digest of the user's salted password hash; empty in tokens issued by etcd
   };
 
   // The keys are in PEM; for HS, the key is the secret itself. One of the two keys may be empty. Errors: bad_request.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The algorithms that can sign a JWT, with OpenSSL's names. The settings use this table without linking the etcd port.
+// The algorithms that can sign a JWT, with OpenSSL's names for their keys and digests. The table is in a header so that
+// the settings can use it without linking the etcd front end.
 #pragma once
 
 #include <algorithm>
@@ -31,7 +32,7 @@ inline constexpr auto jwt_algorithms = std::to_array<JwtAlgorithm>({
     {"EdDSA", "ED25519", nullptr},
 });
 
-// Returns null if there is none with this name.
+// Returns null if no algorithm has this name.
 [[nodiscard]] inline const JwtAlgorithm* find_jwt_algorithm(std::string_view name) {
   const auto* found = std::ranges::find(jwt_algorithms, name, &JwtAlgorithm::name);
   return found == jwt_algorithms.end() ? nullptr : found;

@@ -17,7 +17,8 @@ namespace {
 constexpr BytesView label_of_go = "$2a$";
 constexpr const char* label_of_libxcrypt = "$2b$";
 
-// `setting`: the cost and the salt, or a whole hash. Neither `setting` nor the result has the label.
+// Hashes the password. `setting` is the cost and the salt, or a whole hash. Neither `setting` nor the result includes
+// the leading label, such as "$2a$".
 std::optional<Bytes> bcrypt(BytesView password, BytesView setting) {
   // libxcrypt would ignore everything after a zero byte in the password.
   if (password.find('\0') != BytesView::npos) return std::nullopt;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Hashes of passwords with bcrypt, in the form that etcd stores. Each call takes tens of milliseconds, so none may run
-// on a loop: see hash_queue.h.
+// Hashes passwords with bcrypt, in the format that etcd stores. Each call takes tens of milliseconds, so it must run on
+// a worker (hash_queue.h), never on an event loop.
 #pragma once
 
 #include <cstddef>
