@@ -24,7 +24,7 @@ namespace {
 namespace pb = ::etcdserverpb;
 using AccountsPart = kv::ReadAccounts::Part;
 
-constexpr Duration failed_login_pause = Duration::seconds(1);  // between two log lines
+constexpr Duration failed_login_pause = Duration::seconds(1);  // minimum time between warnings about failed logins
 constexpr std::size_t hash_bytes_max = 256;
 
 const Status has_no_password{Status::Code::unknown,
@@ -34,10 +34,10 @@ const Status cannot_sign{Status::Code::unknown, "auth: token signing attempted w
 const Status no_permission_given{Status::Code::invalid_argument, "etcdserver: permission not given"};
 const Status invalid_hash{Status::Code::invalid_argument, "hashedPassword must be a hash of bcrypt in base64"};
 
-// What the calls share.
+// Limits the rate of warnings about failed logins. All Auth calls share one instance.
 struct LoginWarnings {
   Instant next = {};
-  std::uint64_t unreported = 0;  // failed logins
+  std::uint64_t unreported = 0;  // failed logins since the last warning
 };
 struct AuthContext {
   GroupClient& group;
@@ -74,7 +74,8 @@ std::string log_line_of(const kv::ChangeAccounts& change) {
       change.what);
 }
 
-// A group too old for accounts has no user or role to delete. Other changes get `why`, which asks for an upgrade.
+// Returns the status of a change in a group whose version does not support accounts. A deletion fails with "not found",
+// because no user or role exists. Other changes fail with `why`, which advises an upgrade.
 Status in_older_group(const kv::ChangeAccounts& change, const Status& why) {
   if (std::holds_alternative<kv::DeleteUser>(change.what)) return status_of(kv::Denial::user_not_found);
   return std::holds_alternative<kv::DeleteRole>(change.what) ? status_of(kv::Denial::role_not_found) : why;
@@ -130,7 +131,8 @@ void grant_permission(const AuthContext& auth, const pb::AuthRoleGrantPermission
 
 // --- reads ---
 
-// A group without support for accounts reports empty lists. Some programs list users only as a health check.
+// Reads users or roles. A group whose version does not support accounts yields empty lists instead of an error, because
+// some programs list users only as a health check.
 void read_accounts(GroupClient& group, const Answers* caller, const kv::ReadAccounts& query,
                    Then<kv::AccountsRead> then) {
   group.read(caller, query, [&group, then = std::move(then)](auto answer) mutable {
@@ -141,7 +143,7 @@ void read_accounts(GroupClient& group, const Answers* caller, const kv::ReadAcco
   });
 }
 
-// `describe` fills the answer, or returns why there is none.
+// Reads the accounts and replies. `describe` fills in the answer, or returns the denial that fails the call.
 template <class Answer, class Describe>
 void answer_from_accounts(const AuthContext& auth, const kv::ReadAccounts& query, const Reply<Answer>& reply,
                           Describe describe) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See bulk.h. The source of each bulk is chosen before the comparisons have run, so both branches of an inner
-// transaction count as if they ran.
+// See bulk.h. The revision from which each bulk is read is chosen before the comparisons have run, so both branches of
+// a nested transaction count as if they ran.
 #include "zraft/etcd/calls/bulk.h"
 
 #include <algorithm>
@@ -51,7 +51,7 @@ void flatten(const std::vector<kv::Operation>& branch, std::vector<const kv::Ope
   }
 }
 
-// The result lists only the operations whose bulk can be read from the history, each with its first possible source.
+// Maps each operation whose bulk can be read from the history to its first possible Source. Omits all other operations.
 Sources sources_of(const kv::Txn& request) {
   Sources sources;
   for (const auto* branch : {&request.then, &request.otherwise}) {
@@ -74,7 +74,7 @@ Sources sources_of(const kv::Txn& request) {
   return sources;
 }
 
-// `copy` has the same operations as `branch`.
+// Changes `copy`, a copy of `branch`, so that the operations in `sources` return no bulk.
 void remove_bulk(const std::vector<kv::Operation>& branch, const Sources& sources, std::vector<kv::Operation>& copy) {
   for (std::size_t at = 0; at < branch.size(); ++at) {
     auto& what = copy[at].what;
@@ -137,7 +137,8 @@ bool may_have_much_bulk(const kv::Txn& request, bool counts_single_keys) {
   });
 }
 
-// The ranges are in the branch that does not run. Rights are checked for both branches.
+// The ranges go into the `otherwise` branch, which never runs. That is enough, because rights are checked for both
+// branches.
 kv::Txn rights_for_previous(const kv::Txn& request) {
   std::vector<const kv::Operation*> all;
   flatten(request.then, all);

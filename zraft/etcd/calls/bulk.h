@@ -4,8 +4,8 @@
 // store refuses a transaction with too much bulk, and changes nothing. The transaction can then run without its bulk,
 // which is read from the history afterwards.
 //
-// The history has the states before and after a transaction, but none between its operations. So an operation that
-// needs an intermediate state keeps its bulk.
+// The history has the states before and after a transaction, but none between its operations. So if the bulk of an
+// operation comes from such an intermediate state, the transaction must still return that bulk itself.
 #pragma once
 
 #include <cstddef>
@@ -21,21 +21,21 @@ namespace zraft::etcd {
 // True if the bulk of either branch may have more than a few keys.
 [[nodiscard]] bool may_have_much_bulk(const kv::Txn& request, bool counts_single_keys = true);
 
-// Returns a transaction that needs the rights to read the previous keys that `request` asks for, and reads nothing.
-// It is empty if `request` asks for none.
+// Returns a transaction that only checks rights: it reads nothing, but needs the right to read the previous keys that
+// `request` asks for. The transaction is empty if `request` asks for no previous keys.
 [[nodiscard]] kv::Txn rights_for_previous(const kv::Txn& request);
 
-// The memory of all bulk in a result.
+// Returns the memory of all key-value pairs in a result.
 [[nodiscard]] std::size_t bulk_bytes(const kv::TxnResult& result);
 // Turns the result of `request` into that of without_bulk(request).
 void drop_bulk(const kv::Txn& request, kv::TxnResult& result);
 
 struct Bulk {
-  kv::OperationResult* result = nullptr;  // the result that lacks its bulk
+  kv::OperationResult* result = nullptr;  // the result whose bulk was left out
   kv::RangeOperation range = {};          // reads the bulk, at a fixed revision
 };
 
-// Lists the bulk that `result` lacks, in the order of the results. `result` comes from without_bulk(request).
+// Lists the bulk that was left out of `result`, in the order of the results. `result` comes from without_bulk(request).
 [[nodiscard]] std::vector<Bulk> missing_bulk(const kv::Txn& request, kv::TxnResult& result);
 
 }  // namespace zraft::etcd

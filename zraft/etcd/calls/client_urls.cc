@@ -16,7 +16,8 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr Duration address_pause_min = Duration::milliseconds(100);  // a new member may die soon
+// Short, to learn a new member's address before the member can fail.
+constexpr Duration address_pause_min = Duration::milliseconds(100);
 constexpr Duration address_pause_max = Duration::seconds(5);
 
 bool is_loopback(const std::string& host) { return host.starts_with("127.") || host == "localhost" || host == "::1"; }
@@ -44,8 +45,8 @@ void ClientUrls::on_status() {
   ask(address_pause_min);
 }
 
-// Asks again while a member has never answered, or the answers are not saved; and for some seconds while a member has
-// no address, because its port may open late.
+// Refreshes the addresses, and retries with backoff while a member has never answered or the answers are not saved. If
+// a member reports no address, retries for some seconds too, because its port may open late.
 void ClientUrls::ask(Duration pause) {
   refresh([this, pause] {
     group_.loop().cancel(std::exchange(timer_, {}));
@@ -80,7 +81,8 @@ void ClientUrls::refresh(MoveOnlyFunction<void()> then) {
   }
 }
 
-// Ignores the reply of another member at the same address, and of a loading node that has not opened its port yet.
+// Records the address of the member `id`. Ignores a reply from a different member at the same peer address, and a reply
+// from a loading node that has not opened its port yet.
 void ClientUrls::take(raft::NodeId id, const net::Reply& reply) {
   const auto* status = std::get_if<net::Status>(&reply.body);
   if (status == nullptr) return;

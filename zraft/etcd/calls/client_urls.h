@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The addresses at which the members serve clients of etcd. Each node reports only its own address. A dead member must
-// keep its address, or health checks of the cluster would omit that member. So this node asks the others when the
-// members or the leader change, and saves their answers across its own restarts. The text has one line for each member:
+// The addresses at which the members serve etcd clients. Each node reports only its own address. A dead member must
+// keep its address, or health checks of the cluster would omit that member. So this node queries the others when the
+// members or the leader change, and saves their answers across its own restarts. The saved text has one line for each
+// member:
 //
 //   ID HOST:PORT
 #pragma once
@@ -29,7 +30,8 @@ class ClientUrls {
   ClientUrls(const ClientUrls&) = delete;
   ClientUrls& operator=(const ClientUrls&) = delete;
 
-  // Asks all members now. Calls `then` when all have answered, or after half a second.
+  // Requests the address of every member now. Calls `then` when all have answered, or after a timeout: half of the
+  // election timeout, but at least half a second.
   void refresh(MoveOnlyFunction<void()> then);
   // Returns an empty URL if the member has no open port that clients can reach, or has never answered.
   [[nodiscard]] std::string url_of(const raft::Member& member) const;
@@ -45,7 +47,7 @@ class ClientUrls {
   const Save save_;
   std::map<raft::NodeId, std::string> addresses_;  // an empty address: the member reported no address
   std::string saved_;
-  std::pair<raft::Membership, std::string> asked_;  // the membership and its leader, when all were last asked
+  std::pair<raft::Membership, std::string> asked_;  // the membership and the leader that caused the last refresh
   node::TimerId timer_;
   node::Lifetime lifetime_;
 };

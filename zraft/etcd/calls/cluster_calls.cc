@@ -27,7 +27,7 @@ namespace pb = ::etcdserverpb;
 
 constexpr std::int64_t timeouts_for_transfer = 10;
 constexpr Duration defragment_time = Duration::seconds(3600);
-constexpr std::uint64_t other_files_bytes = std::uint64_t{16} << 20;  // of a snapshot, for sessions and users
+constexpr std::uint64_t other_files_bytes = std::uint64_t{16} << 20;  // space for sessions and users in a snapshot
 
 const Status no_downgrade{Status::Code::failed_precondition, "etcdserver: no inflight downgrade job"};
 const Status no_target_version{Status::Code::invalid_argument, "etcdserver: invalid downgrade target version"};
@@ -35,7 +35,8 @@ const Status no_target_version{Status::Code::invalid_argument, "etcdserver: inva
 constexpr std::uint32_t hash_of_no_keys = 1'084'519'789;  // etcd's value; JSON would omit a hash of 0
 const kv::KeyRange hashed_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 
-// Returns the store's alarms and this member's own alarm. Only this node lists the latter; other members carry on.
+// Returns the store's replicated alarms, and the local alarm of this node's member. Only this node lists the local
+// alarm; it does not affect the other members.
 std::vector<pb::AlarmMember> alarms_of(const GroupClient& group) {
   std::vector<pb::AlarmMember> alarms;
   const auto add_alarm = [&alarms](std::uint64_t member, pb::AlarmType type) {
@@ -49,7 +50,7 @@ std::vector<pb::AlarmMember> alarms_of(const GroupClient& group) {
   return alarms;
 }
 
-void tell_status(const GroupClient& group, kv::Revision revision, const Reply<pb::StatusResponse>& reply) {
+void send_status(const GroupClient& group, kv::Revision revision, const Reply<pb::StatusResponse>& reply) {
   const net::PeerStatus& member = group.status().member();
   pb::StatusResponse answer;
   group.complete(*answer.mutable_header());
@@ -78,13 +79,13 @@ void tell_status(const GroupClient& group, kv::Revision revision, const Reply<pb
   reply(answer);
 }
 
-// The read comes first, because it waits for a member that has just started.
+// Reads the revision before the status, because that read waits until a member that has just started is ready.
 void status(GroupClient& group, const pb::StatusRequest& /*request*/, const Reply<pb::StatusResponse>& reply) {
   group.read_here(nullptr, kv::ReadOverview{}, [&group, reply](auto read) {
     if (!read) return reply.refuse(read.error());
     const auto* overview = std::get_if<kv::Overview>(&*read);
     group.status().learn([&group, revision = overview == nullptr ? 0 : overview->revision, reply] {
-      tell_status(group, revision, reply);
+      send_status(group, revision, reply);
     });
   });
 }
@@ -114,7 +115,8 @@ void set_alarm(GroupClient& group, const kv::SetAlarm& wanted, const Reply<pb::A
     pb::AlarmResponse answer;
     answer.mutable_header()->set_revision(std::visit([](const auto& any) { return any.revision.value; }, *read));
     group.complete(*answer.mutable_header());
-    // A member also shows the alarm after the store has refused a write, until the store forgets that write.
+    // A member also shows NOSPACE for a while after the store has refused a write, even if no alarm is raised.
+    // Disarming must clear that state too.
     const bool is_shown =
         std::ranges::binary_search(group.reads().alarms(), wanted.member) ||
         (group.reads().alarms().empty() && node::is_of_store(group.status().member().condition.obstacle));
@@ -130,7 +132,8 @@ void set_alarm(GroupClient& group, const kv::SetAlarm& wanted, const Reply<pb::A
   });
 }
 
-// A member's own alarm ends with its cause, so clients can raise and disarm only the store's NOSPACE.
+// A member's local alarm clears itself when its cause is gone, so clients can raise and disarm only the store's
+// NOSPACE.
 void alarms(GroupClient& group, const pb::AlarmRequest& request, const Reply<pb::AlarmResponse>& reply) {
   if (request.action() == pb::AlarmRequest::GET) return list_alarms(group, request.alarm(), reply);
   const bool is_raised = request.action() == pb::AlarmRequest::ACTIVATE;
@@ -157,13 +160,14 @@ void move_leader(GroupClient& group, const pb::MoveLeaderRequest& request, const
                               sender.requesters);
 }
 
-// Has this node's member write snapshots without the waste. On a nearly full disk, each frees room for the next.
+// Makes this node's member write snapshots that leave out obsolete data, until the snapshot is about as small as the
+// store. A nearly full disk may need several rounds, each of which frees space for the next.
 class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
  public:
   Defragmentation(GroupClient& group, Reply<pb::DefragmentResponse> reply) : group_(group), reply_(std::move(reply)) {}
 
-  // A snapshot needs an entry after the last one, which the write adds and the read awaits. As in etcd, a member
-  // without a leader does what it can alone.
+  // A new snapshot needs a log entry after the previous snapshot. So this writes an entry, and then uses a read to wait
+  // until the entry is applied. As in etcd, a member without a leader still does what it can: it skips both steps.
   void go_on() {
     if (member().leader.empty()) return save(false);
     group_.write(nullptr, kv::KeepHistory{}, [self = shared_from_this()](auto&& written) {
@@ -238,7 +242,7 @@ void hash_held(GroupClient& group, PagedReads& reads, std::shared_ptr<HeldState>
                   });
 }
 
-// A checksum of all keys at a revision, with which members can be compared.
+// Replies with a checksum of all keys at a revision. Operators use the checksum to compare members.
 template <class Answer>
 void hash(GroupClient& group, PagedReads& reads, kv::Revision revision, const Reply<Answer>& reply) {
   const auto held = std::make_shared<HeldState>(group);

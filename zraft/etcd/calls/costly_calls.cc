@@ -6,7 +6,7 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr Duration costly_pause = Duration::milliseconds(1);  // see node::RoomWaiter
+constexpr Duration costly_pause = Duration::milliseconds(1);  // minimum time between retries of waiting calls
 constexpr Duration costly_wait_max = Duration::seconds(20);
 
 struct AdmittedCall {

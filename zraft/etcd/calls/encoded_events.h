@@ -15,7 +15,7 @@ namespace zraft::etcd {
 
 class EncodedEvents {
  public:
-  // Encodes the page unless another watch has done so.
+  // Returns the encoded events of the page. The page caches them, so only the first watch does the encoding.
   [[nodiscard]] static std::shared_ptr<const EncodedEvents> of(const WatchHub::Page& page, bool with_previous);
 
   EncodedEvents(const WatchHub::Page& page, bool with_previous);

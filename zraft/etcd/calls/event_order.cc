@@ -24,7 +24,7 @@ void EventOrder::add(Events events) {
 std::vector<EventOrder::Events> EventOrder::take() {
   std::vector<Events> all = std::exchange(waiting_, {});
   bytes_ = 0;
-  // Also by position, because clang cannot compile stable_sort of this standard library.
+  // Sorts by revision and then by position, because clang cannot compile this standard library's stable_sort.
   std::vector<std::pair<kv::Revision, std::size_t>> order;
   order.reserve(all.size());
   for (const Events& events : all) order.emplace_back(events.first, order.size());

@@ -16,7 +16,8 @@ namespace {
 // A client retries a stream that ends with this code, and is then checked anew.
 const Status roles_changed{Status::Code::unavailable, "etcdserver: permission denied: the client's roles have changed"};
 
-// The others reach the store before they do any work. For AuthDisable, see host/store/store_users.cc.
+// True if the gate must have the store check the user before the call begins. Other methods reach the store before they
+// do any work. AuthDisable is listed because host/store/store_users.cc assumes that its token belongs to root.
 bool needs_store_first(const roles::Right& right) {
   return right.name.starts_with("Cluster/") || right.name.starts_with("Maintenance/") || right.name == "Auth/UserAdd" ||
          right.name == "Auth/UserChangePassword" || right.name == "Auth/AuthDisable";
@@ -59,8 +60,8 @@ class GatedCall final : public Call {
       if (!life.is_over()) passed ? (this->*next)() : answers_->finish(passed.error());
     };
   }
-  // The leader checks the password of a JWT, because this node's member may lag. For a read, the member's own state
-  // counts if there is no leader, so that an operator can still take a snapshot.
+  // The leader checks the password of a JWT, because this node's member may lag. For a read, this node's member does
+  // the check if there is no leader, so that an operator can still take a snapshot.
   void check_token() {
     if (right_.user == roles::User::any) return ask_store();
     using enum Credentials::Judge;
@@ -85,11 +86,12 @@ class GatedCall final : public Call {
   node::Lifetime lifetime_;
 };
 
-// Ends when its client loses a right.
+// Wraps a streaming call, and aborts the call when its client loses a right.
 class LastingCall final : public Call {
  public:
   LastingCall(Callers& callers, const std::shared_ptr<Answers>& answers, std::unique_ptr<Call> behind)
-      : behind_(std::move(behind)), follower_(callers.followers().add([this, answers](const roles::HasLost& has_lost) {
+      : behind_(std::move(behind)),
+        subscription_(callers.followers().add([this, answers](const roles::HasLost& has_lost) {
           if (answers->client() != nullptr && has_lost(*answers->client())) behind_->abort(*answers, roles_changed);
         })) {}
 
@@ -99,7 +101,7 @@ class LastingCall final : public Call {
 
  private:
   const std::unique_ptr<Call> behind_;
-  const std::shared_ptr<void> follower_;
+  const std::shared_ptr<void> subscription_;
 };
 
 }  // namespace

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The host checks the roles for each read and write, and the store checks its user. Other methods, such as those for
-// members, reach them late or never. A gate checks the row of such a method (roles/rights_table.h) before it begins.
+// For each read and write, the host checks the client's roles and the store checks its user. Other methods, such as
+// those for members, reach these checks late or never. So a gate wraps such a method, and checks the rights that
+// roles/rights_table.h lists for the method before the call begins.
 #pragma once
 
 #include "zraft/etcd/calls/served_group.h"
@@ -9,8 +10,8 @@
 
 namespace zraft::etcd {
 
-// Puts a gate before each of the methods that needs one, and lets streams end with the rights of their clients.
-// Requires: each method has a row.
+// Wraps each method that needs a gate. Also makes streams end when their client loses a right.
+// Requires: each method has a row in roles/rights_table.h.
 void add_gates(Methods& methods, ServedGroups groups);
 
 }  // namespace zraft::etcd

@@ -30,34 +30,34 @@ void ask_health(ServedGroup& group, MoveOnlyFunction<void(const HealthCheckRespo
   });
 }
 
-// Sends the present state, and then each change.
+// The call Health/Watch. Sends the current serving status, and then each change.
 class HealthWatch final : public Call {
  public:
   HealthWatch(ServedGroup& group, std::shared_ptr<Answers> answers) : group_(group), answers_(std::move(answers)) {}
 
   void on_message(const google::protobuf::Message& request) override {
-    if (static_cast<const HealthCheckRequest&>(request).service().empty()) return look();
+    if (static_cast<const HealthCheckRequest&>(request).service().empty()) return poll_health();
     HealthCheckResponse unknown;
     unknown.set_status(HealthCheckResponse::SERVICE_UNKNOWN);
-    told_ = unknown.status();
+    last_status_ = unknown.status();
     answers_->send(unknown);
   }
 
  private:
-  void look() {
+  void poll_health() {
     ask_health(group_, [this, life = lifetime_.watch()](const HealthCheckResponse& now) {
       if (life.is_over()) return;
-      if (std::exchange(told_, now.status()) != now.status()) answers_->send(now);
+      if (std::exchange(last_status_, now.status()) != now.status()) answers_->send(now);
       node::Loop& loop = group_.client.loop();
       loop.wake_at(loop.now() + health_interval, [this, life] {
-        if (!life.is_over()) look();
+        if (!life.is_over()) poll_health();
       });
     });
   }
 
   ServedGroup& group_;
   const std::shared_ptr<Answers> answers_;
-  std::optional<HealthCheckResponse::ServingStatus> told_;
+  std::optional<HealthCheckResponse::ServingStatus> last_status_;
   node::Lifetime lifetime_;
 };
 

@@ -27,7 +27,7 @@ namespace {
 using Shape = LargeAnswers::Shape;
 
 constexpr std::size_t small_answer_bytes = std::size_t{16} << 10;
-constexpr std::size_t few_operations = 8;  // the memory of a call includes them
+constexpr std::size_t few_operations = 8;  // the memory reserved for any call covers this many operations
 
 // How a request reaches the store.
 enum class Way : std::uint8_t { write, read, read_here };
@@ -53,7 +53,8 @@ void freeze_and_send(const LargeAnswers& large, const std::shared_ptr<Answers>& 
   });
 }
 
-// Retries a request that the store refused for its large result, and so did not apply. The roles are already checked.
+// Runs a request without its bulk (bulk.h), and then sends the bulk from the history. For example, this retries a
+// request that the store refused for its large result, and so did not apply. Requires: the roles are already checked.
 void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
                       Shape shape) {
   const auto held = std::make_shared<HeldState>(large.group);
@@ -67,7 +68,8 @@ void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<
   });
 }
 
-// Runs a request without its bulk from the start. The trimmed request does not need all rights of the whole one.
+// Like run_without_bulk(), for a request that has not been tried yet. First checks the right to read the previous keys,
+// because the trimmed request no longer needs that right.
 void run_sparingly(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
                    Shape shape) {
   kv::Txn rights = rights_for_previous(request);
@@ -83,7 +85,7 @@ bool must_wait(const Answers& caller, const kv::TxnResult& result) {
   return !caller.has_room() && bulk_bytes(result) > small_answer_bytes;
 }
 
-// For a result that the port has no room for. Its bulk is read again as the client takes it.
+// Answers under backpressure. Drops the bulk of the result, and reads the bulk again as the client receives it.
 void answer_later(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
                   kv::TxnResult result, Shape shape) {
   if (way != Way::write) return run_without_bulk(large, way, answers, std::move(request), shape);
@@ -92,13 +94,14 @@ void answer_later(const LargeAnswers& large, Way way, const std::shared_ptr<Answ
   freeze_and_send(large, answers, held, std::move(request), std::move(result), shape);
 }
 
-// Most ranges fit into one page, so nothing is kept before the first. The range runs again if that was too late.
+// Sends a range whose first page is cut, or must wait for the client. Most ranges fit into one page, so no state was
+// held before the first page. If a compaction has freed the revision since, the range runs again.
 void continue_range(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers,
                     const kv::RangeOperation& range, kv::TxnResult first) {
   auto& page = std::get<kv::RangeResult>(first.results.at(0).what);
   node::Allowance::Share share = page.is_cut ? large.kept_bytes.take(bulk_bytes(first)) : nullptr;
   if (share == nullptr) {
-    page.items = std::vector<kv::MvccKeyValue>();  // the items are read again when there is room
+    page.items = std::vector<kv::MvccKeyValue>();  // frees the items, which are read again later
     page.is_cut = false;
   }
   const auto held = std::make_shared<HeldState>(large.group);
@@ -186,19 +189,22 @@ void delete_range(const LargeAnswers& large, const pb::DeleteRangeRequest& reque
   write_one<kv::DeleteResult>(large, operation_of(request), reply);
 }
 
-// As in etcd: both branches have nothing but serializable ranges. That includes a transaction which only compares. But
-// its client has not asked for an old state, so it gets one only if there is no leader.
+// As in etcd, a transaction is serializable if both branches have only serializable ranges. By that rule, a transaction
+// that only compares is serializable too. But its client has not requested a stale read, so here it is serializable
+// only while there is no leader.
 bool is_serializable(const pb::TxnRequest& request, bool has_leader) {
   if (request.success().empty() && request.failure().empty()) return !has_leader;
   const auto is_one = [](const pb::RequestOp& one) { return one.request_range().serializable(); };
   return std::ranges::all_of(request.success(), is_one) && std::ranges::all_of(request.failure(), is_one);
 }
 
-// `Message`: the kv::RevisionCommand or kv::RevisionQuery for `send`. The callback owns the message, to avoid a copy.
+// `Message` is the type that `send` takes: kv::RevisionCommand or kv::RevisionQuery. The callback owns the message, so
+// a retry needs no copy.
 template <class Message, class Send>
 void run_transaction(const LargeAnswers& large, Way way, kv::Txn operations, const Reply<pb::TxnResponse>& reply,
                      Send send) {
-  // Single keys are mostly small, and slow to read one by one. Since version 12, the store knows what it has room for.
+  // From group version 12 on, the store itself limits a result to what fits into memory. Single keys then do not count
+  // as much bulk, because most are small, and reading them one by one from the history is slow.
   if (!large.has_room_for_bulk && may_have_much_bulk(operations, !large.group.status().store_has(versions::v12))) {
     return run_sparingly(large, way, reply.answers(), std::move(operations), Shape::transaction);
   }

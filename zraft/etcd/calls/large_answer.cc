@@ -31,7 +31,7 @@ using SortedBy = kv::RangeOperation::SortedBy;
 
 constexpr std::size_t keys_per_page_max = 2'000;  // for sorted lists, whose keys are read one by one
 
-// The tag and the length with which a message begins inside another one. Requires: field < 16.
+// Returns the protobuf tag and length that precede a nested message. Requires: field < 16.
 Bytes field_head(int field, std::size_t length) {
   constexpr int has_length = 2;  // the wire type
   std::array<std::uint8_t, 11> head{static_cast<std::uint8_t>(field << 3 | has_length)};
@@ -57,7 +57,7 @@ void append_items(std::vector<kv::MvccKeyValue>&& items, int field, Bytes& out) 
 struct SortedKey {
   Bytes key;
   std::int64_t rank = 0;
-  Bytes value = {};      // only if the list is sorted by it
+  Bytes value = {};      // set only if the list is sorted by value
   std::size_t size = 0;  // encoded size of the item, with its value
 };
 
@@ -72,16 +72,16 @@ struct KeptPage {
   node::Allowance::Share share;
 };
 
-// The bulk of one result.
+// The key-value pairs (bulk) of one operation's result.
 struct List {
   [[nodiscard]] int field() const {
     if (std::holds_alternative<kv::RangeResult>(bulk.result->what)) return pb::RangeResponse::kKvsFieldNumber;
     if (std::holds_alternative<kv::PutResult>(bulk.result->what)) return pb::PutResponse::kPrevKvFieldNumber;
     return pb::DeleteRangeResponse::kPrevKvsFieldNumber;
   }
-  // Sorts `keys` as the store does: equal ones stay in the order of the keys.
+  // Sorts `keys` as the store does: ties stay in key order.
   void order();
-  void sort();  // also applies the limit, and adds up the size
+  void sort();  // like order(), but also applies the limit and adds up `size`
 
   Bulk bulk;
   Bytes before = {};     // the bytes of the answer between the previous list and this list
@@ -114,7 +114,7 @@ void List::sort() {
   for (const SortedKey& key : keys) size += key.size;
 }
 
-// A part of the answer: bytes, or the place of a list.
+// The parts of an answer in order. Each part is encoded bytes, or a placeholder for a list.
 using Layout = std::vector<std::variant<Bytes, List*>>;
 
 std::size_t size_of(const Layout& layout) {
@@ -163,10 +163,11 @@ class LargeAnswer : public std::enable_shared_from_this<LargeAnswer> {
   const LargeAnswers::Shape shape_;
   const bool has_written_;
   std::vector<List> lists_;
-  std::size_t at_ = 0;               // index of the current list in this pass
-  std::size_t measured_ = 0;         // total size of the lists before `at_`
-  Bytes rest_;                       // the bytes of the answer after the last list
-  node::Allowance::Share own_bulk_;  // of what a write has returned, because the history cannot rebuild it
+  std::size_t at_ = 0;        // index of the current list in this pass
+  std::size_t measured_ = 0;  // total size of the lists before `at_`
+  Bytes rest_;                // the bytes of the answer after the last list
+  // Memory for the bulk that a write has returned and that the history cannot rebuild.
+  node::Allowance::Share own_bulk_;
   bool has_failed_ = false;
 };
 
@@ -244,7 +245,7 @@ void LargeAnswer::remember_keys(kv::RangeResult page) {
     key.size = encoded_size(std::move(item), scratch);
     list.bytes_of_keys += memory_of(key);
   }
-  // One key more than the limit shows that more exist.
+  // Drops the keys beyond the limit to save memory, but keeps one extra key to show that more exist.
   if (range.limit > 0 && std::ssize(list.keys) / 2 > range.limit) {
     list.order();
     for (; std::ssize(list.keys) > range.limit + 1; list.keys.pop_back()) {

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Answers that are made as their client reads them. A message of gRPC begins with its length, so the bulk (bulk.h) is
-// read twice, from one held state: the first pass adds up its size, and the second one sends it. If memory allows, the
-// first pass keeps the encoded pages, and the second one reads nothing.
+// Builds large answers while their client reads them. A gRPC message begins with its length, so the bulk (bulk.h) is
+// read twice, from one HeldState: the first pass adds up its size, and the second pass sends it. If memory allows, the
+// first pass caches the encoded pages, and the second pass reads nothing.
 //
-// The store has pages only in the order of the keys. For another order, the first pass keeps the keys with what they
-// are sorted by, and the second one reads them one by one.
+// The store returns pages only in key order. For any other order, the first pass keeps each key with the field that it
+// is sorted by, and the second pass reads the keys one by one.
 #pragma once
 
 #include <cstddef>
@@ -21,16 +21,18 @@ namespace zraft::etcd {
 struct LargeAnswers {
   enum class Shape : std::uint8_t { transaction, only_operation };  // the response type that the client gets
 
-  // Sends the answer and ends the call. `result` comes from without_bulk(request); a range may hold its first page.
-  // Requires: `held` was frozen after the request had run.
+  // Sends the answer and ends the call. `result` comes from without_bulk(request), except that a range result may
+  // already hold its first page. Requires: `held` was frozen after the request had run.
   void send(std::shared_ptr<Answers> answers, std::shared_ptr<HeldState> held, const kv::Txn& request,
             kv::TxnResult result, Shape shape) const;
 
   GroupClient& group;
   PagedReads& reads;
-  node::Allowance kept_bytes;    // memory for cached pages; beyond this limit, pages are read again
-  node::Allowance sorted_bytes;  // for what must be held whole, such as keys to sort; beyond: the call fails
-  // False if the node has no memory for the largest result of the store. Requests with much bulk then never try.
+  node::Allowance kept_bytes;  // memory for cached pages; beyond this limit, pages are read again
+  // Memory for data that cannot be paged, such as keys to sort; when it runs out, the call fails.
+  node::Allowance sorted_bytes;
+  // False if the node has too little memory for the largest result that the store can return. Requests that may have
+  // much bulk then run without their bulk from the start.
   bool has_room_for_bulk = true;
 };
 

@@ -41,7 +41,8 @@ void grant(GroupClient& group, const pb::LeaseGrantRequest& request, const Reply
   });
 }
 
-// Returns the keys in an answer to ReadLease. Null: the call has ended.
+// Returns the keys in an answer to ReadLease; an unknown lease has none. After any other error, ends the call and
+// returns null.
 std::shared_ptr<std::vector<Bytes>> keys_or_end(Answers& answers, std::expected<kv::RevisionAnswer, Status>& read) {
   const auto* refusal = read ? std::get_if<kv::Refusal>(&*read) : nullptr;
   if (refusal != nullptr && refusal->why == kv::Refusal::Why::lease_not_found) {
@@ -58,19 +59,20 @@ void revoke(GroupClient& group, const pb::LeaseRevokeRequest& request, const Rep
   });
 }
 
-void tell_time_to_live(pb::LeaseTimeToLiveResponse answer, std::vector<Bytes>& keys,
+void send_time_to_live(pb::LeaseTimeToLiveResponse answer, std::vector<Bytes>& keys,
                        const Reply<pb::LeaseTimeToLiveResponse>& reply) {
   for (Bytes& key : std::exchange(keys, {})) answer.add_keys(std::move(key));
   reply(answer);
 }
 
-// The lease and its time are read together. If only the first read finds the lease, it has begun or ended in between.
+// Reads the lease and the time since its last renewal concurrently. If the lease is found but its time is not, the
+// lease began or ended between the two reads, so the time is requested again.
 void time_to_live(ServedGroup& served, const pb::LeaseTimeToLiveRequest& request,
                   const Reply<pb::LeaseTimeToLiveResponse>& reply) {
   using Passed = std::expected<LeaseRenewals::Passed, Status>;
   struct Time {
-    std::optional<Passed> passed;      // empty: it is on its way
-    Then<LeaseRenewals::Passed> then;  // waits for it
+    std::optional<Passed> passed;      // the time since the last renewal; nullopt until it arrives
+    Then<LeaseRenewals::Passed> then;  // called when `passed` arrives
   };
   const std::int64_t id = request.id();
   const auto time = std::make_shared<Time>();
@@ -88,12 +90,12 @@ void time_to_live(ServedGroup& served, const pb::LeaseTimeToLiveRequest& request
                           answer.set_id(id);
                           answer.set_ttl(-1);
                           const auto* found = std::get_if<kv::Leases>(&*read);
-                          if (found == nullptr) return tell_time_to_live(std::move(answer), *keys, reply);
+                          if (found == nullptr) return send_time_to_live(std::move(answer), *keys, reply);
                           answer.set_grantedttl(found->leases.at(0).seconds);
                           auto tell = [answer, lease = found->leases.at(0), keys, reply](const Passed& passed) mutable {
                             if (!passed) return reply.refuse(passed.error());
                             answer.set_ttl(LeaseRenewals::seconds_left(lease, *passed));
-                            tell_time_to_live(std::move(answer), *keys, reply);
+                            send_time_to_live(std::move(answer), *keys, reply);
                           };
                           time->then = [&leases, id, tell](const Passed& passed) mutable {
                             passed && !*passed ? leases.ask_passed(id, tell) : tell(passed);
@@ -107,7 +109,7 @@ struct LeaseList {
   std::set<std::int64_t> listed;
 };
 
-// Reads the leases in pages, by their last renewal.
+// Reads the leases in pages, ordered by their last renewal.
 void list(GroupClient& group, std::shared_ptr<LeaseList> all, kv::Renewal after,
           const Reply<pb::LeaseLeasesResponse>& reply) {
   group.read_here(reply.caller(), kv::ReadLeases{.after = after}, [&group, all, reply](auto read) {

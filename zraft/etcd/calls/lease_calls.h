@@ -11,7 +11,7 @@
 
 namespace zraft::etcd {
 
-constexpr std::size_t renewal_bytes = std::size_t{1} << 10;  // of one that waits
+constexpr std::size_t renewal_bytes = std::size_t{1} << 10;  // memory of one unanswered renewal
 
 // `renewals`: the memory for the unanswered renewals of all clients together.
 void add_lease_calls(Methods& methods, ServedGroups groups, const node::Allowance& renewals = std::size_t{1} << 30);

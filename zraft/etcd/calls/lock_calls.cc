@@ -41,7 +41,8 @@ void fill_place(elections::CampaignResponse& answer, const Bytes& name, Candidat
   leader.set_lease(place.lease);
 }
 
-// Records the token's user, because a waiting call may outlive its token. The user must keep the right meanwhile.
+// Records the user of the call's token, because a waiting call may outlive its token. The user must still keep the
+// right while the call waits.
 void prove_user(GroupClient& group, const std::shared_ptr<Answers>& answers, const node::Lifetime& call,
                 node::Task then) {
   if (answers->token().empty()) return then();
@@ -54,7 +55,8 @@ void prove_user(GroupClient& group, const std::shared_ptr<Answers>& answers, con
                         });
 }
 
-// A call that is answered when the client holds the lock, or leads. A client that gives up earlier leaves the queue.
+// A Lock or Campaign call. It is answered when the client holds the lock or wins the election. A client that gives up
+// earlier leaves the queue.
 template <class Request, class Answer>
 class QueueCall final : public Call {
  public:
@@ -66,7 +68,8 @@ class QueueCall final : public Call {
   }
 
  private:
-  // Clients do not repeat this call, so the loss of another right must not end it.
+  // Ends the call only if the client may no longer write the lock's keys. Clients do not retry this call, so the loss
+  // of an unrelated right must not end it.
   void check_right() {
     const kv::RevisionCommand leaving = only(kv::DeleteOperation{.keys = {.key = prefix_}});
     const Result<> may = group_.callers().decide(*answers_, net::Propose{group_.options().name, encode(leaving)});
@@ -74,7 +77,7 @@ class QueueCall final : public Call {
   }
   void queue(const Request& request) {
     prefix_ = keys_of_candidates(request.name()).key;
-    follower_ = group_.callers().followers().add([this](const roles::HasLost& has_lost) {
+    subscription_ = group_.callers().followers().add([this](const roles::HasLost& has_lost) {
       if (answers_->client() != nullptr && has_lost(*answers_->client())) check_right();
     });
     candidate_.emplace(
@@ -93,12 +96,12 @@ class QueueCall final : public Call {
   WatchHub& hub_;
   const std::shared_ptr<Answers> answers_;
   Bytes prefix_;
-  std::shared_ptr<void> follower_;
+  std::shared_ptr<void> subscription_;
   std::optional<Candidate> candidate_;
   node::Lifetime lifetime_;
 };
 
-// Writes the operations. `refusal`: the status if their condition fails; with ok, the call succeeds anyway.
+// Writes the operations. If their condition fails, the call ends with `refusal`, or succeeds if `refusal` is ok.
 template <class Answer>
 void write(GroupClient& group, const kv::Txn& operations, const Status& refusal, const Reply<Answer>& reply) {
   group.write(reply.caller(), operations, [&group, refusal, reply](const auto& outcome) {
@@ -131,7 +134,8 @@ void resign(GroupClient& group, const elections::ResignRequest& request,
   write(group, if_created(leader.key(), leader.rev(), deletion), {}, reply);
 }
 
-// Receives the key of the election's leader. `found` is null after the error `why`, and has no item if nobody leads.
+// Receives the key of the election's leader. On failure, `found` is null and `why` is the error. If nobody leads,
+// `found` has no item.
 using LeaderRead = MoveOnlyFunction<void(kv::RangeResult* found, const Status& why)>;
 void read_leader(GroupClient& group, const Answers* caller, const Bytes& name, LeaderRead then) {
   const kv::RangeOperation range{
@@ -166,14 +170,14 @@ class ObserveCall final : public Call {
 
   void on_message(const google::protobuf::Message& message) override {
     name_ = static_cast<const elections::LeaderRequest&>(message).name();
-    prove_user(group_, answers_, lifetime_, [this] { look(); });
+    prove_user(group_, answers_, lifetime_, [this] { report_leader(); });
   }
   void on_drained() override {
-    if (std::exchange(is_paused_, false)) look();
+    if (std::exchange(is_paused_, false)) report_leader();
   }
 
  private:
-  void look() {
+  void report_leader() {
     is_paused_ = answers_->queued_bytes() > 0;
     if (is_paused_) return;
     read_leader(group_, answers_.get(), name_,
@@ -181,11 +185,11 @@ class ObserveCall final : public Call {
                   if (life.is_over()) return;
                   if (found == nullptr) return answers_->finish(why);
                   const kv::Revision seen = found->revision;
-                  if (!found->items.empty() && told_ != found->items.front().mod_revision) {
-                    told_ = found->items.front().mod_revision;
+                  if (!found->items.empty() && last_reported_ != found->items.front().mod_revision) {
+                    last_reported_ = found->items.front().mod_revision;
                     answers_->send(leader_response(group_, *found));
                   }
-                  next_change_.emplace(group_, hub_, keys_of_candidates(name_), seen, [this] { look(); });
+                  next_change_.emplace(group_, hub_, keys_of_candidates(name_), seen, [this] { report_leader(); });
                 });
   }
 
@@ -193,7 +197,7 @@ class ObserveCall final : public Call {
   WatchHub& hub_;
   const std::shared_ptr<Answers> answers_;
   Bytes name_;
-  kv::Revision told_ = 0;  // the last change that the client knows
+  kv::Revision last_reported_ = 0;  // mod revision of the leader's key in the last response
   bool is_paused_ = false;
   std::optional<NextChange> next_change_;
   node::Lifetime lifetime_;

@@ -17,7 +17,7 @@ namespace {
 
 namespace pb = ::etcdserverpb;
 
-// What the calls share.
+// The context of a call of the Cluster service.
 struct Roster {
   GroupClient& group;
   ClientUrls& urls;
@@ -45,7 +45,7 @@ Answer with_members(const Roster& roster, const raft::Membership& membership, An
   return answer;
 }
 
-// Lists the members, after asking those that have not published their client URLs.
+// Lists the members. If a started member has not published its client URLs, first requests the members' addresses.
 void list_members(const Roster& roster, const Reply<pb::MemberListResponse>& reply) {
   const std::vector<Member> members = members_of(roster.group.status().member().membership);
   if (members.empty()) {
@@ -61,7 +61,8 @@ void list_members(const Roster& roster, const Reply<pb::MemberListResponse>& rep
   std::ranges::any_of(members, is_unknown) ? roster.urls.refresh(list) : list();
 }
 
-// Only `unavailable` fails the call: a group whose store cannot serve this API still has members to list.
+// If the linearizable read fails, only `unavailable` fails the call: a group whose store cannot serve this API still
+// has members to list.
 void member_list(const Roster& roster, const pb::MemberListRequest& request,
                  const Reply<pb::MemberListResponse>& reply) {
   const auto list = [roster, reply] { roster.group.status().learn([roster, reply] { list_members(roster, reply); }); };
@@ -84,7 +85,8 @@ void edit_members(Roster roster, const Change& change, Audited audited, const An
                             return has_left ? std::unexpected(statuses::timed_out) : change(leader, rules, was_sent);
                           },
                       .requesters = group.callers().identify(reply.caller()).requesters};
-  // The gate has asked only this node's member, which may lag. The store never sees a change of members.
+  // Checks the user again, at the leader. The gate (gates.h) has checked only at this node's member, which may lag, and
+  // the store cannot check a membership change because it never sees one.
   edit.admit = [&group, reply](auto then) {
     group.callers().admit(
         *reply.caller(), {.rank = kv::Needs::Rank::root},

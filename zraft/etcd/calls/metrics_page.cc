@@ -109,7 +109,8 @@ Labels labels_of(const CountedMethod& method, Labels first = {}) {
   return first;
 }
 
-// Such a call lasts as long as other clients want, or its own. Its duration would fire etcd's alert for slow requests.
+// True for methods whose duration depends on clients, and not on the server. The duration histogram leaves them out,
+// because they would fire etcd's alert for slow requests.
 bool is_for_waiting(std::string_view method) {
   constexpr std::array<std::string_view, 5> names{"/Lock", "/Campaign", "/Observe", "/Watch", "/LeaseKeepAlive"};
   return std::ranges::any_of(names, [method](std::string_view name) { return method.ends_with(name); });

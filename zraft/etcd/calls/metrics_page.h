@@ -36,7 +36,7 @@ struct MetricValues {
   std::map<raft::NodeId, node::Histogram::Reading> round_trips = {};
   std::vector<CountedMethod> methods = {};
   http::ProcessUsage process = {};
-  const node::MemoryAccount* memory = nullptr;  // null: the node has no account
+  const node::MemoryAccount* memory = nullptr;  // null: the node does not track its memory
 };
 
 [[nodiscard]] std::string metrics_page(const MetricValues& values);

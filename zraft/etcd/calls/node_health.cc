@@ -32,13 +32,15 @@ Health::Alarm alarm_of(const GroupClient& group) {
   if (member.has_different_data) return Health::Alarm::corrupt;
   const node::Obstacle obstacle = member.condition.obstacle;
   if (node::is_of_full_log(obstacle)) return Health::Alarm::no_space;
-  // The port hears of the store's alarms from its own writes, before the status has them.
+  // Takes the store's alarms from reads().alarms() and not from the status, because the port's own writes update that
+  // list sooner.
   const bool lacks_space =
       !member.condition.can_write && node::is_lack_of_space(obstacle) && obstacle != node::Obstacle::alarm;
   return lacks_space || !group.reads().alarms().empty() ? Health::Alarm::no_space : Health::Alarm::none;
 }
 
-// Listens to notice when the member has caught up, because the first probe may come only after the leader is lost.
+// Subscribes to the status to record when the member has caught up. Checking only in probes is not enough, because the
+// first probe may come after the leader is lost.
 NodeHealth::NodeHealth(GroupClient& group) : group_(group) {
   group_.status().listen(lifetime_.watch(), [this] {
     if (group_.status().has_member() && group_.status().problem().empty()) caught_up_ = group_.status().member().self;
@@ -75,7 +77,8 @@ Health NodeHealth::now() {
   return health;
 }
 
-// Avoids GroupClient::read(), which would begin the history, and would ask the leader if the member fails.
+// Avoids GroupClient::read(), which would make the store start to keep a history, and would fall back to the leader if
+// this node's member fails.
 void NodeHealth::confirm(MoveOnlyFunction<void(const Health&)> then) {
   if (const Health health = now(); !health.problem().empty()) return then(health);
   net::Query read{.group = group_.options().name,
@@ -94,8 +97,9 @@ void NodeHealth::confirm(MoveOnlyFunction<void(const Health&)> then) {
                       });
 }
 
-// A read needs no disk, and no room on the links, so it succeeds while writes hang. A new leader may shorten the log.
-// `last` is 0 at first, and then the end of the log at that time.
+// Waits until the member has applied its log up to `last`, and reports a problem if it stalls. A read is no proof of
+// that: it needs neither the disk nor bandwidth, so it succeeds while writes hang. The first call passes 0 for `last`,
+// which stands for the current end of the log. A new leader may truncate the log below `last`.
 void NodeHealth::await_writes(raft::Index last, MoveOnlyFunction<void(const Health&)> then) {
   group_.status().learn([this, life = lifetime_.watch(), last, then = std::move(then)]() mutable {
     if (life.is_over()) return;

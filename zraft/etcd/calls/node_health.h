@@ -20,16 +20,17 @@ class NodeHealth {
   // Requires: the group outlives this object.
   explicit NodeHealth(GroupClient& group);
 
-  // Call refresh() first, because a problem of the member begins without a report.
+  // Returns the health from the cached status. Call refresh() first, because the host does not report new problems of
+  // the member by itself.
   [[nodiscard]] Health now();
   void refresh(MoveOnlyFunction<void()> then);
-  // Reports the health after a linearizable read has succeeded or failed. Without that read, a partitioned node looks
-  // healthy until its election timeout, and a node whose state machine hangs looks healthy for ever. The writes in the
-  // log of this member must be applied too.
+  // Runs a linearizable read, and then reports the health. Without that read, a partitioned node looks healthy until
+  // its election timeout, and a node whose state machine hangs looks healthy for ever. After the read, also waits until
+  // the member has applied the entries in its log.
   void confirm(MoveOnlyFunction<void(const Health&)> then);
 
  private:
-  // The member has had further entries, and has not applied one.
+  // Since `since`, the member has had unapplied entries, but its applied index has stayed at `applied`.
   struct Stall {
     raft::Index applied;
     Instant since;

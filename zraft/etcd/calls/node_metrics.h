@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Collects the values of /metrics (metrics_page.h) when the page is requested. Each request also measures the round
-// trip to the other members, for the next page. So a node that nobody watches does nothing.
+// trip to the other members, for the next page. So a node that nobody scrapes does no work for metrics.
 #pragma once
 
 #include <functional>
@@ -26,10 +26,10 @@ class NodeMetrics {
   NodeMetrics(host::EmbeddedAccess& access, GroupClient& group, NodeHealth& health, const Methods& methods)
       : access_(access), group_(group), health_(health), methods_(counted_methods(methods)) {}
 
-  // Calls `then` within seconds, also if the loop of the member is stalled.
+  // Calls `then` with the page within seconds, even if the member's event loop is stalled.
   void collect(Then then);
-  // Adds the metrics page to a port's options, and makes the port confirm and count its health probes. The certificates
-  // may be null.
+  // Adds the metrics page to a port's options, and makes the port confirm and count its health probes. `of_host` and
+  // `of_port` supply the metrics of the certificates, and may be null.
   void serve_in(ServiceOptions& service, std::shared_ptr<net::TlsContext> of_host,
                 std::shared_ptr<net::TlsContext> of_port);
 
@@ -44,7 +44,7 @@ class NodeMetrics {
   const std::vector<CountedMethod> methods_;
   const std::shared_ptr<HealthCounts> health_counts_ = std::make_shared<HealthCounts>();
   std::vector<Then> waiting_;                    // the requests that share the collection in progress
-  const node::MemoryAccount* memory_ = nullptr;  // of the port
+  const node::MemoryAccount* memory_ = nullptr;  // the account that the port's memory is charged to
   std::uint64_t round_ = 0;
   std::map<raft::NodeId, node::Histogram> round_trips_;
   Instant next_measurement_;

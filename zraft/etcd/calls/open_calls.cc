@@ -14,7 +14,7 @@
 namespace zraft::etcd {
 namespace {
 
-// True for those requests of an open method that still need their rights.
+// True if the request needs the usual rights even though its method is open to everybody.
 bool stays_closed(const google::protobuf::Message& request) {
   if (request.GetDescriptor() == etcdserverpb::AlarmRequest::descriptor()) {
     return static_cast<const etcdserverpb::AlarmRequest&>(request).action() != etcdserverpb::AlarmRequest::GET;
@@ -23,7 +23,8 @@ bool stays_closed(const google::protobuf::Message& request) {
          static_cast<const etcdserverpb::LeaseTimeToLiveRequest&>(request).keys();
 }
 
-// Only the first request decides who the caller is, so a later one cannot lend its rights to one in progress.
+// Runs a call as root, unless stays_closed() is true for its request. Only the first request decides this, so a later
+// open request cannot make an earlier one that is still in progress run as root.
 class OpenCall final : public Call {
  public:
   OpenCall(std::shared_ptr<Answers> answers, std::unique_ptr<Call> behind)

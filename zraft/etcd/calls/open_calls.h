@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// etcd 3.4 to 3.6 began without a check of the user for some calls, and clients came to rely on that. An operator can
-// open these calls again. They then run as root, whoever sends them. None of them shows or deletes a key:
+// Early releases of etcd 3.4 to 3.6 did not check the user for some calls, and clients came to rely on that. An
+// operator can open these calls to everybody again. They then run as root, whoever sends them. None of them shows or
+// deletes a key:
 //
 //   status      the list of members, the status, the list of alarms
 //   leases      grant, renew, list, and the time to live without the keys

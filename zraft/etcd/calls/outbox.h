@@ -4,8 +4,8 @@
 // The end of the call frees the answers that still wait.
 //
 // The transport keeps shared pieces until the client reads them, even after the end of the call. So the transport gets
-// shared pieces only while the hub has plenty of memory, and otherwise copies of small parts. Clients that never read
-// then cannot hold the memory that other clients' events need.
+// shared pieces only while the WatchHub has plenty of memory. Otherwise it gets copies, in small parts. Clients that
+// never read then cannot hold the memory that other clients' events need.
 #pragma once
 
 #include <cstddef>
@@ -25,7 +25,8 @@ class Outbox {
   // Answers reach the client in the order of these calls.
   void send(Pieces answer);
   void send(const google::protobuf::Message& answer);
-  // Encodes the first piece of an answer with further `pieces`. The piece counts the overhead of all at the hub.
+  // Encodes `head` as the first piece of an answer that has `pieces` more pieces. While the returned piece exists, its
+  // size and the overhead of the whole answer are charged to the hub's memory.
   [[nodiscard]] Piece head_of(const google::protobuf::Message& head, std::size_t pieces) const;
   // Passes waiting answers to the transport. Call pass_on() when the client has read data.
   void pass_on();
@@ -40,11 +41,11 @@ class Outbox {
 
   Answers& answers_;
   const WatchHub& hub_;
-  std::list<Pieces> waiting_;  // an empty deque would allocate
+  std::list<Pieces> waiting_;  // a list, because even an empty deque allocates
   std::size_t waiting_bytes_ = 0;
   bool has_shared_ = false;   // the transport may hold shared pieces, which copied parts would overtake
   bool is_in_parts_ = false;  // the first waiting answer is being sent in parts
-  std::size_t piece_ = 0;     // index of that answer's first piece that is not completely passed on
+  std::size_t piece_ = 0;     // index of the piece that is passed on next, within the first waiting answer
   std::size_t queued_at_check_ = 0;
   bool has_passed_ = false;  // data went to the transport since the last check
 };

@@ -14,7 +14,7 @@ namespace zraft::etcd {
 namespace {
 
 constexpr std::size_t pages_in_flight_max = 4;
-constexpr Duration room_pause = Duration::milliseconds(10);  // see node::RoomWaiter
+constexpr Duration room_pause = Duration::milliseconds(10);  // minimum time between retries of waiting pages
 
 std::expected<kv::TxnResult, Status> page_of(std::expected<kv::RevisionAnswer, Status> answer) {
   if (!answer) return std::unexpected(std::move(answer.error()));

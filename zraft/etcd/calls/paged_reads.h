@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reads ranges in pages, all of one held state, so that a long list never delays other requests of the group. The calls
-// of a node take turns, and only a few pages are in flight at a time. A page that goes to a client waits until the
-// client has taken the earlier ones, and until the port has room (Answers::has_room).
+// Reads ranges in pages, all from one HeldState, so that a long list never delays other requests of the group. The
+// calls of a node take turns, and only a few pages are in flight at a time. A page that goes to a client waits until
+// the client has read the earlier pages, and while the port applies backpressure (Answers::has_room).
 #pragma once
 
 #include <cstddef>
@@ -15,9 +15,10 @@
 
 namespace zraft::etcd {
 
-constexpr std::uint32_t range_page_bytes = 1U << 20;  // with plenty of memory
+constexpr std::uint32_t range_page_bytes = 1U << 20;  // page size on a node with plenty of memory
 
-// Advances `range` past a cut page. The rest is read at the same revision, with the remaining limit.
+// Advances `range` past a page that ended early (`is_cut`). The rest is read at the same revision, with the remaining
+// limit.
 void continue_after(const kv::RangeResult& page, kv::RangeOperation& range);
 
 class PagedReads {
@@ -36,8 +37,8 @@ class PagedReads {
   // Like read(), for a request whose rights are checked and whose revision is chosen.
   void read_held(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held, kv::RangeOperation range,
                  Take take, Then<kv::Revision> then, Pace pace = Pace::of_store);
-  // Reads one page at this node, when it is the turn of the call. A refusal of the store becomes a status. If `held` is
-  // null, the caller's rights are checked.
+  // Queues the read of one page at this node. A refusal by the store becomes a Status. If `held` is null, the read
+  // checks the caller's rights.
   void read_page(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held, kv::Txn page, Pace pace,
                  Then<kv::TxnResult> then);
   // Calls `then` in a new task when the client can take another page. Drops `then` if the call ends first.

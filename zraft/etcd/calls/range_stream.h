@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The method RangeStream of etcd's service KV: a list in parts, all of one revision. A part is read when the client has
-// read most of the earlier parts, so a list of any length needs little memory.
+// The method RangeStream of etcd's service KV, which streams a range in parts, all of one revision. A part is read when
+// the client has read most of the earlier parts, so a range of any length needs little memory.
 #pragma once
 
 #include "zraft/etcd/calls/served_group.h"

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// All that the port of etcd keeps for one group. A call looks its group up; budgets belong to the node. While no client
-// uses the group, none of its parts has a timer (group/member_status.h).
+// The state that the etcd port keeps for one group. Each call finds its group through ServedGroups. The memory budgets
+// belong to the node, not to the group. While no client uses the group, none of its parts has a timer
+// (group/member_status.h).
 #pragma once
 
 #include <cstddef>
@@ -20,19 +21,19 @@
 namespace zraft::etcd {
 
 struct ServedGroupOptions {
-  GroupOptions group = {};  // without `identify`
+  GroupOptions group = {};  // ServedGroup sets `identify` itself
   WatchHubOptions watches = {};
   AuthSettings auth = {};
   std::optional<Jwt> jwt = {};
-  std::string saved_urls = {};  // see ClientUrls
+  std::string saved_urls = {};  // the text that `save_urls` got last, before a restart
   ClientUrls::Save save_urls = [](const std::string& /*text*/) { return true; };
-  node::Allowance kept_bytes = node::Allowance(std::size_t{128} << 20);  // see LargeAnswers
+  node::Allowance kept_bytes = node::Allowance(std::size_t{128} << 20);  // memory for cached pages of large answers
   node::Allowance sorted_bytes = node::Allowance(std::size_t{256} << 20);
   std::uint32_t page_bytes = range_page_bytes;
   bool has_room_for_bulk = true;
   node::Allowance transaction_bytes = {};
-  std::size_t operations_in_memory = SIZE_MAX;  // of one transaction, with its inner ones
-  std::size_t whole_lists = 64;                 // at a time
+  std::size_t operations_in_memory = SIZE_MAX;  // limit for the operations of one transaction, including nested ones
+  std::size_t whole_lists = 64;                 // limit for concurrent calls that return a list without paging
 };
 
 struct ServedGroup {
@@ -54,9 +55,10 @@ struct ServedGroup {
   LargeAnswers large;
   const std::size_t operations_in_memory;
   CostlyCalls transactions;
-  CostlyCalls whole_lists;  // of leases, their keys, and accounts; each costs 1
+  CostlyCalls whole_lists;  // limits the unpaged lists of leases, of a lease's keys, and of accounts; each costs 1
   WatchHub watches;
-  LeaseRenewals leases{client, [] { return kv::Caller(); }};  // for all clients, while no user is needed
+  // Batches the renewals of all clients while authentication is off.
+  LeaseRenewals leases{client, [] { return kv::Caller(); }};
   ClientUrls urls;
   NodeHealth health{client};
 
@@ -67,12 +69,14 @@ struct ServedGroup {
   }
 };
 
-// The groups of a port. It serves one. Copies refer to the same group, which must outlive the methods and their calls.
+// Finds the group of a call. A port serves only one group. Copies of this object refer to the same group, which must
+// outlive the methods and their calls.
 class ServedGroups {
  public:
   ServedGroups(ServedGroup& only) : only_(&only) {}
   [[nodiscard]] ServedGroup& of(const Answers& /*call*/) const { return *only_; }
-  // Makes a function for add() (unary_call.h) from one that takes the GroupClient, the request and the reply.
+  // Adapts `serve`, which takes the GroupClient, the request and the reply, to the function that add() (unary_call.h)
+  // expects.
   [[nodiscard]] auto with_client(auto serve) const {
     return
         [*this, serve](const auto& request, const auto& reply) { serve(of(*reply.caller()).client, request, reply); };

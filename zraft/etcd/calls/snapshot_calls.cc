@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See snapshot_calls.h. The keys are read twice (snapshot_layout.h), from one held state. The member on this node does
-// that work, and not the leader.
+// See snapshot_calls.h. The keys are read twice (snapshot_layout.h), both times from the same HeldState. This node's
+// member serves these reads, not the leader.
 #include "zraft/etcd/calls/snapshot_calls.h"
 
 #include <algorithm>
@@ -160,7 +160,8 @@ void SnapshotCall::read_keys() {
   held_->read(layout_->next_keys(), std::move(take));
 }
 
-// While it plans, this node answers no other client of etcd.
+// Lays out the file and starts sending. The layout is computed on the event loop, so this node answers no other etcd
+// client meanwhile.
 void SnapshotCall::plan() {
   const Bytes pages = layout_->plan(accounts_);
   left_ = layout_->file_bytes();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Turns what the store has answered into the answer of a call, or into its error.
+// Converts the store's results into the answer or the error of a call.
 #pragma once
 
 #include <variant>

@@ -65,7 +65,7 @@ void add_stream(Methods& methods, const std::string& name, Begin begin) {
                                .begin = std::move(begin)});
 }
 
-// The call that `begin` makes gets at most one request.
+// Adds a server-streaming method. The Call that `begin` creates gets at most one request.
 template <class Request, class Answer, class Begin>
 void add_answer_stream(Methods& methods, const std::string& name, Begin begin) {
   class OneRequest final : public Call {

@@ -26,13 +26,14 @@ namespace zraft::etcd {
 namespace {
 
 constexpr std::int64_t no_watch = -1;
-constexpr std::size_t unread_pages_max = 4;                       // a stream's watches pause at this many unread pages
-constexpr std::size_t unread_bytes_few = std::size_t{64} << 10;   // that limit while the hub is short of memory
+constexpr std::size_t unread_pages_max = 4;  // a stream's watches pause at this many unread pages
+// While the hub is short of memory, watches pause at this many unread bytes.
+constexpr std::size_t unread_bytes_few = std::size_t{64} << 10;
 constexpr std::size_t fragment_bytes_max = std::size_t{1} << 20;  // response size if the client wants fragments
 constexpr Duration stall_time = Duration::seconds(10);
 constexpr Duration progress_pause = Duration::milliseconds(5);  // polling interval while a watch lags the leader
 constexpr std::size_t watch_overhead = 800;                     // bytes of a watch, besides its keys
-constexpr std::size_t copies_of_keys = 4;                       // per watch, here and in the hub
+constexpr std::size_t copies_of_keys = 4;                       // copies of a watch's key range, here and in the hub
 constexpr std::size_t request_overhead = 200;
 constexpr std::size_t events_overhead = 250;  // bytes of an EventOrder::Events
 
@@ -47,19 +48,22 @@ std::size_t memory_of_watch(const kv::KeyRange& keys) {
   return watch_overhead + (copies_of_keys * (keys.key.size() + keys.end.size()));
 }
 
-// An empty key stands for the smallest one.
+// Returns the watched range. An empty key stands for the smallest possible key.
 kv::KeyRange keys_of(const pb::WatchCreateRequest& request) {
   return range_of(request.key().empty() ? std::string(1, '\0') : request.key(), request.range_end());
 }
 
-// Ends the stream. A client with a password then logs in, opens the stream again, and resumes its watches.
+// The status that ends a stream when authentication is turned on. A client with a password then logs in, opens the
+// stream again, and resumes its watches.
 const Status needs_user{Status::Code::unavailable, "authentication was turned on; log in, and watch again"};
 
-// Ends the stream too, because Go's client closes the channel of a cancelled watch without an error. The client opens
-// the stream again and resumes its other watches. This one is then refused, and that refusal reaches the program.
+// The status that ends the whole stream when the user loses the right to one watch. Cancelling only that watch would go
+// unnoticed, because Go's client closes its channel without an error. Instead, the client opens the stream again and
+// resumes its watches. The forbidden watch is then refused, and that refusal reaches the program.
 const Status lost_right{Status::Code::unavailable, "etcdserver: permission denied for a watch of this stream"};
 
-// etcd formats a denial as Go prints a status. The Go client matches this text to decide to log in again.
+// Returns the `cancel_reason` for a status. Like etcd, formats a denial as Go prints a gRPC status, because the Go
+// client matches this text to decide whether to log in again.
 std::string reason_of(const Status& why) {
   if (!why.denial) return why.text;
   const char* const code = why.code == Status::Code::unauthenticated     ? "Unauthenticated"
@@ -77,20 +81,20 @@ class OneWatch final : public WatchHub::Watcher {
   void on_compacted(kv::Revision compacted) override;
   void on_failed(const Status& why) override;
   void on_farewell(kv::Revision reached, kv::Revision compacted) override;
-  void tell_progress(kv::Revision reached);
+  void send_progress(kv::Revision reached);
 
   [[nodiscard]] const kv::KeyRange& keys() const { return keys_; }
-  // A client that reconnects resumes after the last progress notification. If it were notified before has_begun() is
-  // true, it would get older events than it asked for.
+  // True if a progress notification for `reached` may be sent. A client that reconnects resumes after the last
+  // notification, so a notification for an earlier revision would give the client older events than it requested.
   [[nodiscard]] bool has_begun(kv::Revision reached) const { return first - 1 <= reached; }
 
   std::uint64_t number = 0;             // identifies the watch in the hub
   kv::Revision first = 0;               // the first revision to report
-  kv::Revision told = 0;                // the revision of the last event or progress notification
+  kv::Revision last_reported = 0;       // the revision of the last event or progress notification
   kv::Revision compacted_at_start = 0;  // as in etcd, events of this revision have no previous values
   node::Allowance::Share share;
   bool wants_progress = false;
-  bool was_told = false;  // the watch has sent something since the last progress notification
+  bool has_reported = false;  // the watch has sent something since the last progress notification
 
  private:
   void keep_wanted(const WatchHub::Page& page, WatchHub::Run run);
@@ -148,7 +152,8 @@ class WatchCall final : public Call, private AccountCopy::Reader, private WatchS
     complete(response, revision);
     outbox_.send(response);
   }
-  // With several watches, the events wait until the hub has given its page to all of them.
+  // Sends the events of one watch. If the stream has several watches, queues the events until the hub has delivered its
+  // page to all watches, so that they can be merged by revision.
   void send(EventOrder::Events events);
   [[nodiscard]] bool wants_single_revisions() const {
     return watches_.size() > 1 && order_.can_split() && hub_.has_much_memory();
@@ -214,7 +219,7 @@ class WatchCall final : public Call, private AccountCopy::Reader, private WatchS
   void refuse(const std::string& why, kv::Revision revision);
   void cancel(std::int64_t id, kv::Revision revision);
   void ask_progress(kv::Revision revision);
-  void tell_progress(kv::Revision revision);
+  void send_progress(kv::Revision revision);
   void arm_progress();
 
   GroupClient& group_;
@@ -225,15 +230,15 @@ class WatchCall final : public Call, private AccountCopy::Reader, private WatchS
   EventOrder order_;
   WatchHub::Charge order_charge_{hub_};
   std::vector<QueuedRequest> waiting_;
-  std::vector<QueuedRequest> batch_;   // the requests that are served now
-  bool was_full_ = false;              // the outbox was full, so watches may have paused
-  std::optional<kv::Revision> asked_;  // the revision of the newest unanswered progress request
+  std::vector<QueuedRequest> batch_;       // the requests that are served now
+  bool was_full_ = false;                  // the outbox was full, so watches may have paused
+  std::optional<kv::Revision> requested_;  // the revision of the newest unanswered progress request
   node::TimerId progress_timer_;
   node::TimerId stall_timer_;
   std::map<std::int64_t, std::shared_ptr<OneWatch>> watches_;
-  std::optional<Bytes> user_;     // the user of the watches; no value: authentication was off
+  std::optional<Bytes> user_;     // the user of the watches; nullopt if authentication was off
   kv::Revision compacted_ = 0;    // the compacted revision when the batch began
-  std::optional<Status> denial_;  // if set, refuses the new watches of the batch
+  std::optional<Status> denial_;  // if set, the new watches of the batch are refused with this status
   std::int64_t next_id_ = 0;
   node::Lifetime lifetime_;
 };
@@ -260,7 +265,8 @@ void WatchCall::serve_batch() {
       if (!life.is_over()) serve_batch_at(group_.reads().told());
     });
   }
-  // Refreshes the member first: the hub ends all watches when it learns of a replaced group, and must spare new ones.
+  // Refreshes the member's status first. If the group was replaced, the hub then ends all old watches before the new
+  // ones are added.
   group_.status().learn([this, life = lifetime_.watch()] {
     if (!life.is_over()) read_revision();
   });
@@ -312,7 +318,8 @@ void WatchCall::serve_batch_at(kv::Revision revision) {
   for (const QueuedRequest& waiting : batch_) {
     const pb::WatchRequest& request = waiting.request;
     const Result<> may = request.has_create_request() ? check_roles(keys_of(request.create_request())) : Result<>();
-    // Ends the stream, because clients retry a stream, here or at another node, but take the end of a watch as final.
+    // Any error but a denial ends the whole stream. Clients retry a stream, here or at another node, but treat the end
+    // of a single watch as final.
     if (!may && may.error().code != Code::denied) return answers_->finish(status_of(may.error()));
     may ? serve(request, revision) : refuse(status_of(may.error()).text, revision);
   }
@@ -325,7 +332,8 @@ void WatchCall::serve(const pb::WatchRequest& request, kv::Revision revision) {
   if (request.has_create_request()) create(request.create_request(), revision);
 }
 
-// The hub reads the changes for all clients, so a watch takes effect here.
+// Checks the client's roles for a new watch. The host cannot do that, because the hub reads the changes once for all
+// clients.
 Result<> WatchCall::check_roles(const kv::KeyRange& keys) const {
   if (answers_->client() == nullptr) return {};
   const kv::RevisionQuery reads = kv::ReadChanges{.keys = keys};
@@ -386,21 +394,22 @@ void WatchCall::cancel(std::int64_t id, kv::Revision revision) {
 
 // --- progress ---
 
-// Requests that arrive while an earlier one waits share an answer.
+// Progress requests that arrive while an earlier one is unanswered share one answer.
 void WatchCall::ask_progress(kv::Revision revision) {
-  if (!std::exchange(asked_, revision)) tell_progress(revision);
+  if (!std::exchange(requested_, revision)) send_progress(revision);
 }
 
-// Answers when all watches of the stream have reported everything up to this revision.
-void WatchCall::tell_progress(kv::Revision revision) {
+// Answers a progress request, once all watches of the stream have reported every change up to `revision`.
+void WatchCall::send_progress(kv::Revision revision) {
   kv::Revision reached = INT64_MAX;
-  // A watch that has read the history may be ahead of the others. A lower revision would move its client backwards.
-  for (const auto& [id, watch] : watches_) revision = std::max(revision, watch->told);
+  // A watch that has read the history may be ahead of the others. The answer must not name a lower revision than that
+  // watch has reported, or the client would move backwards.
+  for (const auto& [id, watch] : watches_) revision = std::max(revision, watch->last_reported);
   for (const auto& [id, watch] : watches_) {
     reached = std::min(reached, hub_.reached(watch->number));
     if (reached >= revision) continue;
     group_.loop().wake_at(group_.loop().now() + progress_pause, [this, life = lifetime_.watch(), revision] {
-      if (!life.is_over()) tell_progress(revision);
+      if (!life.is_over()) send_progress(revision);
     });
     return;
   }
@@ -409,35 +418,36 @@ void WatchCall::tell_progress(kv::Revision revision) {
     pb::WatchResponse response;
     response.set_watch_id(no_watch);
     send(response, reached);
-    for (const auto& [id, watch] : watches_) watch->told = reached;
+    for (const auto& [id, watch] : watches_) watch->last_reported = reached;
   }
-  if (const auto newest = std::exchange(asked_, std::nullopt); newest && *newest > reached) ask_progress(*newest);
+  if (const auto newest = std::exchange(requested_, std::nullopt); newest && *newest > reached) ask_progress(*newest);
 }
 
 void WatchCall::arm_progress() {
   progress_timer_ = group_.loop().wake_at(group_.loop().now() + allowances_.progress_interval, [this] {
     for (const auto& [id, watch] : watches_) {
       const kv::Revision reached = hub_.reached(watch->number);
-      if (!watch->wants_progress || std::exchange(watch->was_told, false)) continue;
-      if (reached > 0 && !is_full()) watch->tell_progress(reached);
+      if (!watch->wants_progress || std::exchange(watch->has_reported, false)) continue;
+      if (reached > 0 && !is_full()) watch->send_progress(reached);
     }
     arm_progress();
   });
 }
 
-void OneWatch::tell_progress(kv::Revision reached) {
+void OneWatch::send_progress(kv::Revision reached) {
   if (!has_begun(reached)) return;
-  told = reached;
+  last_reported = reached;
   pb::WatchResponse response;
   response.set_watch_id(id_);
   call_.send(response, reached);
 }
 
-// The client resumes at another node after the last revision that it knows. An unrequested progress notification may
-// surprise it, so one is sent only if that revision is compacted, or in the older half of a compacted history.
+// Called when this node stops. The client will resume at another node, after the last revision that it knows. An
+// unrequested progress notification may surprise the client, so this sends one only if that revision is compacted, or
+// in the older half of a history that has been compacted before.
 void OneWatch::on_farewell(kv::Revision reached, kv::Revision compacted) {
-  const kv::Revision next = std::max(first, told + 1);
-  if (compacted > 0 && next.value - compacted.value < (reached.value - compacted.value) / 2) tell_progress(reached);
+  const kv::Revision next = std::max(first, last_reported + 1);
+  if (compacted > 0 && next.value - compacted.value < (reached.value - compacted.value) / 2) send_progress(reached);
 }
 
 // --- events ---
@@ -516,8 +526,8 @@ bool OneWatch::on_changes(const WatchHub::Part& part) {
 }
 
 void OneWatch::pass_on(kv::Revision header) {
-  told = last_kept_;
-  was_told = true;
+  last_reported = last_kept_;
+  has_reported = true;
   call_.send({.watch = id_,
               .first = first_kept_,
               .header = header,

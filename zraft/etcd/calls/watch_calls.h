@@ -15,7 +15,7 @@ namespace zraft::etcd {
 struct WatchLimits {
   node::Allowance watches = node::Allowance(std::size_t{1} << 30);  // bytes; about a million watches
   node::Allowance requests_bytes = std::size_t{256} << 20;          // memory for unanswered requests
-  Duration progress_interval = Duration::seconds(600);              // between progress notifications to an idle watch
+  Duration progress_interval = Duration::seconds(600);  // time between progress notifications to an idle watch
 };
 
 void add_watch_calls(Methods& methods, ServedGroups groups, WatchLimits limits = {});

@@ -32,7 +32,8 @@ void WatchShedder::check_later(node::Loop& loop) {
   });
 }
 
-// A stream's own memory is free only when its end has been sent, so the surplus is counted down here.
+// Counts the surplus down in a local variable. surplus() itself would lag, because a stream's own memory is freed only
+// after its final status has been sent.
 void WatchShedder::shed() {
   std::size_t surplus = watches_.surplus();
   if (surplus == 0) return;

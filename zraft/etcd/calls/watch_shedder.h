@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Ends streams of watches when the stores need their memory (node::Allowance::surplus), the largest first. Their
-// clients open them again, here or at another node, and this node then refuses the watches that do not fit.
-// The timer runs only while there are streams.
+// Ends watch streams, largest first, when the stores have grown and need the memory back (node::Allowance::surplus).
+// The clients open the streams again, here or at another node, and this node then refuses the watches that do not fit.
+// The timer that checks for this runs only while there are streams.
 #pragma once
 
 #include <cstddef>
@@ -21,7 +21,7 @@ class WatchShedder {
    public:
     virtual ~Stream() = default;
     [[nodiscard]] virtual std::size_t memory() const = 0;
-    virtual void shed(const Status& why) = 0;  // frees that memory, and ends the stream
+    virtual void shed(const Status& why) = 0;  // ends the stream, and frees what memory() counts
   };
 
   explicit WatchShedder(node::Allowance watches) : watches_(std::move(watches)) {}
