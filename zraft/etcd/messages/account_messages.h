@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Translates etcd's messages about users and roles to those of the store, and back. Both calls and imports use this.
+// Translates etcd's messages about users and roles to those of the store, and back. Both the Auth calls and the import
+// from etcd use these functions.
 #pragma once
 
 #include <optional>
@@ -21,7 +22,7 @@ void fill(authpb::Permission& to, const kv::Permission& permission);
 [[nodiscard]] kv::ChangeAccounts change_of(const etcdserverpb::AuthUserRevokeRoleRequest& request);
 [[nodiscard]] kv::ChangeAccounts change_of(const etcdserverpb::AuthRoleAddRequest& request);
 [[nodiscard]] kv::ChangeAccounts change_of(const etcdserverpb::AuthRoleDeleteRequest& request);
-// The store refuses the result if the request has no valid permission.
+// If the request has no valid permission, the store will refuse the returned change.
 [[nodiscard]] kv::ChangeAccounts change_of(const etcdserverpb::AuthRoleGrantPermissionRequest& request);
 [[nodiscard]] kv::ChangeAccounts change_of(const etcdserverpb::AuthRoleRevokePermissionRequest& request);
 // `hash`: the hash of the password in the request.

@@ -15,18 +15,19 @@ namespace zraft::etcd {
 
 [[nodiscard]] std::string to_json(const google::protobuf::Message& message);
 
-// {"error":"...","code":5,"message":"..."}. etcd 3.5 writes these fields, and etcd 3.6 leaves out `error`.
+// Formats an error as {"error":"...","code":5,"message":"..."}, like etcd 3.5. etcd 3.6 leaves out `error`.
 [[nodiscard]] std::string error_json(const Status& status);
 // Formats the error that ends a stream. Other answers may precede the error.
 [[nodiscard]] std::string stream_error_json(const Status& status);
-// For a stream that has no answer yet. Also has the `code` and `message` of error_json(), which clients may read.
+// Like stream_error_json(), for a stream that fails before its first answer. Adds the top-level `code` and `message` of
+// error_json(), which clients may read.
 [[nodiscard]] std::string refused_stream_json(const Status& status);
 
 // A JSON string with its quotes. Bytes that are not valid UTF-8 become question marks.
 [[nodiscard]] std::string quote_json(std::string_view text);
 
-// Splits a text of several JSON objects: removes the first one from the front of `text`, with the space around it.
-// Returns nothing if no complete object is left; `text` then has what remains. This finds only where an object ends:
+// Removes the first JSON object from the front of `text`, with the white space around it, and returns the object.
+// Returns nullopt if no complete object is left; `text` then holds the remainder. Only finds where an object ends:
 // parse_json() finds its errors.
 [[nodiscard]] std::optional<std::string_view> next_json_object(std::string_view& text);
 

@@ -26,7 +26,8 @@ using ProtoMessage = google::protobuf::Message;
 constexpr std::size_t message_depth_max = 100;  // the same nesting limit as for gRPC
 constexpr std::size_t json_error_max = 200;     // limit for an error text, which may quote the request
 
-// Names and passwords are `bytes` here, but text in etcd's JSON (rpc.proto).
+// True if a `bytes` field is plain text in JSON, not base64. Our rpc.proto declares names and passwords as `bytes`, but
+// etcd's JSON has them as text.
 bool is_text(const ProtoField& field) {
   return field.containing_type()->name().starts_with("Auth") && field.name() != "key" && field.name() != "range_end";
 }
@@ -167,7 +168,7 @@ bool RequestReader::set(Kind kind, std::string text) {
       (message->GetReflection()->*(field->is_repeated() ? add_one : set_one))(message, field, std::move(*value));
     return value.has_value();
   };
-  // Newer versions of protobuf have overloads of these two.
+  // The explicit type selects among the overloads of SetString and AddString in newer versions of protobuf.
   using StringSetter = void (Reflection::*)(ProtoMessage*, const ProtoField*, std::string) const;
   const StringSetter set_string = &Reflection::SetString;
   const StringSetter add_string = &Reflection::AddString;

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reads a request in JSON by the rules of etcd's gateway. The parser of protobuf guesses instead: it takes null for an
-// empty condition, a list for one value, and the last of two values.
+// Parses a JSON request by the rules of etcd's gateway, which are listed below. Protobuf's own parser is too lenient:
+// it accepts null as an empty condition, a list as a single value, and the last of two values for one field.
 //
-//   names     as in the .proto file, or in lowerCamelCase, each once. Unknown ones are ignored, also those of an enum
-//   null      is a field that is not set, and never an item of a list
+//   names     as in the .proto file, or in lowerCamelCase, each once. Unknown field and enum names are ignored
+//   null      leaves a field unset, and is not allowed in a list
 //   integers  are numbers or strings, also with a fraction or an exponent if the value is whole
-//   bytes     are base64, also that for URLs, with or without padding and line breaks
+//   bytes     are base64, standard or URL-safe, with or without padding and line breaks
 #pragma once
 
 #include <google/protobuf/message.h>
@@ -17,7 +17,7 @@
 
 namespace zraft::etcd {
 
-// Replaces the message. Empty text gives an empty message. Errors: bad_request.
+// Parses `text` into `message`, replacing its contents. Empty text gives an empty message. Errors: bad_request.
 [[nodiscard]] Result<> parse_json(std::string_view text, google::protobuf::Message& message);
 
 }  // namespace zraft::etcd

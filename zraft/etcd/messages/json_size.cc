@@ -11,7 +11,7 @@
 namespace zraft::etcd {
 namespace {
 
-// Reads pieces as one sequence of bytes. Zeros follow the last one.
+// Reads pieces as one sequence of bytes. Reading past the last piece yields zeros.
 class PieceCursor {
  public:
   explicit PieceCursor(const Pieces& pieces) : later_(pieces) {}
@@ -66,7 +66,7 @@ std::size_t json_size_of_number(const google::protobuf::FieldDescriptor& field, 
   return std::to_string(static_cast<std::int64_t>(number)).size();
 }
 
-// The message ends at the position `end`. Stops at an invalid field, which the writer will report.
+// Returns the JSON size of the message from `cursor` to `end`. Stops at an invalid field, which the writer will report.
 // NOLINTNEXTLINE(misc-no-recursion): as deep as the answer, which this node has made
 std::size_t json_size_of_message(const google::protobuf::Descriptor& type, PieceCursor& cursor, std::size_t end) {
   using Field = google::protobuf::FieldDescriptor;

@@ -25,7 +25,7 @@ struct WireField {
   std::size_t body = 0;
 };
 
-// Returns nothing if the head is incomplete or not valid.
+// Parses the tag and the varint at the start of `bytes`. Returns nullopt if they are incomplete or invalid.
 std::optional<WireField> first_field(BytesView bytes) {
   google::protobuf::io::CodedInputStream stream(reinterpret_cast<const std::uint8_t*>(bytes.data()),
                                                 static_cast<int>(std::min(bytes.size(), field_head_bytes_max)));

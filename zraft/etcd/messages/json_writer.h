@@ -16,8 +16,8 @@ namespace zraft::etcd {
 
 class JsonWriter {
  public:
-  // `type`: any message of that type. Requires: the elements of a repeated field follow each other, and no other field
-  // comes twice.
+  // `type` is any message of the type to convert, and `size` is the size of the encoded input.
+  // Requires: the elements of a repeated field follow each other, and no other field comes twice.
   JsonWriter(const google::protobuf::Message& type, std::size_t size);
 
   // Takes the next bytes, and appends the JSON of the fields that they complete. Returns false if they are not valid.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A union of ranges of keys. Each operation takes logarithmic time, because a transaction may have very many.
+// A union of key ranges. Adding or looking up a range takes logarithmic time, because a transaction may have very many
+// ranges.
 #pragma once
 
 #include <functional>
@@ -45,7 +46,7 @@ class KeySet {
     ranges_.emplace(std::move(first), std::move(end));
   }
 
-  std::map<Bytes, Bytes, std::less<>> ranges_;  // disjoint: first key to end
+  std::map<Bytes, Bytes, std::less<>> ranges_;  // disjoint ranges: maps each first key to its exclusive end
   std::optional<Bytes> all_from_;
 };
 

@@ -84,8 +84,9 @@ bool collect(const google::protobuf::RepeatedPtrField<pb::RequestOp>& operations
   });
 }
 
-// etcd takes the operands of an unknown target as equal. An unknown result holds, except for the value of no key. The
-// replacement has the same keys, because the caller needs the right to read them.
+// Returns a comparison that behaves as etcd does for an unknown `target` or `result` (the operator). For an unknown
+// target, etcd treats the operands as equal. An unknown operator is true, unless it compares the value of a missing
+// key. The replacement names the same keys, so that the caller still needs the right to read them.
 kv::Comparison replacement_of_unknown(const pb::Compare& compare) {
   kv::Comparison writes{.keys = range_of(compare.key(), compare.range_end()), .is = kv::Comparison::Is::greater};
   if (compare.target() == pb::Compare::VALUE) return writes;

@@ -21,7 +21,7 @@ namespace pb = ::etcdserverpb;
 [[nodiscard]] Status check(const pb::PutRequest& request);
 [[nodiscard]] Status check(const pb::DeleteRangeRequest& request);
 [[nodiscard]] Status check(const pb::TxnRequest& request, int operations_max);  // the limit is per branch
-// Counts the comparisons too, and the operations of inner transactions.
+// Returns the number of operations and comparisons in the transaction, including those of nested transactions.
 [[nodiscard]] std::size_t operations_in(const pb::TxnRequest& request);
 
 [[nodiscard]] kv::KeyRange range_of(const std::string& key, const std::string& range_end);
