@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The border between the protocols (gRPC and JSON) and the calls that they carry. A method has a name such as
-// "/etcdserverpb.KV/Range", and messages of protobuf. The protocols read requests, find the method, and write its
-// answers; a method knows nothing of HTTP. Everything runs on one event loop.
+// The interface between the protocols (gRPC and JSON) and the calls that they carry. A method has a name such as
+// "/etcdserverpb.KV/Range", and protobuf messages for its requests and answers. The protocols read requests, find the
+// method, and write its answers; a method knows nothing of HTTP. Everything runs on one event loop.
 #pragma once
 
 #include <google/protobuf/message.h>
@@ -37,7 +37,8 @@ class Call {
   virtual void on_message(const google::protobuf::Message& request) = 0;
   virtual void on_last_message() {}  // called when the client has closed its side
   virtual void on_drained() {}       // called when queued_bytes() has become 0
-  // Ends the call from outside. A call that holds back parts of an answer ends after them.
+  // Ends the call with the status `why`, from outside the call. An override first sends the answers that it has
+  // buffered.
   virtual void abort(Answers& answers, const Status& why) { answers.finish(why); }
 };
 
@@ -48,7 +49,8 @@ struct Method {
   std::function<std::unique_ptr<Call>(std::shared_ptr<Answers>)> begin;
   bool has_one_request = false;  // for a stream: the client sends only one request
   std::shared_ptr<CallCounts> counts = std::make_shared<CallCounts>();
-  // For streams that must not take the memory of the others. Without room there, a client should ask another node.
+  // If set, the streams of this method take their memory from this allowance, so that they cannot starve other streams.
+  // While the allowance is full, a new gRPC stream gets `unavailable`, so that its client tries another node.
   std::optional<node::Allowance> own_memory = {};
 };
 // The methods by name. A call of an unknown method gets `unimplemented`, with a text that says what to use instead.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The counters of the ports for /metrics. Only the loop of the ports reads and writes them.
+// The counters that the etcd ports report in /metrics. Only the event loop of these ports reads and writes them.
 #pragma once
 
 #include <array>

@@ -23,17 +23,19 @@ namespace {
 const Status json_no_leader{.code = Status::Code::unavailable, .text = "etcdserver: no leader"};
 const Status json_too_late{.code = Status::Code::deadline_exceeded, .text = "context deadline exceeded"};
 constexpr std::size_t json_step_bytes = std::size_t{64} << 10;    // encoded bytes that one step converts to JSON
-constexpr Duration json_room_pause = Duration::milliseconds(50);  // see node::RoomWaiter
+constexpr Duration json_room_pause = Duration::milliseconds(50);  // minimum time between retries of a waiting call
 constexpr std::string_view line_begin = R"({"result":)";
 constexpr std::string_view line_end = "}\n";
 
-// Base64 has neither of these characters.
+// Estimates the number of fields by counting commas and opening braces. Keys and values do not inflate the count,
+// because base64 has neither character.
 bool has_more_json_fields(std::string_view text, std::size_t most) {
   const auto begins_field = [](char one) { return one == ',' || one == '{'; };
   return text.size() > most && std::cmp_greater(std::ranges::count_if(text, begins_field), most);
 }
 
-// A browser sends the request of a web page only if this answer allows its origin.
+// Returns the response to a CORS preflight request. A browser sends a web page's actual request only if this response
+// allows the page's origin.
 http::Response options_page(const http::Request& request, bool is_allowed) {
   http::Response page = http::content_of("", "text/plain");
   if (!is_allowed) return page;
@@ -43,7 +45,8 @@ http::Response options_page(const http::Request& request, bool is_allowed) {
   return page;
 }
 
-// /debug/vars has only the one variable of etcd that is not about Go or etcd's Raft library.
+// Returns the page for /version or /debug/vars, or nullopt for other paths. Of etcd's variables, /debug/vars has only
+// the file descriptor limit, because all others describe Go or etcd's Raft library.
 std::optional<http::Response> fixed_page(const std::string& path, const std::string& version) {
   if (path == "/debug/vars") {
     const std::string limit = std::to_string(http::process_usage().files_max);
@@ -134,7 +137,7 @@ void GatewayCall::show_page(const http::Request& request) {
     set_token(request.token);
     return options.overview(*this, request.get_param_value("groups"), respond_as("application/json"));
   }
-  // A process that answers is alive, so that probe does not wait for the member.
+  // /livez needs no fresh status of the member, because any process that answers counts as alive.
   if (!options.refresh_health || request.path.starts_with("/livez")) return show_health(request);
   options.refresh_health([weak = weak_from_this(), request] {
     const auto self = weak.lock();
@@ -265,7 +268,8 @@ void GatewayCall::begin_parts_of(const Pieces& whole) {
   if (!is_finished()) begin_json(size_of(whole), line_bytes_of(whole));
 }
 
-// The size of the chunk for an answer that is written in several steps. 0: each step is a chunk.
+// Returns the size of the one HTTP chunk that holds an answer which is written in several steps. Returns 0 for a unary
+// call, where each step is a chunk of its own.
 std::size_t GatewayCall::line_bytes_of(const Pieces& answer) const {
   return is_stream_ ? line_begin.size() + json_size_of(*method_->answer, answer) + line_end.size() : 0;
 }
@@ -280,7 +284,8 @@ void GatewayCall::send_part(BytesView part) {
   if (!is_finished() && writer_) write_json(part);
 }
 
-// Returns false if the bytes complete no field.
+// Converts the next bytes of the current answer and writes their JSON. Returns false if nothing was written: the bytes
+// complete no field, or they are invalid and the call has ended.
 bool GatewayCall::write_json(BytesView encoded) {
   Bytes json(is_stream_ && !is_answer_open_ ? line_begin : "");
   if (!writer_ || !writer_->take(encoded, json)) {
@@ -292,7 +297,8 @@ bool GatewayCall::write_json(BytesView encoded) {
   if (!is_answer_open_) writer_.reset();
   line_left_ -= std::min(line_left_, json.size());
   if (!is_answer_open_ && is_stream_) {
-    json.append(line_left_ - std::min(line_left_, line_end.size()), ' ');  // the measure may be too large
+    // Pads the chunk with spaces, because json_size_of() may overestimate.
+    json.append(line_left_ - std::min(line_left_, line_end.size()), ' ');
     json += line_end;
   }
   if (json.empty()) return false;

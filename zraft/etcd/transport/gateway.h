@@ -4,8 +4,8 @@
 // method, and the method's answers into JSON. For a stream, each answer is one line {"result":{...}}. In
 // HTTP/1.1 it is also one chunk, because clients such as OpenStack's etcd3gw parse each chunk alone.
 //
-// Requests of a stream are read when the body is complete. Encoded answers wait as they are, and become JSON as the
-// client reads.
+// The requests of a stream are parsed only when the whole body has arrived. Answers that are already encoded as
+// protobuf are queued in that form, and are converted to JSON as the client reads.
 #pragma once
 
 #include <cstddef>
@@ -58,7 +58,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
  private:
   struct Waiting {
     http::Backlog encoded;
-    std::size_t line_bytes = 0;  // see line_bytes_of()
+    std::size_t line_bytes = 0;  // size of the answer's HTTP chunk; 0: each step of the conversion is a chunk
   };
 
   void show_page(const http::Request& request);
@@ -81,7 +81,8 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   CountedCall counted_call_;
   Service::Presence presence_;
   node::Allowance::Share stream_;
-  node::Allowance::Share call_share_;  // the shares last as long as this object, which a request in flight keeps
+  // The call's memory. Both shares are held until this object is destroyed, which a request in flight delays.
+  node::Allowance::Share call_share_;
   node::Allowance::Share request_share_;
   Instant deadline_ = Instant::never();
   node::TimerId timer_;  // fires at the deadline
@@ -91,11 +92,12 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   Bytes unary_answer_;
   std::list<Waiting> waiting_;
   std::size_t waiting_bytes_ = 0;
-  std::unique_ptr<node::RoomWaiter> waiter_;  // null: the call waits neither for a stream, nor for room
-  std::optional<JsonWriter> writer_;          // writes the answer that is in progress
-  bool is_answer_open_ = false;               // a part of that answer's JSON is written
-  std::size_t line_left_ = 0;                 // bytes that its chunk still lacks
-  std::optional<Status> last_status_;         // the final status, sent after the waiting answers
+  // Set while the call waits for a slot in Service::json_streams(), or for backpressure to end.
+  std::unique_ptr<node::RoomWaiter> waiter_;
+  std::optional<JsonWriter> writer_;   // writes the answer that is in progress
+  bool is_answer_open_ = false;        // the JSON of the current answer is partly written
+  std::size_t line_left_ = 0;          // bytes still to be written to the current answer's HTTP chunk
+  std::optional<Status> last_status_;  // the final status, sent after the waiting answers
 };
 
 }  // namespace zraft::etcd

@@ -13,7 +13,7 @@ namespace zraft::etcd {
 // Returns "/etcdserverpb.KV/Range" for "/v3/kv/range", or nothing if the gateway has no such path.
 [[nodiscard]] std::optional<std::string_view> method_of_path(std::string_view path);
 
-// The HTTP status for the end of a call.
+// Returns the HTTP status for a call that ends with this gRPC code.
 [[nodiscard]] int http_status_of(Status::Code code);
 
 }  // namespace zraft::etcd

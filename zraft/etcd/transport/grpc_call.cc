@@ -84,7 +84,8 @@ void GrpcCall::hold(BytesView data) {
   });
 }
 
-// `start`: the first bytes of the request. A request that is too large needs no memory, because the reader refuses it.
+// Tries to reserve memory for the request that begins with `start`. Returns false if the request must wait, or if its
+// prefix is incomplete. An oversized request is admitted without memory, because the reader will refuse it.
 bool GrpcCall::admit(BytesView start) {
   Service& service = session()->service();
   const std::optional<std::size_t> size = announced_length(start);
@@ -95,7 +96,7 @@ bool GrpcCall::admit(BytesView start) {
   return true;
 }
 
-// Returns false if the request must go on waiting.
+// Tries to admit the waiting request, and then reads `held_`. Returns false if the request must keep waiting.
 bool GrpcCall::read_held() {
   if (!admit(held_)) return false;
   static_cast<void>(session()->count_waiting(*this, 0));
@@ -126,7 +127,7 @@ void GrpcCall::take(BytesView message) {
     if (message.size() > service.limits().request_bytes) {
       return finish({.code = Status::Code::invalid_argument, .text = "etcdserver: request is too large"});
     }
-    // A compressed request has grown.
+    // Decompression has made the request larger than its admitted size, so it needs a larger ticket.
     if (message.size() > admitted_) {
       ticket_ = service.admission()->take(message.size());
       if (ticket_ == nullptr) return finish(too_many_calls());
@@ -176,8 +177,8 @@ void GrpcCall::on_check(Instant now) {
   if (requires_leader_ && method_->is_stream && session()->service().has_lost_leader()) return finish(no_leader());
   const bool is_waiting = reader_.memory() > 0 || !held_.empty() || (call_ == nullptr && !is_complete_);
   waited_ = is_waiting ? waited_ + limits.check_interval : Duration{};
-  const bool is_in_the_way = ticket_ != nullptr && call_ == nullptr && !ticket_->may_go_on(limits.check_interval);
-  if (waited_ <= limits.request_time && !is_in_the_way) return;
+  const bool blocks_others = ticket_ != nullptr && call_ == nullptr && !ticket_->may_go_on(limits.check_interval);
+  if (waited_ <= limits.request_time && !blocks_others) return;
   if (announced_length(held_)) return finish({.code = Status::Code::unavailable, .text = http::waited_for_memory});
   finish({.code = Status::Code::deadline_exceeded, .text = "the request did not arrive in time"});
 }
@@ -188,7 +189,8 @@ void GrpcCall::count(std::size_t memory) {
   if (memory != counted_) session()->count_received(std::exchange(counted_, memory), memory);
 }
 
-// Returns false if the call has ended instead. `copied`: the part of `size` that needs memory now.
+// Prepares to send a message of `size` bytes, of which `copied` bytes need memory now. Returns false if the call has
+// ended, or ends now because the message does not fit.
 bool GrpcCall::begin_message(std::size_t size, std::size_t copied) {
   if (is_finished()) return false;
   if (size > answer_bytes_max) {

@@ -3,8 +3,8 @@
 // One gRPC call: reads the messages of the request body, and sends the answers. A unary call begins when its request is
 // complete. A streaming call begins at once.
 //
-// The first bytes of a unary request tell its size. The request then waits until the service admits it: the stream's
-// window is not renewed, so its client sends no more.
+// The prefix of a unary request gives its size. The request then waits until the service has memory for it (admission).
+// Meanwhile the stream's flow-control window is not renewed, so the client stops sending.
 #pragma once
 
 #include <cstddef>
@@ -62,10 +62,11 @@ class GrpcCall final : public Http2Stream, public Answers {
   CountedCall counted_call_;
   Service::Presence presence_;
   std::unique_ptr<Call> call_;
-  node::Allowance::Share call_share_;  // the shares last as long as this object, which a request in flight keeps
+  // The call's memory. It is held until this object is destroyed, which a request in flight delays.
+  node::Allowance::Share call_share_;
   std::shared_ptr<http::Admission::Ticket> ticket_;
-  std::optional<std::size_t> admitted_;  // the size of the unary request. Empty: it is not admitted yet
-  Bytes held_;                           // the bytes that have arrived before that
+  std::optional<std::size_t> admitted_;  // size of the unary request; nullopt until the request is admitted
+  Bytes held_;                           // the request's bytes that have arrived before its admission
   MessageReader reader_;
   std::size_t counted_ = 0;  // the reader's memory, as last reported to the session
   Instant deadline_ = Instant::never();

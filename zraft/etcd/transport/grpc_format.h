@@ -5,7 +5,7 @@
 //   offset  0           1                   5
 //           compressed  length, big-endian  the message
 //
-// Messages and frames of HTTP/2 are independent: a message can be split, and a frame can have several.
+// gRPC messages are independent of HTTP/2 frames: a message can span frames, and a frame can hold several messages.
 #pragma once
 
 #include <cstddef>
@@ -27,10 +27,10 @@ class MessageReader {
   // Takes the request's header grpc-encoding. Without a known encoding, messages must not be compressed.
   void set_encoding(std::string_view name);
 
-  // Takes bytes from the front of `input`. Returns a message, or nothing if more input is needed. The view is valid
-  // until the next call, and as long as the input. A message that arrives at once is not copied. Errors: unimplemented
-  // (compressed in an unknown way), resource_exhausted (too large, also after it was decompressed), internal (cannot be
-  // decompressed); the reader cannot be used afterwards.
+  // Consumes bytes from the front of `input`. Returns a message, or nullopt if more input is needed. The view is valid
+  // until the next call, and only as long as the input is. A message that arrives in one piece is not copied. Errors:
+  // unimplemented (unknown compression), resource_exhausted (too large, before or after decompression), internal
+  // (cannot be decompressed). After an error, the reader must not be used again.
   [[nodiscard]] std::expected<std::optional<BytesView>, Status> take(BytesView& input);
 
   // Returns the bytes buffered for an incomplete message.
@@ -49,19 +49,20 @@ class MessageReader {
   bool is_compressed_ = false;  // the current message is compressed
 };
 
-// Returns the length of the message that begins with `input`. Empty: the prefix is incomplete.
+// Returns the message length from the gRPC prefix at the start of `input`, or nullopt if the prefix is incomplete.
 [[nodiscard]] std::optional<std::size_t> announced_length(BytesView input);
 
 // The value of the header grpc-accept-encoding.
 constexpr std::string_view known_encodings = "identity,deflate,gzip";
 
-// Both functions append the gRPC prefix for a message of `length` bytes. Requires: length <= answer_bytes_max.
+// Both functions append the gRPC prefix for a message of `length` bytes. append_message() also appends the message.
+// Requires: length <= answer_bytes_max, and for append_message(), length == message.ByteSizeLong().
 void append_prefix(Bytes& out, std::size_t length);
-void append_message(Bytes& out, const google::protobuf::Message& message, std::size_t length);  // its ByteSizeLong()
+void append_message(Bytes& out, const google::protobuf::Message& message, std::size_t length);
 
-// The header grpc-timeout: at most 8 digits and a unit, such as "500m" for half a second.
+// Parses the header grpc-timeout: at most 8 digits and a unit, such as "500m" for half a second.
 [[nodiscard]] std::optional<Duration> parse_timeout(std::string_view text);
-// The trailer grpc-message has only printable ASCII.
+// Encodes a text for the trailer grpc-message, which allows only printable ASCII.
 [[nodiscard]] std::string percent_encode(std::string_view text);
 // The value of the trailer grpc-status.
 [[nodiscard]] std::string_view number_of(Status::Code code);

@@ -60,7 +60,8 @@ void Http2GatewayCall::on_end() {
   if (!is_answered()) go_on();
 }
 
-// A small body is admitted when it is complete, because one without a length may still grow.
+// Tries to reserve memory for the body. Returns false if the request must wait. A small body gets its reservation only
+// when it is complete, because a body without Content-Length may still grow.
 bool Http2GatewayCall::admit() {
   Service& service = session()->service();
   const bool is_small = request_.body.size() <= http::Admission::small_bytes;
@@ -73,7 +74,7 @@ bool Http2GatewayCall::admit() {
   return true;
 }
 
-// Waits for the admission, and for the rest of the body.
+// Starts the call if the request is admitted and its body is complete. Otherwise this function runs again later.
 void Http2GatewayCall::go_on() {
   if (!is_paused && !admit()) {
     is_paused = true;
@@ -118,14 +119,14 @@ void Http2GatewayCall::on_check(Instant now) {
   if (call_ != nullptr) return call_->check(now);
   const Limits& limits = session()->service().limits();
   waited_ = waited_ + limits.check_interval;
-  const bool is_in_the_way = ticket_ != nullptr && !ticket_->may_go_on(limits.check_interval);
-  if (waited_ <= limits.request_time && !is_in_the_way) return;
+  const bool blocks_others = ticket_ != nullptr && !ticket_->may_go_on(limits.check_interval);
+  if (waited_ <= limits.request_time && !blocks_others) return;
   if (is_paused) return refuse({.code = Status::Code::unavailable, .text = http::waited_for_memory});
   refuse({.code = Status::Code::deadline_exceeded, .text = "the request did not arrive in time"});
 }
 
 void Http2GatewayCall::respond(int status, http::HttpContent content) {
-  Bytes().swap(request_.body);  // of a request that is refused; an assignment would keep the memory
+  Bytes().swap(request_.body);  // frees a refused request's body; an assignment would keep the memory
   ticket_ = nullptr;
   const std::string status_text = std::to_string(status);
   const std::string size = std::to_string(content.body.size());

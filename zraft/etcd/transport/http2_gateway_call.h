@@ -46,10 +46,12 @@ class Http2GatewayCall final : public Http2Stream, public http::HttpAnswer {
   http::HttpRequest request_;
   std::shared_ptr<GatewayCall> call_;                // null until the request is complete
   Duration waited_;                                  // time spent waiting for the request
-  std::shared_ptr<http::Admission::Ticket> ticket_;  // until the request is complete
-  std::size_t overhead_ = 0;                         // the memory of this stream, while `call_` does not count it
-  std::size_t counted_ = 0;                          // of the body, while it has no admission and does not wait for one
-  std::optional<std::size_t> length_;                // of the body, as announced
+  std::shared_ptr<http::Admission::Ticket> ticket_;  // the body's admission; passes to `call_` with the request
+  // The memory that this stream reports to the session while `call_` does not account for it.
+  std::size_t overhead_ = 0;
+  // Body bytes reported to the session; 0 once the request is admitted or waits for admission.
+  std::size_t counted_ = 0;
+  std::optional<std::size_t> length_;  // the value of Content-Length, if the client sent it
   bool is_complete_ = false;
 };
 

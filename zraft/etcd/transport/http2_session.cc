@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See http2_session.h. nghttp2 allows a callback to submit frames, but not to send or receive. So answers leave in a
-// task of their own.
+// See http2_session.h. nghttp2 allows a callback to submit frames, but not to send or receive. So answers are sent by a
+// separate task of the loop.
 #include "zraft/etcd/transport/http2_session.h"
 
 #include <nghttp2/nghttp2.h>
@@ -18,20 +18,22 @@
 namespace zraft::etcd {
 namespace {
 
-// The bytes that a client may send before it must wait for an acknowledgement. A connection is always read at once, so
-// this window only limits throughput at high latency. That of a stream stops a request that waits for memory.
+// The flow-control window of a connection. The server always reads a connection at once, so this window only limits
+// throughput at high latency. A request that waits for memory is stopped by the window of its stream instead.
 constexpr std::int32_t connection_window = 16 << 20;
 constexpr std::uint64_t cancelled_burst = 20'000;
 constexpr std::uint64_t cancelled_per_second = 2'000;
-// Go's gRPC sends a ping with this content to size its window. After each acknowledgement, the next answer triggers
-// another ping: up to two more packets per request. So the acknowledgement is delayed until the next check, unless the
-// answers fill a quarter of the initial window. Less data would not enlarge the window.
+// Go's gRPC sends a BDP (bandwidth-delay product) ping with this content to size its window. After each
+// acknowledgement, the next answer triggers another ping, which costs up to two more packets per request. So the
+// acknowledgement is delayed until the next check(), unless the answers fill a quarter of the client's initial window
+// (`probe_bytes`). Less data would not enlarge the window.
 constexpr std::array<std::uint8_t, 8> probe_content = {2, 4, 16, 16, 9, 14, 7, 7};
 constexpr std::size_t probe_bytes = std::size_t{16} << 10;
 
 constexpr std::size_t frame_bytes_usual = 64;  // frame overhead of an answer, besides its body
 
-constexpr Duration hold_time = Duration::seconds(2);  // a client tries its other addresses meanwhile
+// How long a connection stays silent while the service is held; the client tries its other addresses meanwhile.
+constexpr Duration hold_time = Duration::seconds(2);
 // Empty SETTINGS, and a GOAWAY without an error that names no stream as served (RFC 9113, 6.5 and 6.8).
 constexpr std::array<std::uint8_t, 9> empty_settings = {0, 0, 0, 4};
 constexpr std::array<std::uint8_t, 17> goaway_before_streams = {0, 0, 8, 7};
@@ -132,7 +134,7 @@ struct Http2Session::Callbacks {
     return 0;
   }
 
-  // Says how much of the body goes into the next frame, and what follows it.
+  // Returns how many bytes of the body go into the next DATA frame, and sets `flags` if the body ends there.
   static ssize_t read_body(nghttp2_session* session, std::int32_t id, std::uint8_t* /*buffer*/, std::size_t size_max,
                            std::uint32_t* flags, nghttp2_data_source* source, void* data) {
     Http2Stream& stream = *static_cast<Http2Stream*>(source->ptr);
@@ -188,7 +190,7 @@ struct Http2Session::Callbacks {
     static const nghttp2_option* const made = [] {
       nghttp2_option* option = nullptr;
       CHECK(nghttp2_option_new(&option) == 0, "nghttp2 has no memory");
-      nghttp2_option_set_no_closed_streams(option, 1);  // no memory for ended requests
+      nghttp2_option_set_no_closed_streams(option, 1);  // keeps no state for closed streams
       nghttp2_option_set_no_auto_ping_ack(option, 1);
       nghttp2_option_set_no_auto_window_update(option, 1);
       // Go's clients of etcd put a whole URL into :authority, which nghttp2 would refuse.
@@ -206,7 +208,8 @@ Http2Session::Http2Session(Service& service, http::ConnectionControl& connection
   CHECK(nghttp2_session_server_new2(&session_, Callbacks::all(), this, Callbacks::options()) == 0,
         "nghttp2 has no memory");
   const Limits& limits = service_.limits();
-  // A client waits silently at the announced number. So by default it exceeds our limit, which gives a clear error.
+  // A client that reaches MAX_CONCURRENT_STREAMS queues further calls silently. So by default the announced number
+  // exceeds `calls_per_connection`, and the client gets a clear error at that limit instead.
   const std::size_t streams = limits.streams != 0 ? limits.streams : 2 * limits.calls_per_connection;
   const std::array<nghttp2_settings_entry, 3> settings = {{
       {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, static_cast<std::uint32_t>(streams)},
@@ -251,7 +254,7 @@ void Http2Session::produce(Bytes& out, std::size_t size_max) {
     out += view(data, static_cast<std::size_t>(size));
   }
   output_ = nullptr;
-  // The calls may answer at once, which asks for another flush.
+  // on_drained() may send more answers at once, which schedules another flush.
   for (const auto& drained : std::exchange(drained_, {})) {
     if (const auto stream = drained.lock(); stream && stream->unsent().is_empty()) stream->on_drained();
   }
@@ -262,9 +265,10 @@ bool Http2Session::is_over() const {
   return nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0;
 }
 
-// A client of gRPC uses no connection whose SETTINGS are missing, but reports an error if they never come. So it is
-// told to connect again, and its calls stay with it, or go to other nodes. The wait before that paces its attempts.
-// Other clients have sent their requests already, and get the answers.
+// Ends the silence of a held connection. A gRPC client sends no call before it has the server's SETTINGS, but reports
+// an error if they never come. So the client gets SETTINGS and GOAWAY: it reconnects, and keeps its calls queued or
+// sends them to other nodes. `hold_time` limits the rate of these attempts. Other clients have already sent their
+// requests, and get the answers.
 void Http2Session::end_hold() {
   hold_ = nghttp2_session_get_last_proc_stream_id(session_) == 0 ? Hold::dismisses : Hold::serves;
   send_away();
@@ -296,8 +300,8 @@ void Http2Session::answer_probe() {
   sent_since_probe_ = 0;
 }
 
-// Requests in flight are still served. If the GOAWAY frame named the last served stream, a client would retry later
-// requests, and a write could be applied twice.
+// Sends a GOAWAY frame that names no last stream, so requests in flight are still served. If the frame named the last
+// served stream, a client would retry later requests, and a write could be applied twice.
 void Http2Session::send_away() {
   nghttp2_submit_shutdown_notice(session_);
   connection_.want_flush();

@@ -43,10 +43,12 @@ class Http2Session final : public http::Protocol {
   [[nodiscard]] const http::ConnectionControl& connection() const { return connection_; }
   void submit_head(Http2Stream& stream, std::span<const HttpField> fields, bool has_body);
   void on_appended(Http2Stream& stream, std::size_t size);
-  // Acknowledges the input of a paused stream, and lets its client send a request of this size quickly.
+  // Called when a stream's request is admitted. Acknowledges the input that arrived while the stream was paused, and
+  // widens the stream's flow-control window if `request_bytes` exceeds it.
   void resume(Http2Stream& stream, std::size_t request_bytes);
   [[nodiscard]] std::size_t streams() const { return streams_.size(); }
-  // Counts the bytes that a stream holds while it waits for its admission. Returns false if there is no room.
+  // Records that a stream now buffers `bytes` while it waits for admission. Returns false, and records nothing, if that
+  // would exceed Limits::waiting_bytes.
   [[nodiscard]] bool count_waiting(Http2Stream& stream, std::size_t bytes);
   void await_admission(MoveOnlyFunction<bool()> retry) { service_.admission()->await(last_turn_, std::move(retry)); }
   // Records that the memory of an incomplete request has changed from `before` to `now`.
@@ -54,7 +56,8 @@ class Http2Session final : public http::Protocol {
 
  private:
   struct Callbacks;
-  // What a connection does while its service is held.
+  // The state of this connection while the service is held (Service::holds()). The connection first waits silently.
+  // After a timeout it serves the requests that have arrived, or, if there are none, dismisses the client with GOAWAY.
   enum class Hold : std::uint8_t { waits, serves, dismisses, has_dismissed };
 
   [[nodiscard]] bool take_ping(std::span<const std::uint8_t, 8> content);
@@ -71,14 +74,14 @@ class Http2Session final : public http::Protocol {
   Http2Head head_;  // the headers of the request that is arriving
   std::vector<std::shared_ptr<Http2Stream>> streams_;
   std::vector<std::weak_ptr<Http2Stream>> drained_;
-  Bytes* output_ = nullptr;  // during produce()
+  Bytes* output_ = nullptr;  // set only during produce()
   std::size_t output_max_ = 0;
   std::size_t received_bytes_ = 0;
   node::Allowance::Charge waiting_bytes_{service_.limits().waiting_bytes};
   std::uint64_t last_turn_ = 0;
-  std::size_t unsent_bytes_ = 0;      // counts only copied bytes
-  std::size_t sent_since_probe_ = 0;  // body bytes sent since the last measuring ping was acknowledged
-  bool has_probe_ = false;            // a measuring ping is pending
+  std::size_t unsent_bytes_ = 0;      // unsent bytes of answers, without shared pieces
+  std::size_t sent_since_probe_ = 0;  // body bytes sent since the last BDP ping was acknowledged
+  bool has_probe_ = false;            // a BDP ping, with which Go's gRPC sizes its window, is unacknowledged
   bool has_settings_ = false;         // the client's SETTINGS frame has arrived
   Duration age_;
 };

@@ -23,7 +23,8 @@ class Http2Session;
 struct HttpField {
   std::string_view name;
   std::string_view value;
-  bool is_constant = false;  // both texts exist for ever, and the name is in lower case; so nghttp2 copies nothing
+  // True if both strings are static and the name is in lower case, so that nghttp2 need not copy them.
+  bool is_constant = false;
 };
 
 // The request headers that this server uses.
@@ -58,7 +59,7 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
   virtual void refuse(Status status) = 0;
   virtual void on_data(BytesView data) = 0;
   virtual void on_end() = 0;  // the request is complete
-  // The client has cancelled the request, or the answer was sent, or the connection has ended. Nothing follows.
+  // Called last: when the client has cancelled the request, the answer was sent, or the connection has ended.
   virtual void on_gone() = 0;
   virtual void on_drained() = 0;  // no part of the answer is left to send
   virtual void on_check(Instant now) = 0;
@@ -72,9 +73,9 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
 
   std::size_t position = 0;  // index in the session's list of streams
   bool is_deferred = false;  // nghttp2 waits for more of the body
-  bool is_paused = false;    // its input is not acknowledged until Http2Session::resume()
+  bool is_paused = false;    // flow control: input is not acknowledged until Http2Session::resume()
   std::size_t unacknowledged = 0;
-  std::size_t waiting = 0;  // see Http2Session::count_waiting()
+  std::size_t waiting = 0;  // bytes buffered while the request waits for admission
 
  protected:
   [[nodiscard]] Http2Session* session() const { return session_; }  // null after detach()

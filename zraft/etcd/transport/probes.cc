@@ -51,7 +51,7 @@ std::vector<ProbeCheck> checks_of_readiness(const Health& health) {
           {"member", is_corrupt ? "" : health.member}};
 }
 
-// `root` runs all checks that are not excluded, and `root`/NAME runs one.
+// The path `root` runs all checks that are not excluded, and the path `root`/NAME runs only the check NAME.
 std::optional<http::Response> checks_page(const http::Request& request, const std::string& root,
                                           std::vector<ProbeCheck> checks) {
   const bool is_root = request.path == root;

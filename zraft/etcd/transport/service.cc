@@ -17,9 +17,9 @@
 namespace zraft::etcd {
 namespace {
 
-// A message keeps the memory of its strings. After a larger request than this, the memory is released.
+// A reused message keeps the memory of its strings. So a request larger than this is parsed into a new message object.
 constexpr std::size_t kept_max = std::size_t{64} << 10;
-constexpr std::size_t unary_call_bytes = std::size_t{3} << 10;  // in all layers, with a small request
+constexpr std::size_t unary_call_bytes = std::size_t{3} << 10;  // memory of a call with a small request, in all layers
 constexpr std::size_t usual_header_bytes = 1'024;
 
 ServiceOptions with_body_limit(ServiceOptions options) {
@@ -27,7 +27,7 @@ ServiceOptions with_body_limit(ServiceOptions options) {
   return options;
 }
 
-// Ends where the parser would fail.
+// Counts the fields of a message, including nested ones. Stops at the first field that the parser would refuse.
 // NOLINTNEXTLINE(misc-no-recursion): the stream limits the depth
 std::size_t count_fields(const google::protobuf::Descriptor& type, google::protobuf::io::CodedInputStream& in) {
   using Wire = google::protobuf::internal::WireFormatLite;

@@ -27,43 +27,51 @@ namespace zraft::etcd {
 struct Limits : http::Limits {
   Limits() { stall_time = Duration::seconds(10); }
 
-  // JSON has bytes in base64, which needs a third more.
+  // Returns the size limit of a message in JSON. JSON encodes bytes in base64, which takes a third more space.
   [[nodiscard]] std::size_t json_message_bytes() const { return message_bytes / 3 * 4 + 4096; }
 
   std::size_t calls_per_connection = 10'000;
-  std::size_t streams = 0;                              // see PortLimits
+  // Limit for the concurrent calls of one connection, and for the JSON calls of all connections. Further calls wait.
+  // 0 means no limit.
+  std::size_t streams = 0;
   std::size_t request_bytes = std::size_t{1536} << 10;  // unary request limit, as etcd's --max-request-bytes
   std::size_t message_bytes = std::size_t{2048} << 10;  // size limit of any message
-  std::size_t message_fields = SIZE_MAX;                // a parsed field takes up to 100 bytes, and a sent one only 2
-  node::Allowance call_bytes = std::size_t{1} << 30;    // memory for all unary calls; beyond: refused
-  // Memory for the requests of unary calls, until they are answered. Further ones wait. Requires: at least
-  // `message_bytes`, or such a request waits in vain.
+  // Limit for the number of fields in a request. A field takes only 2 bytes on the wire, but up to 100 once parsed.
+  std::size_t message_fields = SIZE_MAX;
+  node::Allowance call_bytes = std::size_t{1} << 30;  // memory for all unary calls; further calls are refused
+  // Memory for the requests of unary calls, until they are answered. A request that does not fit waits for admission.
+  // Requires: at least `message_bytes`, or a request of that size is never admitted.
   node::Allowance admitted_bytes = std::size_t{512} << 20;
-  node::Allowance waiting_bytes = std::size_t{512} << 20;  // what these have sent meanwhile; beyond: refused
-  std::uint32_t first_window = 1 << 20;                    // of a new stream: what it can send before it is admitted
+  // Memory for the received bytes of requests that wait for admission. A request that does not fit is refused.
+  node::Allowance waiting_bytes = std::size_t{512} << 20;
+  // A new stream's flow-control window: what its client can send before the request is admitted.
+  std::uint32_t first_window = 1 << 20;
   // After this time without a leader, streams with the header `hasleader` end. A normal election takes less time.
   Duration time_without_leader = Duration::seconds(2);
 };
 
 struct ServiceOptions {
-  Limits limits = {};                       // `body_bytes` follows from `message_bytes`
+  Limits limits = {};                       // the service derives `body_bytes` from `message_bytes`
   std::string version = "3.6.0";            // the answer to GET /version
   std::vector<std::string> own_names = {};  // this node's names, for http::is_same_site()
   // Returns advice on what to use instead of an unknown method. Null: the answer only names the method.
   std::function<std::string(std::string_view method)> instead = {};
   std::function<std::string()> problem = {};  // why this node reaches no leader; empty or null: no problem
-  std::function<Health()> health = {};        // for probes. Null: only `problem` counts
-  std::function<void(MoveOnlyFunction<void()>)> refresh_health = {};  // null: `health` is always up to date
-  // Reports the health after a read that needs the leader. Null: `health` is trusted.
+  std::function<Health()> health = {};        // the health for probes; if null, they use only `problem`
+  // Updates `health`, and then calls its argument. Null if `health` is always up to date.
+  std::function<void(MoveOnlyFunction<void()>)> refresh_health = {};
+  // Runs a read that needs the leader, and then reports the health. If null, probes use `health` without this read.
   std::function<void(MoveOnlyFunction<void(const Health&)>)> confirm_health = {};
   std::function<void(MoveOnlyFunction<void(std::string)>)> metrics = {};  // null: the port has no /metrics
-  // Gives the data of the dashboard for a filter of groups. Null: the port has no dashboard.
+  // Passes the dashboard's data to the callback, for the groups that match the string. Null: the port has no dashboard.
   std::function<void(const Answers&, std::string, MoveOnlyFunction<void(std::string)>)> overview = {};
   std::shared_ptr<HealthCounts> health_counts = std::make_shared<HealthCounts>();
   bool has_json = true;     // false: the port serves gRPC and the pages, but no JSON API
   LogSink header_log = {};  // gets each header field of HTTP/2; may be null
-  bool is_held = false;     // true: until Service::release(), HTTP/2 clients wait a moment and are sent away
-  node::Allowance streams = node::Allowance(std::size_t{1} << 30);  // memory for all streaming calls; beyond: refused
+  // If true, HTTP/2 clients get no response at first, and then a GOAWAY, until Service::release().
+  bool is_held = false;
+  // Memory for all streaming calls; further calls are refused.
+  node::Allowance streams = node::Allowance(std::size_t{1} << 30);
 };
 
 class Service final : public http::Application {
@@ -82,34 +90,34 @@ class Service final : public http::Application {
   [[nodiscard]] Instant now() const { return loop_.now(); }
   [[nodiscard]] node::Loop& loop() const { return loop_; }
 
-  // Null: there is no such method.
+  // Returns null if there is no such method.
   [[nodiscard]] Method* find(std::string_view name);
   [[nodiscard]] Status unimplemented(std::string_view name) const;
 
   [[nodiscard]] Health health() const;
-  // Call whenever ServiceOptions::problem may have changed: the first request of a connection may need to know since
-  // when.
+  // Records since when this node has had no leader. Call it whenever ServiceOptions::problem may have changed, because
+  // even the first request of a connection may depend on that time.
   void look_for_leader();
   [[nodiscard]] bool has_lost_leader();
-  [[nodiscard]] bool lacks_leader();  // for however short a time
+  [[nodiscard]] bool lacks_leader();  // like has_lost_leader(), but without waiting for Limits::time_without_leader
 
-  // A held service sends nothing in HTTP/2, like an etcd that is not ready, so gRPC clients wait or use other nodes.
-  // Returns true while held; release() then flushes the outlet, unless forget() comes first.
+  // Returns true while the service is held. A held service sends nothing in HTTP/2, like an etcd that is not ready, so
+  // gRPC clients wait or use other nodes. release() later flushes `connection`, unless forget() is called first.
   [[nodiscard]] bool holds(http::ConnectionControl& connection);
   void forget(http::ConnectionControl& connection) { held_.erase(&connection); }
   void release();
   [[nodiscard]] bool is_held() const { return is_held_; }
 
-  // A unary call holds a Presence until its answer is sent.
+  // A unary call holds a copy of presence() until its answer is sent, so that is_busy() can count such calls.
   using Presence = std::shared_ptr<const char>;
   [[nodiscard]] const Presence& presence() const { return presence_; }
   [[nodiscard]] bool is_busy() const override { return presence_.use_count() > 1; }
 
-  // A JSON call holds one of these while it runs; see Limits::streams.
+  // The slots for concurrent JSON calls, limited by Limits::streams. Each JSON call holds one slot while it runs.
   [[nodiscard]] const node::Allowance& json_streams() const { return json_streams_; }
 
-  // Returns the memory that a call holds, besides its request. Null: the call must be refused. `others`: the calls of
-  // its connection.
+  // Reserves the memory for a call, not counting its request. Returns null if the call must be refused. `others` is the
+  // number of other calls on the same connection.
   [[nodiscard]] node::Allowance::Share take_call(const Method& method, std::size_t header_bytes,
                                                  std::size_t others) const;
 
@@ -132,7 +140,7 @@ class Service final : public http::Application {
   http::Admission admission_{loop_, limits().admitted_bytes, limits().waiting_bytes};
 };
 
-// The memory of a streaming call, with what it may queue while the port has no room.
+// The memory that is reserved for a streaming call, including what the call may queue under backpressure.
 constexpr std::size_t streaming_call_bytes = std::size_t{8} << 10;
 
 // The flow-control window of a stream whose request is admitted.
@@ -147,7 +155,7 @@ constexpr std::uint32_t stream_window = 1 << 20;
 
 // The status for a message with more than Limits::message_fields.
 [[nodiscard]] Status too_many_fields();
-// True if an encoded message has more fields, with those of its inner messages.
+// True if the encoded message has more than `most` fields, counting the fields of nested messages too.
 [[nodiscard]] bool has_more_fields(const google::protobuf::Message& type, std::string_view bytes, std::size_t most);
 
 // Parses a request into the method's message object, which is reused for each request to save allocations. Returns null
