@@ -35,7 +35,7 @@ bool may_be_same(const std::string& url, const std::string& other) {
   return one && two && one->port == two->port && (one->host == two->host || is_name(one->host) || is_name(two->host));
 }
 
-// True if the group was founded on the same etcd data of which this node has a copy.
+// True if the group with this note was founded on the same etcd data that this node has.
 bool has_same_origin(const Candidacy& own, const ClusterNote& note) {
   if (!note.is_imported) return false;
   if (own.last.term != restored_term) return note.first_term != restored_term;
@@ -52,8 +52,9 @@ void set_public_id(raft::Membership& membership, raft::NodeId id, std::uint64_t 
   membership.notes[id] = encode(note);
 }
 
-// A note can have the id only since version 14. A founder does not know its version before it has applied its log, so
-// it puts the ids into the first notes.
+// Stores the ids that clients see in the member notes of a founding or a replacement. Notes can hold an id only since
+// group version 14. A founder does not know the version until it has applied its log, so the ids go into the first
+// notes.
 void keep_public_ids(Step& step) {
   if (auto* found = std::get_if<host::Found>(&step); found != nullptr && found->start.version >= versions::v14) {
     raft::Membership& first = found->start.membership;
@@ -69,8 +70,8 @@ class EtcdFormingRules final : public host::FormingRules {
  public:
   explicit EtcdFormingRules(Candidacy own) : own_(std::move(own)) {}
 
-  // A group without a note was made by `zraft create` or `zraft restore`. It counts even if it does not list this node,
-  // as after `zraft recover`. Otherwise two empty nodes would found a second group beside it.
+  // A group without a cluster note was made by `zraft create` or `zraft restore`. Such a group counts as this node's
+  // even if it does not list the node, as after `zraft recover`. Otherwise two empty nodes would found a second group.
   [[nodiscard]] bool is_own_group(const net::PeerStatus& row) const override {
     if (row.membership.members.empty()) return false;
     const ClusterNote note = cluster_note_of(row);
@@ -82,7 +83,8 @@ class EtcdFormingRules final : public host::FormingRules {
   [[nodiscard]] bool is_own_member(const raft::Membership& membership, const raft::Member& member,
                                    const std::string& /*node*/) const override {
     if (own_.has_data) return public_id_of(membership, member.id) == own_.self.id;
-    // In zraft's own mode, the URL only finds a member that has no name yet, because etcdctl has just added it.
+    // A node that accepts `zraft` commands finds its member by name. It matches by URL only if the member has no name
+    // yet, because etcdctl has just added it.
     const auto has_own_name = [&](const raft::Member& one) {
       return net::name_in(one.peer) == own_.node || member_note_of(membership, one).name == own_.self.name;
     };
@@ -129,15 +131,16 @@ class EtcdFormingRules final : public host::FormingRules {
   }
 
  private:
-  // True if the same snapshot was restored here again, after this member had run in that group and told its client
-  // URLs.
+  // True if this node's data is a second restore of the group's snapshot: its member has already run in the group of
+  // `row`, and has published its client URLs there.
   [[nodiscard]] bool is_restored_again(const net::PeerStatus& row) const {
     const raft::Member* self = own_member(row, own_.node);
     return own_.last.term == restored_term && self != nullptr && !member_of(row.membership, *self).client_urls.empty();
   }
 
-  // No directory has the id of a member that etcdctl has added and that has not started. The node whose introduction
-  // the leader accepts may take that id, in a group of any version.
+  // Returns the step with which this node claims a member that etcdctl has added and that has not started. No data
+  // directory has that member's id yet, so the node whose change the leader accepts may take the id, in any group
+  // version.
   [[nodiscard]] std::optional<host::Replace> claim_of(const net::PeerStatus& row, const raft::Member& member) const {
     if (!row.is(net::MemberRole::leader) || row.membership.is_joint()) return std::nullopt;
     if (has_started(row.membership, member) || row.membership.is_voter(member.id)) return std::nullopt;
@@ -184,11 +187,12 @@ class EtcdFormingRules final : public host::FormingRules {
                 .addition = {"etcdctl", "member", "add", own_.self.name, urls}};
   }
 
-  // After the words "cluster ID mismatch", Bitnami's image deletes the data. So a cluster that began empty by accident
-  // gets others.
+  // Adapts the advice for a node that has a member. Bitnami's etcd image deletes the data when it sees "cluster ID
+  // mismatch". So that text is left out if the rival cluster has the same id and no imported data: it began empty by
+  // accident.
   [[nodiscard]] Wait amend_for_member(Wait wait, const net::PeerStatus& member) const {
     if (own_.takes_commands) return wait;
-    if (wait.what == For::removed) wait.advice.clear();  // see removal_of()
+    if (wait.what == For::removed) wait.advice.clear();  // the error of removal_of() has the advice
     if (wait.what == For::leader) wait.advice = advice_without_majority;
     if (wait.what != For::choice) return wait;
     const ClusterNote theirs = cluster_note_of(wait.about);
@@ -223,7 +227,7 @@ class EtcdFormingRules final : public host::FormingRules {
                   "Bring the data back, or restore a snapshot. To begin empty, move away " + own_.places +
                       ", and start this node again"};
     }
-    if (wait != nullptr && wait->what == For::choice) {  // it has seen a group in use
+    if (wait != nullptr && wait->what == For::choice) {  // the survey has found a group that is in use
       return Wait{For::choice, wait->why,
                   std::string("To join that group, start this node with ") +
                       (own_.takes_commands ? "initial_cluster_state = existing" : "--initial-cluster-state existing") +
@@ -238,10 +242,10 @@ class EtcdFormingRules final : public host::FormingRules {
                       ", and start this node with --initial-cluster-state existing. To go back to a snapshot, restore "
                       "it on all members"};
     }
-    return with_strangers(std::move(step), survey.others);
+    return with_foreign_nodes(std::move(step), survey.others);
   }
 
-  [[nodiscard]] Step with_strangers(Step step, const host::Statuses& others) const {
+  [[nodiscard]] Step with_foreign_nodes(Step step, const host::Statuses& others) const {
     std::string more;
     bool is_expected = false;  // another cluster lists this node as a member
     for (const net::PeerStatus& row : others) {
@@ -251,7 +255,8 @@ class EtcdFormingRules final : public host::FormingRules {
       more += ". " + row.peer + " has other data, or another initial cluster or token";
       is_expected = is_expected || (!own_.has_data && own_member(row, own_.node) != nullptr);
     }
-    // A single node has probably lost its data, even if the other cluster has never been used.
+    // If this node would found a cluster alone, it has probably lost its data. So it waits, even if the other cluster
+    // has never been used.
     if (is_expected && own_.members.size() == 1)
       step = Wait{For::choice, "another cluster has a member at this address"};
     if (is_expected) more += ". To join that cluster, start with --initial-cluster-state existing";

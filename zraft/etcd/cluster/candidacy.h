@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Turns the settings and the data of etcd into a wish for the group `kv` (host/forming/forming.h). What etcd adds to
-// the rules: the ids of the cluster and its members follow from the settings, and nodes with data of etcd found
-// the group with the newest log. With etcd's flags, a member is known by its URLs, and operators get the advice that
-// their tools understand.
+// Turns etcd's settings and data into a host::DesiredGroup for the group `kv` (host/forming/forming.h). The etcd API
+// adds these rules for forming a group: the ids of the cluster and its members derive from the settings, and among
+// nodes with etcd data, the node with the newest log founds the group. With etcd's flags, a member is identified by its
+// URLs, and error messages give advice in terms of etcd's tools.
 #pragma once
 
 #include <cstdint>
@@ -16,20 +16,22 @@
 
 namespace zraft::etcd {
 
-// What a node knows before it asks the other nodes.
+// What a node knows about its cluster from its own settings and data, before it contacts the other nodes.
 struct Candidacy {
   std::string node = {};  // the name of the node
   std::uint64_t cluster_id = 0;
   Member self = {};
-  std::vector<Member> members = {};           // the initial members, or the members in etcd's data
-  bool joins_only = false;                    // the node never founds the group, and does not know the cluster id
-  bool has_lost_data = false;                 // its directory shows that it had a member. Requires: joins_only
-  std::string places = "its data directory";  // what to move away so that the node has no data, for messages
-  bool takes_commands = false;                // of `zraft`, so that advice names these, and not those of etcdctl
+  std::vector<Member> members = {};  // the initial members, or the members in etcd's data
+  bool joins_only = false;           // the node never founds the group, and does not know the cluster id
+  bool has_lost_data = false;        // its directory shows that the node once had a member. Requires: joins_only
+  std::string places = "its data directory";  // for messages: what an operator must move away to wipe the node
+  // True if the node accepts `zraft` commands. Advice in messages then names those commands instead of etcdctl's.
+  bool takes_commands = false;
 
   // The following fields describe the data of etcd that the node imports.
   bool has_data = false;
-  bool is_forced = false;        // unless it finds the group, the node founds it alone, without the other `members`
+  // --force-new-cluster: unless the group exists, the node founds it without the other `members`.
+  bool is_forced = false;
   std::uint64_t initial_id = 0;  // the id that the cluster would have without etcd's data
   raft::Position last = {};
   raft::Index committed = {};
@@ -39,7 +41,8 @@ struct Candidacy {
 // Returns the candidacy of a node without data. Errors: bad_request.
 [[nodiscard]] Result<Candidacy> candidacy_of(const ClusterSettings& settings, const std::string& node);
 
-// Returns the error with which a node ends whose member is no longer in the cluster. Bitnami's image knows its start.
+// Returns the error for a node whose member was removed from the cluster. Bitnami's etcd image matches the start of the
+// text.
 [[nodiscard]] Error removal_of(const std::string& places);
 
 // Errors: bad_request (a member has too many URLs).

@@ -34,8 +34,8 @@ struct Member {
                                std::string_view scheme = "http://");
 [[nodiscard]] std::vector<Member> members_of(const raft::Membership& membership, std::string_view scheme = "http://");
 
-// Adds the member as a learner, or changes the one with its id. `node`: the name of its node; empty: not known yet.
-// Errors: bad_request.
+// Adds the member as a learner, or updates the member with the same id. `node`: the name of the member's node; empty if
+// not known yet. Errors: bad_request.
 [[nodiscard]] Result<> put_member(raft::Membership& membership, const Member& member, std::string_view node,
                                   bool awaits_vote = false);
 

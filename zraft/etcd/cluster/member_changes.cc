@@ -14,9 +14,10 @@
 namespace zraft::etcd {
 namespace {
 
-// A contact is steady after this time. etcd uses five seconds, but zraft nodes may reconnect only once a second.
+// A connection counts as steady after this time. etcd uses five seconds, but zraft nodes may reconnect only once a
+// second.
 constexpr std::uint64_t steady_contact_ms = 4'000;
-constexpr std::uint64_t missing_share = 10;  // a learner may lack a tenth of the log when it is promoted
+constexpr std::uint64_t missing_share = 10;  // a learner may miss 1/10 of the log when it is promoted
 
 // Counts of the voters, as clients of etcd see them.
 struct Voters {
@@ -30,7 +31,8 @@ std::optional<std::uint64_t> contact_ms(const net::PeerStatus& from, raft::NodeI
   return contact == from.contacts.end() ? std::nullopt : std::optional(contact->since_ms);
 }
 
-// A member that the leader has only just reached runs, although `here` may not have connected to it yet.
+// True if the member is running. `here` may not have connected to a member yet that has just started, so a recent first
+// contact with the leader counts too.
 bool runs(raft::NodeId id, const net::PeerStatus& leader, const net::PeerStatus& here) {
   return id == here.self || contact_ms(here, id) ||
          contact_ms(leader, id).value_or(steady_contact_ms) < steady_contact_ms;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The changes of members that etcd has, with its checks and errors. Each function returns the membership after the
-// change, from the status of the leader.
+// etcd's membership changes, with etcd's checks and errors. Each function takes the status of the leader, and returns
+// the membership after the change.
 //
 // A member that is added as a voter begins as a learner, and gets its vote when it has started and caught up. So adding
 // a member never costs the majority, as it can in etcd.
@@ -23,7 +23,7 @@ using Changed = std::expected<raft::Membership, Status>;
 struct ChangeRules {
   bool is_strict = true;  // enough voters must have started, and be in contact with `here`
   std::size_t learners_max = 1;
-  net::PeerStatus here = {};  // the member that the client has asked
+  net::PeerStatus here = {};  // the status of the member that received the client's request
 };
 
 // Requires: the id of the member is not 0.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See member_reconciler.h. Each round begins with look(), and ends with look_later() or look_at_change().
+// See member_reconciler.h. Each round begins with poll(), and ends with poll_later() or poll_at_change().
 #include "zraft/etcd/cluster/member_reconciler.h"
 
 #include <algorithm>
@@ -36,45 +36,46 @@ MemberReconciler::MemberReconciler(node::Loop& loop, node::Network& network, Opt
                .origin = net::Origin::node,
                .local_node = options_.local_node},
               random.fork()) {
-  look_later({});
+  poll_later({});
 }
 
-void MemberReconciler::look_later(Duration pause) {
-  loop_.wake_at(loop_.now() + pause, [this] { look(); });
+void MemberReconciler::poll_later(Duration pause) {
+  loop_.wake_at(loop_.now() + pause, [this] { poll(); });
 }
 
-void MemberReconciler::look_at_change(Duration pause_max) {
+void MemberReconciler::poll_at_change(Duration pause_max) {
   client_.ask(options_.own_address, net::AwaitStatus{group_, stamp_}, loop_.now() + pause_max * 2,
               [this](const net::Reply& reply) {
                 const auto* report = std::get_if<net::Data>(&reply.body);
                 if (report != nullptr) stamp_ = report->index;
-                look_later(report == nullptr ? keeping_pause : quick_pause);
+                poll_later(report == nullptr ? keeping_pause : quick_pause);
               });
 }
 
-void MemberReconciler::look() {
+void MemberReconciler::poll() {
   host::survey_nodes(loop_, client_, {group_}, {options_.own_address}, [this](host::Survey own, const auto& silent) {
-    if (!silent.empty()) return look_later(forming_pause);
+    if (!silent.empty()) return poll_later(forming_pause);
     // The node still lists a removed member, possibly beside a newer member of the same group.
     std::erase_if(own.others,
                   [](const auto& row) { return host::is_candidate(row) || row.is(net::MemberRole::removed); });
     if (own.others.empty() || own.others.front().leader.empty()) want();
-    own.others.empty() ? look_later(forming_pause) : keep(own.others.front());
+    own.others.empty() ? poll_later(forming_pause) : keep(own.others.front());
   });
 }
 
 void MemberReconciler::warn(const std::string& why) {
-  if (why != told_ || loop_.now() - told_at_ >= reminder_pause) {
+  if (why != last_warning_ || loop_.now() - warned_at_ >= reminder_pause) {
     options_.log(LogLevel::warning, "this node waits: " + why);
-    told_ = why;
-    told_at_ = loop_.now();
+    last_warning_ = why;
+    warned_at_ = loop_.now();
   }
-  look_later(forming_pause);
+  poll_later(forming_pause);
 }
 
 // --- without a member ---
 
-// The steps cross from the loop of the host to that of this object, and their results cross back.
+// Asks the host to form the group. Each step is posted from the host's loop to this object's loop, where prepare()
+// runs, and the result is posted back.
 void MemberReconciler::want() {
   if (has_ended_) return;
   const auto here = [this](const host::Step& step, GoOn go_on) {
@@ -145,16 +146,16 @@ void MemberReconciler::keep(const net::PeerStatus& member) {
     return warn("its member is damaged. If the others have a majority and it is not repaired soon, move away " +
                 options_.own.places + ", and start this node again. Without them, restore a snapshot");
   }
-  if (member.membership.members.empty()) return look_later(forming_pause);  // the member is loading, or damaged
+  if (member.membership.members.empty()) return poll_later(forming_pause);  // the member is loading, or damaged
   if (options_.on_formed && host::has_seen_election(*options_.desired.rules, member)) {
     std::exchange(options_.on_formed, nullptr)();
   }
-  if (member.leader.empty()) return look_later(is_ready_ ? keeping_pause : quick_pause);
+  if (member.leader.empty()) return poll_later(is_ready_ ? keeping_pause : quick_pause);
   if (member.is(net::MemberRole::leader) && configured_ != std::pair(member.term, member.version))
     return configure_store(member);
   if (is_ready_) {
     const bool is_due = !compared_at_ || loop_.now() - *compared_at_ >= (has_rival_ ? answer_time() : reminder_pause);
-    return is_due ? compare(member) : look_at_change(has_rival_ ? answer_time() : reminder_pause);
+    return is_due ? compare(member) : poll_at_change(has_rival_ ? answer_time() : reminder_pause);
   }
   if (is_introduced_) return await_ready(member);
   introduce(member);
@@ -169,15 +170,15 @@ void MemberReconciler::introduce(const net::PeerStatus& member) {
   };
   MembershipEdit edit{.address = options_.own_address, .deadline = loop_.now() + answer_time() * 3, .change = change};
   edit_membership(loop_, client_, std::move(edit), [this](const Changed& changed) {
-    // A group of an earlier version cannot store the introduction, so the member continues without it.
+    // A group of an earlier version cannot store the member's name and URLs, so the member continues without them.
     is_introduced_ = changed || changed.error().code == Status::Code::unimplemented;
     if (!is_introduced_) return warn("the others do not know of this member yet: " + changed.error().text);
-    look_later({});
+    poll_later({});
   });
 }
 
-// Reports a second cluster with the same id, as when one node founded a new group during a partition, or two were
-// forced to be alone.
+// Polls the other nodes, and reports a second cluster with the same id. That happens if a node founds a new group
+// during a partition, or if two nodes are started with --force-new-cluster.
 void MemberReconciler::compare(const net::PeerStatus& member) {
   compared_at_ = loop_.now();
   const auto ask = [this, member](const std::vector<std::string>& callers) {
@@ -188,8 +189,8 @@ void MemberReconciler::compare(const net::PeerStatus& member) {
     }
     host::survey_nodes(loop_, client_, {group_}, addresses,
                        [this, member](host::Survey survey, const auto& /*silent*/) {
-                         look_for_rivals(member, std::move(survey.others));
-                         look_later(keeping_pause);
+                         report_rivals(member, std::move(survey.others));
+                         poll_later(keeping_pause);
                        });
   };
   options_.at_host([post_to_reconciler = options_.post_to_reconciler, ask](const host::Host& host) {
@@ -197,8 +198,9 @@ void MemberReconciler::compare(const net::PeerStatus& member) {
   });
 }
 
-// If somebody has cloned a member for a test, this cluster has all its members, so it stays ready.
-void MemberReconciler::look_for_rivals(const net::PeerStatus& member, host::Statuses rows) {
+// Reports a second cluster as a problem of this node. A forced clone of a member, such as one made for a test, only
+// causes a warning: this cluster still has all its members, so it stays ready.
+void MemberReconciler::report_rivals(const net::PeerStatus& member, host::Statuses rows) {
   const auto is_copy = [&member](const net::PeerStatus& row) { return is_forced_copy(member, row); };
   const auto copy = std::ranges::find_if(rows, is_copy);
   if (!std::exchange(has_copy_, copy != rows.end()) && has_copy_) {
@@ -220,14 +222,15 @@ void MemberReconciler::look_for_rivals(const net::PeerStatus& member, host::Stat
 }
 
 void MemberReconciler::configure_store(const net::PeerStatus& member) {
-  // Until a new leader has applied its log, it may report an earlier version, whose rules would drop history at once.
+  // Waits until a new leader has applied its log. Before that, the leader may report an earlier group version, and the
+  // settings for that version would drop history at once.
   if (log_as_new_leader_.term != member.term) log_as_new_leader_ = {.term = member.term, .index = member.last};
-  if (member.applied < log_as_new_leader_.index) return look_later(quick_pause);
+  if (member.applied < log_as_new_leader_.index) return poll_later(quick_pause);
   const kv::Configure& wanted = member.version >= versions::v11 ? options_.store.now : options_.store.before_etcd_rules;
   const std::pair state(member.term, member.version);
   if (!wanted.chosen_quota && !wanted.retention) {
     configured_ = state;
-    return look_later({});
+    return poll_later({});
   }
   Bytes command = encode(kv::RevisionCommand(wanted));
   if (member.version >= versions::v10) command = kv::signed_by({kv::Caller::Kind::node}, command);
@@ -241,11 +244,12 @@ void MemberReconciler::configure_store(const net::PeerStatus& member) {
                 const auto outcome = kv::decode_revision_outcome(data == nullptr ? BytesView() : BytesView(data->data));
                 const bool is_denied = outcome && std::holds_alternative<kv::Denied>(*outcome);
                 if ((code == Code::ok && !is_denied) || is_final) configured_ = state;
-                look_later(quick_pause);
+                poll_later(quick_pause);
               });
 }
 
-// A read confirmed by the leader proves that the member has applied all committed entries, including its introduction.
+// Checks readiness with a read that the leader confirms. Success proves that the member has applied all committed
+// entries, including the entry that publishes its name and URLs.
 void MemberReconciler::await_ready(const net::PeerStatus& member) {
   const raft::Member* self = member.membership.find(member.self);
   const bool has_place = self != nullptr && !member.membership.is_joint() && !member.is(net::MemberRole::incomplete) &&
@@ -257,7 +261,7 @@ void MemberReconciler::await_ready(const net::PeerStatus& member) {
               [this, member, has_place](const net::Reply& reply) {
                 is_ready_ = has_place && std::holds_alternative<net::Data>(reply.body);
                 if (is_ready_ && options_.on_ready) std::exchange(options_.on_ready, nullptr)(member);
-                look_later(quick_pause);
+                poll_later(quick_pause);
               });
 }
 

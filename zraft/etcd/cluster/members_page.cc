@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See members_page.h. The answer lacks etcd's header X-Etcd-Cluster-ID on purpose. With it, an etcd that was added as a
-// member would begin to join a cluster with which it cannot talk.
+// See members_page.h. The response omits etcd's header X-Etcd-Cluster-ID on purpose. With that header, an etcd that was
+// added as a member would begin to join this cluster, whose peer protocol it does not speak.
 #include "zraft/etcd/cluster/members_page.h"
 
 #include <utility>

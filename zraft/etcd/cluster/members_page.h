@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Answers GET /members on the port for peers, without a login, as etcd does. Programs that find the peer URLs in DNS,
-// such as Patroni, learn the client URLs there.
+// Serves GET /members on the peer port, without a login, as etcd does. Programs that find the peer URLs in DNS, such as
+// Patroni, get the client URLs from this page.
 #pragma once
 
 #include <string>

@@ -20,7 +20,7 @@ class Editing : public std::enable_shared_from_this<Editing> {
   Editing(node::Loop& loop, client::AsyncClient& client, MembershipEdit edit, MoveOnlyFunction<void(Changed)> done)
       : loop_(loop), client_(client), edit_(std::move(edit)), done_(std::move(done)) {}
 
-  void look() { ask(edit_.address, /*is_first=*/true); }
+  void attempt() { ask(edit_.address, /*is_first=*/true); }
 
  private:
   void ask(const std::string& address, bool is_first) {
@@ -29,10 +29,10 @@ class Editing : public std::enable_shared_from_this<Editing> {
       const bool has_member = status != nullptr && !status->peers.empty();
       if (has_member && status->peers.back().is(net::MemberRole::leader))
         return self->change(address, status->peers.back());
-      // The reply itself names a node to ask if the leader has moved or this node's member was removed.
+      // If the leader has moved or this node's member was removed, `reply.leader` names the next node to try.
       const bool is_named = !reply.leader.empty() || !has_member;
       const auto next = net::parse_peer(is_named ? reply.leader : status->peers.back().leader);
-      if (!next || !is_first) return self->look_later();
+      if (!next || !is_first) return self->retry_later();
       self->ask(next->address, /*is_first=*/false);
     };
     const Instant deadline = std::min(edit_.deadline, loop_.now() + client_.attempt_timeout());
@@ -40,11 +40,11 @@ class Editing : public std::enable_shared_from_this<Editing> {
   }
 
   void change(const std::string& address, const net::PeerStatus& leader) {
-    if (leader.membership.is_joint() || leader.commit < leader.membership_index) return look_later();
+    if (leader.membership.is_joint() || leader.commit < leader.membership_index) return retry_later();
     Changed wanted = edit_.change(leader, was_sent_);
     if (wanted && edit_.admit) {
       return std::exchange(edit_.admit, nullptr)([self = shared_from_this()](const Status& may) {
-        may.code == Status::Code::ok ? self->look() : self->done_(std::unexpected(may));
+        may.code == Status::Code::ok ? self->attempt() : self->done_(std::unexpected(may));
       });
     }
     if (!wanted || *wanted == leader.membership) return done_(std::move(wanted));
@@ -57,15 +57,15 @@ class Editing : public std::enable_shared_from_this<Editing> {
       const bool is_refused = code == Code::not_leader || code == Code::not_stable ||
                               code == Code::process_prev_change || code == Code::newer_exists;
       self->was_sent_ = self->was_sent_ || !is_refused;
-      self->look_later();
+      self->retry_later();
     };
     const net::ChangeMembers request{client_.group(), leader.membership_index, *wanted};
     client_.ask_for_leader(address, request, edit_.deadline, on_reply, edit_.requesters);
   }
 
-  void look_later() {
+  void retry_later() {
     if (edit_.deadline <= loop_.now() + pause_of_edit) return done_(std::unexpected(statuses::timed_out));
-    loop_.wake_at(loop_.now() + pause_of_edit, [self = shared_from_this()] { self->look(); });
+    loop_.wake_at(loop_.now() + pause_of_edit, [self = shared_from_this()] { self->attempt(); });
   }
 
   node::Loop& loop_;
@@ -79,7 +79,7 @@ class Editing : public std::enable_shared_from_this<Editing> {
 
 void edit_membership(node::Loop& loop, client::AsyncClient& client, MembershipEdit edit,
                      MoveOnlyFunction<void(Changed)> done) {
-  std::make_shared<Editing>(loop, client, std::move(edit), std::move(done))->look();
+  std::make_shared<Editing>(loop, client, std::move(edit), std::move(done))->attempt();
 }
 
 }  // namespace zraft::etcd

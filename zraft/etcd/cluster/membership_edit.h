@@ -16,9 +16,10 @@ namespace zraft::etcd {
 struct MembershipEdit {
   std::string address = {};  // the address of a node that has a member of the group
   Instant deadline = {};
-  // Computes the new membership. `was_sent`: the result of an earlier attempt may have been applied.
+  // Computes the new membership. `was_sent`: true if an earlier attempt may already have been applied.
   std::function<Changed(const net::PeerStatus& leader, bool was_sent)> change = {};
-  // Asked once, before a change that may succeed is sent. An error ends the edit. Null: everybody may.
+  // Authorizes the edit. Called once, before a valid change is sent. An error ends the edit. Null: everybody is
+  // allowed.
   std::function<void(MoveOnlyFunction<void(const Status&)>)> admit = {};
   net::Requesters requesters = {};
 };
