@@ -17,7 +17,7 @@
 
 namespace zraft::etcd {
 
-// Each returns false if the item is invalid.
+// Each function adds one database item to the accounts, and returns false if the item is invalid.
 [[nodiscard]] bool take_auth_record(kv::Accounts& to, BytesView key, BytesView value);
 [[nodiscard]] bool take_user_record(kv::Accounts& to, BytesView value);
 [[nodiscard]] bool take_role_record(kv::Accounts& to, BytesView value);

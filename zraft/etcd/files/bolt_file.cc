@@ -14,12 +14,12 @@ namespace {
 
 constexpr std::size_t pages_for(std::size_t bytes) { return (bytes + page_size - 1) / page_size; }
 
-// A leaf takes more items as long as its last page would waste much. Otherwise values of 4 KiB would need twice their
-// size.
+// True if the leaf ends before the next item. A leaf grows onto further pages while much of its last page would stay
+// empty. Otherwise values of 4 KiB would take twice their size.
 bool ends_leaf(std::size_t bytes, std::size_t next_item) {
   constexpr std::size_t waste_divisor = 16;
-  const std::size_t room = pages_for(bytes) * page_size - bytes;
-  return next_item > room && room <= bytes / waste_divisor;
+  const std::size_t free_bytes = pages_for(bytes) * page_size - bytes;
+  return next_item > free_bytes && free_bytes <= bytes / waste_divisor;
 }
 
 void append_head(Encoder& out, std::uint64_t page, Kind kind, std::size_t items, std::size_t pages) {
@@ -144,7 +144,7 @@ Bytes head_pages(const std::map<std::string, std::uint64_t>& roots, std::uint64_
     out.u64(0);  // the sequence counter of the list of buckets
     out.u64(free_pages);
     out.u64(pages);
-    out.u64(copy);  // the transaction id: the head with the higher id counts
+    out.u64(copy);  // the transaction id: readers use the head page with the higher id
     out.u64(checksum_of(numbers));
     Encoder page(all);
     append_head(page, copy, Kind::head, 0, 1);

@@ -32,7 +32,7 @@ struct Item {
 };
 using Buckets = std::map<std::string, std::vector<Item>>;  // by name
 
-// etcd's numbers are big-endian.
+// Appends the number in big-endian order, as etcd stores its own numbers.
 inline void append_number(Bytes& to, std::uint64_t number) {
   for (int shift = 56; shift >= 0; shift -= 8) to += static_cast<char>(number >> shift);
 }
@@ -50,7 +50,7 @@ class Tree {
     std::size_t begin = 0;  // index of the leaf's first item
     std::size_t end = 0;    // index after the leaf's last item
   };
-  // The key of an item, and the size of its key and value together. The keys must be short, and in ascending order.
+  // Callbacks that return an item's key, and the total size of its key and value. The keys must be short and ascending.
   using KeyOf = std::function<Bytes(std::size_t item)>;
   using SizeOf = std::function<std::size_t(std::size_t item)>;
 

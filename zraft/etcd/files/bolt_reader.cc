@@ -37,7 +37,8 @@ Result<std::optional<Reader::Head>> head_at(const Input& file, std::uint64_t off
   return head;
 }
 
-// Returns the newer intact head page. A crash may have torn either; if the first is torn, all page sizes are tried.
+// Returns the newer intact head page. A crash may have torn either of the two. If the first is torn, the page size is
+// unknown, so the second is searched at all page sizes.
 Result<Reader::Head> newest_head(const Input& file) {
   const auto first = head_at(file, 0);
   if (!first) return fail(first);

@@ -19,9 +19,9 @@ namespace zraft::etcd::bolt {
 
 class Reader {
  public:
-  // The views are valid during the call. An error ends the visit.
+  // Receives one item. The views are valid only during the call. An error ends the visit.
   using Visit = std::function<Result<>(BytesView key, BytesView value)>;
-  // `offset`: that of the value in the file. The values of a small bucket have none.
+  // Like Visit, with the file offset of the value. `offset` is nullopt in a small bucket that is stored inline.
   using VisitAt = std::function<Result<>(BytesView key, BytesView value, std::optional<std::uint64_t> offset)>;
 
   // Errors, here and below: corrupt, and those of the file.

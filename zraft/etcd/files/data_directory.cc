@@ -3,7 +3,7 @@
 // See data_directory.h. The folder `member` has:
 //
 //   snap/db                  the database (database.h)
-//   snap/INDEX.snap.db       one that the leader has sent. It replaces `db` after the WAL has recorded its snapshot
+//   snap/INDEX.snap.db       a database sent by the leader. It replaces `db` after the WAL has recorded its snapshot
 //   snap/TERM-INDEX.snap     the v2 store at a snapshot (member_list.h)
 //   wal/NUMBER-INDEX.wal     the segments of the WAL (wal_reader.h)
 #include "zraft/etcd/files/data_directory.h"
@@ -40,7 +40,7 @@ std::string sixteen_digits(std::uint64_t number) {
   return text;
 }
 
-// Leaves out files such as `backup.wal`, as etcd does.
+// Returns the names of the WAL segments. Like etcd, skips files with other names, such as `backup.wal`.
 Result<std::vector<std::string>> segment_names_in(const DataDirectory& directory) {
   auto names = names_in(directory.wal_folder(), ".wal");
   if (!names) return names;
@@ -56,8 +56,8 @@ Result<std::vector<std::string>> segment_names_in(const DataDirectory& directory
   return names;
 }
 
-// Drops the segments that have only entries up to `applied`. A name has the index of the first entry. The last of them
-// stays, because the next one may be empty.
+// Drops the WAL segments that have only entries up to `applied`. A segment's name contains the index of its first
+// entry. The last fully applied segment is kept, because the segment after it may be empty.
 void drop_applied_segments(std::vector<std::string>& names, raft::Index applied) {
   const auto needed = std::ranges::find_if(names | std::views::reverse, [applied](std::string_view name) {
     std::uint64_t first = 0;
@@ -157,8 +157,8 @@ class MemberFiles {
     return files;
   }
 
-  // Reads the members from the newest v2 store; newer etcds have none. Without a snapshot, the WAL has all changes.
-  // Like etcd, this skips a damaged file, and replays more of the WAL.
+  // Reads the members from the newest v2 store; newer etcd releases have no v2 store. Without a snapshot, the WAL has
+  // all membership changes. Like etcd, this function skips a damaged file, so more of the WAL is replayed.
   [[nodiscard]] Result<MembersAt> v2_members(const WalReader& wal, const MembersAt& in_database) const {
     if (wal.snapshots().empty()) return MembersAt{};
     bool has_skipped = false;
@@ -178,7 +178,7 @@ class MemberFiles {
   const OnRead on_read_;
 };
 
-// A fingerprint is "db TRANSACTION APPLIED wal NAME CHECKSUM". Returns the part from " wal" on; without a WAL, nothing.
+// Returns the WAL's part of a fingerprint "db TRANSACTION APPLIED wal NAME CHECKSUM", from " wal" on; "" without a WAL.
 Result<std::string> fingerprint_of_wal(const DataDirectory& directory) {
   const auto segments = segment_names_in(directory);
   if (!segments) return fail(segments);
@@ -292,7 +292,8 @@ class ImportProgress {
   std::chrono::steady_clock::time_point due_;
 };
 
-// `quota`: see StoreImport::finish(). The parts do not depend on it.
+// Writes etcd's data as a snapshot into Import::snapshot_dir. `quota`: the group's default quota, 0 if it has none
+// (StoreImport::finish()). The snapshot's parts do not depend on the quota.
 Result<backup::RestoreSource> stage_store(const Import& import, const std::string& group, std::uint64_t quota,
                                           ImportProgress& progress) {
   progress.say("reading " + import.from.member);

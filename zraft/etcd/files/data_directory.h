@@ -24,14 +24,15 @@ namespace zraft::etcd {
 struct DataDirectory {
   std::string member = {};  // the folder with `snap`
   std::string wal = {};     // empty: the folder `wal` in `member`
-  // etcd may run. The reader then takes no lock, and fails with `busy` if etcd has replaced what it was about to read.
+  // True if etcd may be running. The reader then takes no lock, and fails with `busy` if etcd replaces data during the
+  // read.
   bool may_be_in_use = false;
-  // Is asked before each read, with its size. An error ends the work, so this can limit its memory. May be null.
+  // Called before each read with its size. An error aborts the work, so the callback can limit memory use. May be null.
   std::function<Result<>(std::size_t bytes)> may_read = nullptr;
-  std::size_t learners_max = 1;  // the limit with which etcd has run
+  std::size_t learners_max = 1;  // the learner limit with which etcd ran
 
   [[nodiscard]] std::string wal_folder() const { return wal.empty() ? member + "/wal" : wal; }
-  // What to move away so that nothing of the member remains, for messages.
+  // For messages: the paths that an operator must move away to wipe the member.
   [[nodiscard]] std::string places() const { return wal.empty() ? member : member + " and everything in " + wal; }
 };
 
@@ -42,12 +43,12 @@ struct DirectorySurvey {
   std::vector<Member> members = {};
   raft::Position last = {};        // the last position of etcd's log
   raft::Index committed = {};      // the commit index that this member knows
-  std::uint64_t store_bytes = 0;   // of keys, values, leases and history, as the quota counts them
-  std::uint64_t store_memory = 0;  // the part of them that an import holds in memory
-  bool has_corruption = false;     // etcd has the alarm CORRUPT, for another member or for none in particular
+  std::uint64_t store_bytes = 0;   // size of keys, values, leases and history, as the quota counts it
+  std::uint64_t store_memory = 0;  // the part of `store_bytes` that an import holds in memory
+  bool has_corruption = false;     // etcd has the alarm CORRUPT, for another member or for no specific one
   bool lacks_space = false;        // etcd has the alarm NOSPACE
-  bool may_have_logins = false;    // etcd's authentication
-  int minor_version = 0;           // of the cluster, for example 5 for 3.5; 0: unknown
+  bool may_have_logins = false;    // etcd's authentication may be on
+  int minor_version = 0;           // the cluster's version, for example 5 for 3.5; 0: unknown
 };
 
 // Returns a text that changes whenever etcd has run on the directory, but not when the files are copied. Returns
@@ -56,20 +57,21 @@ struct DirectorySurvey {
 
 [[nodiscard]] bool is_in_use(const DataDirectory& directory);  // by a running etcd
 
-// True if etcd has written to the directory since it had this fingerprint, and has keys or leases there. Without a
-// database it has none. A defragmentation does not count. Errors: busy (etcd runs), io.
+// True if etcd has written to the directory since `fingerprint` was taken, and the directory has keys or leases. False
+// if there is no database. A defragmentation does not count as a write. Errors: busy (etcd runs), io.
 [[nodiscard]] Result<bool> has_run_since(const DataDirectory& directory, std::string_view fingerprint);
 
-// Needs little memory. Errors: busy (etcd runs), conflict (it has the alarm CORRUPT for this member), corrupt,
-// unsupported, io; the text names the commands to run next.
+// Reads the directory and summarizes its contents, using little memory. Errors: busy (etcd runs), conflict (etcd has
+// the alarm CORRUPT for this member), corrupt, unsupported, io; the error text names the commands to run next.
 [[nodiscard]] Result<DirectorySurvey> survey(const DataDirectory& directory, const LogSink& log);
 
 struct TrialImport {
-  std::int64_t revision = 0;  // of the database
-  // The members whose hash at this revision could be compared, and whether it is that of the imported store.
+  std::int64_t revision = 0;  // the revision of etcd's database
+  // By member name: whether the member's hash at `revision` equals that of the imported store. Members whose hash could
+  // not be compared are left out.
   std::map<std::string, bool> is_same_as = {};
-  std::uint64_t database_bytes = 0;  // what counts against a quota of etcd
-  Duration import_time = {};         // without the comparison
+  std::uint64_t database_bytes = 0;  // the size that counts against etcd's quota
+  Duration import_time = {};         // excludes the time for comparing hashes
 };
 // Returns, for each running member that answers, its JSON for GET /members/hashkv at this revision.
 using AskForHashes = std::function<std::map<std::string, std::string>(std::int64_t revision)>;
@@ -78,21 +80,22 @@ using AskForHashes = std::function<std::map<std::string, std::string>(std::int64
 [[nodiscard]] Result<TrialImport> try_import(const DataDirectory& directory, const AskForHashes& ask,
                                              const std::function<bool()>& is_stopped);
 
-// An import writes the state that survey() describes into the snapshot directory of a host: keys, revisions, history
-// and leases. Large values go from file to file. An import logs its progress. Nothing remains of one that fails or is
-// killed. Errors: as survey(), cancelled, no_space, and those of the host.
+// The parameters of an import, which writes the state that survey() describes into a host's snapshot directory: keys,
+// revisions, history and leases. Large values are copied from file to file. An import logs its progress, and leaves
+// nothing behind if it fails or is killed. Errors: as survey(), cancelled, no_space, and those of the host.
 struct Import {
   DataDirectory from = {};
   std::string snapshot_dir = {};
-  std::function<bool()> is_stopped = nullptr;  // is asked regularly
+  std::function<bool()> is_stopped = nullptr;  // polled regularly; true cancels the import
   LogSink log = nullptr;
 };
 
-// Starts the first member of a new group on `host`. The group has the latest version, and its terms follow those of
-// etcd. Requires: `peer` has the backend `memory-counted`.
+// Imports etcd's data, and starts the first member of a new group with it on `host`. The group has the latest version,
+// and its terms continue from etcd's. Requires: `peer` has the backend `memory-counted`.
 [[nodiscard]] Result<> import_member(const Import& import, host::EmbeddedHost& host, const net::RestorePeer& peer);
 
-// For a node that will join the group: its member then fetches only the parts that differ from the first member's.
+// Writes the import to the snapshot directory without starting a member. When this node later joins the group, its
+// member fetches only the snapshot parts that differ from the first member's.
 [[nodiscard]] Result<> stage_import(const Import& import, const std::string& group);
 // Removes what stage_import() has written, unless a member has taken it over.
 void remove_staged_import(const Import& import, const std::string& group);

@@ -11,7 +11,7 @@
 //   cluster           clusterVersion                               "3.5.0": no member runs an earlier minor version
 //   alarm             AlarmMember
 //   members           id, hexadecimal                              JSON (member_list.h)
-//   members_removed   the same
+//   members_removed   id, hexadecimal
 //   auth, authUsers, authRoles                                     see account_records.h
 #pragma once
 
@@ -29,17 +29,17 @@
 
 namespace zraft::etcd {
 
-// The alarms decide whether etcd allows a request. An import does not carry the alarms over.
+// The alarms of etcd, which decide whether etcd allows a request. An import does not carry the alarms over.
 struct Guards {
-  std::set<std::pair<etcdserverpb::AlarmType, std::uint64_t>> alarms = {};  // each with its member
+  std::set<std::pair<etcdserverpb::AlarmType, std::uint64_t>> alarms = {};  // pairs of alarm and member id
 
   [[nodiscard]] bool has(etcdserverpb::AlarmType alarm) const;
-  void warn(const LogSink& log) const;  // logs what the import leaves behind
+  void warn(const LogSink& log) const;  // logs a warning for each alarm that the import drops
 };
 
 struct StoreSize {
-  std::uint64_t bytes = 0;   // of keys, values, leases and history
-  std::uint64_t memory = 0;  // the same without what large values take on the disk
+  std::uint64_t bytes = 0;   // size of keys, values, leases and history
+  std::uint64_t memory = 0;  // like `bytes`, without the large values that stay on disk
 };
 
 class Database {
@@ -52,21 +52,23 @@ class Database {
   [[nodiscard]] raft::Index applied() const { return applied_; }
   [[nodiscard]] const Guards& guards() const { return guards_; }
   [[nodiscard]] const MemberList& members() const { return members_; }
-  [[nodiscard]] bool has_true_members() const { return has_storage_version_; }  // see member_list.h
+  // True since etcd 3.6, which trusts the members in the database. Earlier releases trust the v2 store (member_list.h).
+  [[nodiscard]] bool has_true_members() const { return has_storage_version_; }
   [[nodiscard]] bool has_logins() const { return accounts_.accounts().is_on; }
   // The etcd that wrote the file had at least this minor version, for example 5 for 3.5. 0: unknown.
   [[nodiscard]] int minor_version() const { return minor_version_; }
 
   // Returns upper bounds for the size of the loaded store, as the quota counts it. This call needs little memory.
   [[nodiscard]] Result<StoreSize> store_size() const;
-  // Returns what the loaded store counts against a quota of etcd. It is less than the pages in use of this file. The
-  // result is too large while etcd has not finished a compaction. This call needs little memory.
+  // Returns the size with which the loaded store counts against etcd's quota. That size is less than the used pages of
+  // this file. The result is too large while etcd has an unfinished compaction. This call needs little memory.
   [[nodiscard]] Result<std::uint64_t> database_bytes() const;
-  // The large values of the result stay in the file, which it keeps open.
+  // Loads keys, history, leases and accounts into a store. Large values stay in the file, which the store keeps open.
   [[nodiscard]] Result<machines::StoreImport> load() const;
   // Visits the items of the bucket `key` up to this revision, as they are stored.
   [[nodiscard]] Result<> visit_records(kv::Revision last, const std::function<void(BytesView, BytesView)>& take) const;
-  // Reads the pages that a running etcd replaces with any write: those of the leases, and the last ones of the keys.
+  // Reads the pages that a running etcd may replace with any write: all pages of the leases, and the last pages of the
+  // keys.
   [[nodiscard]] Result<> read_changing_pages() const;
 
  private:
@@ -80,7 +82,7 @@ class Database {
   bolt::Reader bolt_;
   raft::Index applied_;
   kv::Revision compacted_ = -1;
-  kv::Revision removed_before_ = -1;  // the compaction that etcd has finished
+  kv::Revision removed_before_ = -1;  // the revision of the last compaction that etcd has finished
   bool has_storage_version_ = false;
   int minor_version_ = 0;
   Guards guards_;

@@ -16,7 +16,7 @@
 namespace zraft::etcd {
 namespace {
 
-// Adds the key and the record that etcd's database has for the item.
+// Returns `hash` extended by `key` and by the record that etcd's database has for the item.
 Result<std::uint32_t> hash_with(std::uint32_t hash, BytesView key, const machines::CowMap::Item& item) {
   mvccpb::KeyValue record;
   record.set_key(Bytes(item.key()));
@@ -45,7 +45,8 @@ Result<std::uint32_t> etcd_hash_of(const machines::MemoryStore& store, const Dat
     if (item != nullptr && item->revision() == bolt::number_at(key) && key.back() != 't') {
       hash = hash_with(*hash, key, *item);
     } else if (value.empty() && key.back() != 't') {
-      // Of `etcdutl snapshot restore --bump-revision`, and current for ever.
+      // `etcdutl snapshot restore --bump-revision` writes this empty record. It never becomes outdated, so etcd hashes
+      // it.
       hash = crc32c(key, *hash);
     }
   });
@@ -72,7 +73,8 @@ Result<std::optional<bool>> has_hash_of(const machines::MemoryStore& store, cons
   if (!google::protobuf::util::JsonStringToMessage(Bytes(answer), &theirs, options).ok()) return std::nullopt;
   const kv::Revision compacted = theirs.compact_revision();
   if (!theirs.has_header() || compacted < store.compacted() || compacted > store.revision()) return std::nullopt;
-  // Without current keys, etcd also hashes what a compaction has not removed yet, or never removes.
+  // Hashes are not comparable if the store has no current keys: etcd then also hashes items that a compaction has not
+  // removed yet, or never removes.
   if (compacted > 0 && store.values().now().size() == 0) return std::nullopt;
   const Result<std::uint32_t> ours = etcd_hash_of(store, database, compacted);
   if (!ours) return fail(ours);

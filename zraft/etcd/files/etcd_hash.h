@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Computes etcd's hash of keys and history from an imported store, to compare it with that of a running etcd. The hash
-// is a CRC32C over the name of the bucket `key` and its items (database.h), up to a revision. Up to the compacted
-// revision, only the items count that are still current at the hashed one.
+// Computes etcd's hash of keys and history from an imported store, for comparison with the hash of a running etcd. The
+// hash is a CRC32C over the name of the bucket `key` and its items (database.h), up to a revision. Of the items up to
+// the compacted revision, the hash includes only those that are still current at the hashed revision.
 #pragma once
 
 #include <cstdint>
@@ -12,9 +12,9 @@
 
 namespace zraft::etcd {
 
-// `store` is the result of `database.load()`. Only the numbers of the changes within compacted revisions come from
-// the database, because a store does not keep them. Requires: compacted >= store.compacted(). Errors: those of the
-// file.
+// Returns the hash of `store`, which is the result of `database.load()`. The database supplies only the sub-revision
+// numbers of compacted changes, because a store does not keep them. Requires: compacted >= store.compacted(). Errors:
+// those of the file.
 [[nodiscard]] Result<std::uint32_t> etcd_hash_of(const machines::MemoryStore& store, const Database& database,
                                                  kv::Revision compacted);
 

@@ -11,10 +11,11 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr std::uint64_t copied_bytes_max = std::uint64_t{128} << 20;  // is copied between two transactions of etcd
+// A database up to this size can be copied between two transactions of etcd.
+constexpr std::uint64_t copied_bytes_max = std::uint64_t{128} << 20;
 constexpr int copying_attempts = 5;
 
-// Remembers the pages that any write replaces, and reads the others when they are needed.
+// Opens the database and caches the pages that any write of etcd may replace. The other pages are read on demand.
 Result<Database> open_with_changing_pages(Input file) {
   struct Remembered {
     std::map<std::uint64_t, Bytes> parts;  // by offset
@@ -39,7 +40,8 @@ Result<Database> open_with_changing_pages(Input file) {
 
 }  // namespace
 
-// A whole copy also outlasts compactions. It is intact if etcd has not committed meanwhile.
+// Tries to copy the whole file first, because a copy also survives compactions. The copy is intact if etcd has
+// committed no transaction meanwhile.
 Result<Database> open_live_database(Input file) {
   for (int attempt = 0; attempt < copying_attempts && file.size <= copied_bytes_max; ++attempt) {
     Result<Database> copy = read_with(Database::open, copy_in_memory(file));

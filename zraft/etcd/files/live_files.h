@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reads the files of an etcd that runs, without a lock. bbolt never changes a page that its newest transaction uses,
-// but later ones reuse it. Under writes that takes a fraction of a second. It hits the small buckets, the leases and
-// the last pages of the keys; the other pages of the keys last until a compaction. So what may change is read at once.
+// Reads the files of a running etcd, without a lock. bbolt never changes a page that its newest transaction uses, but
+// later transactions reuse the page, under write load within a fraction of a second. This affects the small buckets,
+// the leases and the last pages of the keys, so those pages are read at once. The other pages of the keys stay valid
+// until a compaction.
 #pragma once
 
 #include "zraft/etcd/files/database.h"
 
 namespace zraft::etcd {
 
-// Errors, also of later reads: as Database::open(). `corrupt` may mean that etcd has compacted a large database.
+// Opens the database of a running etcd. Errors, also of later reads: as Database::open(). `corrupt` may mean that etcd
+// has compacted a large database meanwhile.
 [[nodiscard]] Result<Database> open_live_database(Input file);
 
-// For the newest segment of the WAL, which grows. Errors: those of the file.
+// Copies a file into memory. Used for the newest WAL segment, which a running etcd extends. Errors: those of the file.
 [[nodiscard]] Result<Input> copy_in_memory(const Input& file);
 
 }  // namespace zraft::etcd

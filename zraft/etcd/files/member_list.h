@@ -26,14 +26,14 @@ class MemberList {
   [[nodiscard]] bool add_stored(BytesView json);
   [[nodiscard]] bool add_removed(BytesView hexadecimal_id);
 
-  // A change that etcd refuses has no effect. No file records etcd's limit on learners, so one beyond `learners_max`
-  // counts if the database lists it. Returns false if the change is invalid.
+  // Applies a membership change from the WAL, unless etcd would refuse it. No file records etcd's learner limit, so a
+  // learner beyond `learners_max` is accepted if the database lists it. Returns false if the change is invalid.
   [[nodiscard]] bool apply(const etcdfiles::MemberChange& change, const MemberList& in_database,
                            std::size_t learners_max);
   void apply(const etcdfiles::Publication& publication);
   void apply(const etcdfiles::V2Request& request);
 
-  // etcdutl 3.6 and later write the names only to the database.
+  // Fills in missing member names from the database, because etcdutl 3.6 and later write the names only there.
   void add_names_from(const MemberList& in_database);
 
   [[nodiscard]] std::vector<Member> all() const;  // sorted by id

@@ -40,7 +40,7 @@ Result<> guard(const std::string& folder) {
   const std::string path = folder + guard_name;
   std::error_code error;
   if (fs::is_directory(path, error)) return {};
-  fs::remove(path, error);  // etcd was killed during its test
+  fs::remove(path, error);  // an etcd that was killed during its write test leaves a file here
   fs::create_directories(path, error);
   if (error) return cannot_change(path, error);
   std::ofstream(path + "/README") << guard_text;
@@ -55,7 +55,7 @@ Result<bool> move_aside(const std::string& folder, std::initializer_list<const c
     if (!found) return fail(found);
     names.insert(names.end(), found->begin(), found->end());
   }
-  // A name such as "backup.db" is not of etcd.
+  // Skips files that etcd did not create, such as "backup.db".
   std::erase_if(names, [](const std::string& name) {
     return name.ends_with("db") && name != "db" && !name.ends_with(".snap.db");
   });
@@ -83,7 +83,8 @@ Result<bool> set_old_files_aside(const DataDirectory& directory) {
   for (const std::string& folder : {snap, directory.member}) {
     if (const Result<> guarded = guard(folder); !guarded) return fail(guarded);
   }
-  // Older versions of `etcdutl defrag` create an empty database, which some units run before each start.
+  // Deletes an empty database. Older versions of `etcdutl defrag` create one, and some systemd units run that command
+  // before each start.
   std::error_code ignored;
   if (const auto data = fingerprint_of(directory); data && !*data) fs::remove(snap + "/db", ignored);
   const Result<bool> had_database = move_aside(snap, {"db", ".snap"});

@@ -10,12 +10,13 @@
 
 namespace zraft::etcd {
 
-// A lock keeps etcd from opening the file while the result or a copy exists. Errors: busy (etcd runs), not_found, io.
+// Opens the file with a shared lock, which keeps etcd from opening it while the result or a copy of the result exists.
+// Errors: busy (etcd runs), not_found, io.
 [[nodiscard]] Result<Input> open_read_only(const std::string& path);
-// The same without a lock, so the file may change while it is read. Errors: not_found, io.
+// Like open_read_only(), but without a lock, so the file may change while it is read. Errors: not_found, io.
 [[nodiscard]] Result<Input> open_beside_etcd(const std::string& path);
 
-// The names that end with `suffix`, sorted. None if the folder does not exist. Errors: io.
+// Returns the sorted file names that end with `suffix`; an empty list if the folder does not exist. Errors: io.
 [[nodiscard]] Result<std::vector<std::string>> names_in(const std::string& folder, const std::string& suffix);
 
 }  // namespace zraft::etcd

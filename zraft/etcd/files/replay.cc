@@ -40,7 +40,8 @@ std::optional<kv::RevisionCommand> command_in(const etcdfiles::Request& request)
   return kv::GrantLease{.lease = grant.id(), .seconds = grant.ttl()};
 }
 
-// True if etcd refuses the request under the alarm NOSPACE. Both branches count, whichever would run.
+// True if etcd refuses the request under the alarm NOSPACE. A put in either branch of a transaction counts, even if
+// that branch would not run.
 bool needs_space(const etcdfiles::Request& request) {
   const auto has_put = [](const auto& branch) { return std::ranges::any_of(branch, &pb::RequestOp::has_request_put); };
   return request.has_put() || request.has_lease_grant() || has_put(request.txn().success()) ||
@@ -81,7 +82,7 @@ std::uint64_t growth_of(const kv::RevisionCommand& command) {
   return std::holds_alternative<kv::GrantLease>(command) ? machines::lease_bytes : 0;
 }
 
-// Returns the part of a transaction for which every etcd checks the rights.
+// Returns the part of a transaction whose permissions every etcd release checks.
 kv::Txn always_checked(kv::Txn operations) {
   for (auto* branch : {&operations.then, &operations.otherwise}) {
     std::erase_if(*branch, [](const kv::Operation& one) { return std::holds_alternative<kv::Txn>(one.what); });
@@ -92,19 +93,19 @@ kv::Txn always_checked(kv::Txn operations) {
   return operations;
 }
 
-// What the releases that may have written the files do with a write: see the table in replay.h.
+// What etcd did with a write, given the releases that may have written the files. See the table in replay.h.
 enum class Outcome : std::uint8_t {
   carried_out,
   refused,
-  in_doubt,  // one of the two, which matters only if the write changes the store
-  disputed,  // etcd may have done something else than the store would
+  in_doubt,  // carried out or refused; this matters only if the write changes the store
+  disputed,  // etcd may have applied the write differently than the store would
 };
 
 bool is_without_keys(const kv::KeyRange& keys) {
   return !keys.end.empty() && keys.end != kv::no_end && keys.end <= keys.key;
 }
 
-// Whether etcd allows such a range depends on the shape of its tree of permissions.
+// True if the command uses an empty key range. Whether etcd allows that depends on the shape of its permission tree.
 bool names_range_without_keys(const kv::RevisionCommand& command) {
   return std::ranges::any_of(kv::needs_of(command).keys, is_without_keys, &kv::KeyUse::keys);
 }
@@ -196,7 +197,8 @@ Result<Replayed> replay(const WalReader& wal, const Database& database, raft::In
         etcdfiles::V2Request old;
         etcdfiles::Request request;
         if (entry.type() == etcdfiles::Entry::MEMBER_CHANGE && change.ParseFromString(entry.data())) {
-          // The database shows what etcd has decided. The setting may have changed since, and 3.4 has none.
+          // For applied entries, the database shows which learners etcd accepted, so `learners_max` is not used: the
+          // setting may have changed since. etcd 3.4 has no such setting.
           const bool is_undecided = entry.index() > applied.value && database.minor_version() != 4;
           const std::size_t limit = is_undecided ? learners_max : 1;
           if (!changes_members || now.members.apply(change, database.members(), limit)) return {};

@@ -17,13 +17,13 @@
 //   a permission for a range without keys                          the first of 3.4, 3.5    later ones
 //   a transaction in which a user names a range without keys       any, or none: the order of the permissions decides
 //
-// etcd's files name at most a minor version. If that leaves a doubt, and the request would change a key or a right, the
-// replay fails: either choice could lose an acknowledged write.
+// etcd's files name at most a minor version. If the version does not determine the outcome, and the request would
+// change a key or a permission, the replay fails: either choice could lose an acknowledged write.
 //
-// The replay trusts only the rights that etcd has stored. Releases count and apply changes of rights in their own ways,
-// so after a request for such a change in the WAL, each write is in doubt while authentication is on. So is a
-// permission of an unknown type, and one that is granted again beside another with the same first key: etcd may keep
-// the earlier one too.
+// The replay trusts only the permissions that etcd has stored. Releases differ in how they count and apply permission
+// changes. So after the WAL has requested such a change, the outcome of each write is uncertain while authentication is
+// on. The same holds for a permission of an unknown type, and for a permission that is granted again while the role has
+// another permission with the same first key: etcd may keep the earlier grant too.
 #pragma once
 
 #include <functional>
@@ -43,14 +43,16 @@ struct MembersAt {
 struct Replayed {
   MemberList members = {};
   Guards guards = {};
-  // An upper bound for the bytes that the writes add, without values that a put keeps. An import holds all in memory.
+  // An upper bound for the bytes that the replayed writes add, not counting old values that a put keeps. An import
+  // holds all these bytes in memory.
   std::uint64_t growth = 0;
-  bool may_have_logins = false;     // authentication is on, or a request has asked for that
-  bool has_changed_rights = false;  // a request has asked for that; known only with a store
+  bool may_have_logins = false;     // authentication is on, or the WAL has a request to enable it
+  bool has_changed_rights = false;  // the WAL has a request to change users or roles; set only with a store
 };
 
-// Applies the writes after the entry `applied` to `store`, which may be null. `learners_max`: etcd's limit, for the
-// entries that the database lacks. Errors: corrupt, unsupported, and those of the files and of the store.
+// Applies the writes after the entry `applied` to `store`, which may be null. `learners_max`: etcd's learner limit,
+// used for entries that the database does not contain yet. Errors: corrupt, unsupported, and those of the files and of
+// the store.
 [[nodiscard]] Result<Replayed> replay(const WalReader& wal, const Database& database, raft::Index applied,
                                       MembersAt members, std::size_t learners_max, machines::StoreImport* store);
 

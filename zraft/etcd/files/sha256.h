@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The checksum at the end of etcd's snapshots.
+// SHA-256, the checksum at the end of etcd's snapshot files.
 #pragma once
 
 #include <memory>

@@ -40,7 +40,8 @@ Result<Input> without_hash(Input file, const LogSink& log) {
   return file;
 }
 
-// The imported state depends on the nodes too. The file begins with the number of its last transaction, and usually
+// Returns a non-zero digest that identifies the file. A digest of the imported state would not do, because that state
+// depends on the nodes too. The two ends suffice: the file begins with the number of its last transaction, and usually
 // ends with its hash.
 Result<std::uint32_t> digest_of_ends(const Input& file) {
   const std::uint64_t length = std::min(hashed_at_once, file.size);

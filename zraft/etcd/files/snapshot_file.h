@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The file of `etcdctl snapshot save`: a database (database.h), followed by its SHA-256. A copy of `member/snap/db` is
-// the same without the hash. All functions block.
+// The file of `etcdctl snapshot save`: a database (database.h), followed by its SHA-256. A copy of `member/snap/db` has
+// the same format without the hash. All functions block.
 #pragma once
 
 #include <string>

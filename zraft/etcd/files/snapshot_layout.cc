@@ -41,8 +41,9 @@ Bytes SnapshotLayout::Place::key_in_file() const {
   return key_of_change(mod_revision, number) + (key.empty() ? "t" : "");
 }
 
-// etcd never deletes a key whose lease is not in the file. So the first reading of a key adds a lease if its owner is
-//   1. a session, whose id a lease of a client may have as well, or
+// Encodes the key's record. etcd never deletes a key whose lease is not in the file. So the first pass adds a
+// placeholder lease if the key's owner is
+//   1. a session (a client's lease may have the same id, so the placeholder gets a free id), or
 //   2. a lease that has ended between the revision of the snapshot and the reading of the leases.
 Bytes SnapshotLayout::record_of(kv::MvccKeyValue&& item) {
   const std::uint64_t owner = item.owner;
@@ -54,7 +55,8 @@ Bytes SnapshotLayout::record_of(kv::MvccKeyValue&& item) {
     record.set_lease(session->second);
   } else if (!leases_.contains(static_cast<std::uint64_t>(record.lease())) && leases_.contains(owner) &&
              owner >= kv::lease_bit) {
-    record.set_lease(static_cast<std::int64_t>(owner));  // a negative id, which the key shows without its highest bit
+    // The lease id is negative; the key shows it without the sign bit.
+    record.set_lease(static_cast<std::int64_t>(owner));
   }
   if (record.lease() != 0) leases_.try_emplace(static_cast<std::uint64_t>(record.lease()), seconds_of_stand_in);
   return record.SerializeAsString();
@@ -88,8 +90,8 @@ Bytes SnapshotLayout::plan(const kv::Accounts& accounts) {
   for (std::size_t at = 1; at < places_.size(); ++at) {
     if (places_[at].mod_revision == places_[at - 1].mod_revision) places_[at].number = places_[at - 1].number + 1;
   }
-  // etcdutl takes the last record for the revision of the file. If a deletion made that revision, the file gets the
-  // deletion of the empty key, which no client can read or watch.
+  // etcdutl takes the file's revision from its last record. If a deletion made the snapshot's revision, the file gets a
+  // marker: a deletion of the empty key, which no client can read or watch.
   if (revision_ > (places_.empty() ? 1 : places_.back().mod_revision)) {
     places_.push_back({.mod_revision = revision_, .number = 0, .size = 0, .key = {}});
   }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Turns the answers of a store into the database of a snapshot file (snapshot_file.h), from front to back. etcd keeps
-// the keys in the order of their revisions, and the first page says how long the file is. So all keys are read twice,
-// from one state: first only their sizes are kept, and then their contents follow in the order of the file.
+// Turns the answers of a store into the database of a snapshot file (snapshot_file.h), from front to back. etcd stores
+// the keys in revision order, and the first page gives the length of the file. So all keys are read twice, from the
+// same state: the first pass keeps only their sizes, and the second reads their contents in file order.
 //
 //   add(leases) ... --> next_keys(), add(keys) ... --> plan() --> next_contents(), leaves_of() ... --> branches()
 #pragma once
@@ -32,13 +32,13 @@ class SnapshotLayout {
   // Returns the pages before the keys. Planning a million keys takes about 0.2 s.
   [[nodiscard]] Bytes plan(const kv::Accounts& accounts);
   [[nodiscard]] bool is_planned() const { return keys_ != nullptr; }
-  // That of the file. In a store without a history, keys can have later revisions than the store tells.
+  // The revision of the file. In a store without a history, keys can have later revisions than the store reports.
   [[nodiscard]] kv::Revision revision() const { return places_.empty() ? revision_ : places_.back().mod_revision; }
   [[nodiscard]] std::uint64_t file_bytes() const { return keys_->end() * bolt::page_size; }
 
   [[nodiscard]] std::size_t leaves_left() const { return keys_->leaves().size() - next_leaf_; }
   [[nodiscard]] kv::Txn next_contents();  // requires: leaves are left
-  // Takes the answer to next_contents(). Returns nothing if it is not from the state of the first reading.
+  // Encodes the answer to next_contents() as leaf pages. Returns nullopt if the store has changed since the first pass.
   [[nodiscard]] std::optional<Bytes> leaves_of(kv::TxnResult contents);
   [[nodiscard]] const Bytes& branches() const { return keys_->branches(); }
 
@@ -60,7 +60,7 @@ class SnapshotLayout {
   std::map<std::uint64_t, std::int64_t> sessions_;  // the lease that represents each session
   std::deque<Place> places_;                        // sorted by key until plan(), then in file order
   std::unique_ptr<const bolt::Tree> keys_;          // the layout of `places_` in the file
-  std::size_t first_leaf_ = 0;                      // of the last call of next_contents()
+  std::size_t first_leaf_ = 0;                      // the first leaf that the last next_contents() requested
   std::size_t next_leaf_ = 0;
 };
 

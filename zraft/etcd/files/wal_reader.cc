@@ -34,7 +34,7 @@ struct FrameSize {
   std::uint64_t whole = 0;
 };
 
-// Compares the bytes with their neighbours, which is fast enough for the 64 MB of zeros in a new segment.
+// Compares the bytes with a copy shifted by one, which is fast enough for the 64 MB of zeros in a new segment.
 bool is_zero(BytesView bytes) { return bytes.empty() || (bytes[0] == '\0' && bytes.starts_with(bytes.substr(1))); }
 
 // True if a sector of these bytes is all zeros, which indicates a torn write.

@@ -32,7 +32,7 @@ class WalReader {
   // The committed snapshots, oldest first.
   [[nodiscard]] const std::vector<raft::Position>& snapshots() const { return snapshots_; }
 
-  // Visits the entries after `index`, up to last(). A missing entry is an error too.
+  // Visits the entries after `index`, up to last(). Fails if an entry in that range is missing.
   [[nodiscard]] Result<> visit_after(raft::Index index,
                                      const std::function<Result<>(const etcdfiles::Entry&)>& visit) const;
 
