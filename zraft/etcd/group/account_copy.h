@@ -31,7 +31,8 @@ class AccountCopy {
   void remove_reader(Reader& reader) { readers_.erase(&reader); }
   // Calls `then` when the change count of table() has reached `changes`.
   void await(std::uint64_t changes, Then<void> then);
-  // Returns a callback for a read of changes, which calls `then` when the readers know the accounts of its answer.
+  // Wraps the callback of a read of changes. The wrapper delays `then` until the readers have seen accounts that are at
+  // least as new as the answer.
   [[nodiscard]] Then<kv::RevisionAnswer> before(Then<kv::RevisionAnswer> then);
 
  private:
@@ -43,7 +44,7 @@ class AccountCopy {
   void read(bool asks_leader);
 
   GroupClient& group_;
-  std::uint64_t generation_ = 0;  // of the group
+  std::uint64_t generation_ = 0;  // the MemberStatus::generation() to which `table_` belongs
   kv::AccountTable table_;
   std::set<Reader*> readers_;
   std::vector<Waiting> waiting_;  // not empty while a read is in flight

@@ -23,7 +23,7 @@ class Message;
 
 namespace zraft::etcd {
 
-// The end of a call: a status code of gRPC, and a text that clients compare.
+// The final status of a call: a gRPC status code, and a text. Clients compare the text with etcd's.
 struct Status {
   enum class Code : int {
     ok = 0,
@@ -56,7 +56,7 @@ class Answers {
   virtual void send(const google::protobuf::Message& answer) = 0;
   // Sends one encoded answer, given without the gRPC prefix. The pieces are copied and released as the client reads.
   // They count in queued_bytes(), but the caller limits their memory.
-  // Requires, for JSON: the elements of a repeated field follow each other, and no other field comes twice.
+  // Requires, for JSON: the elements of a repeated field are consecutive, and no other field occurs twice.
   virtual void send_encoded(Pieces /*answer*/) {}  // NOLINT(performance-unnecessary-value-param): overrides keep it
   // Starts an encoded answer of `size` bytes; send_part() copies each part. If the call ends before the last part, the
   // client gets an incomplete answer and treats that as an error.
@@ -69,7 +69,8 @@ class Answers {
   [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
   // Backpressure: false while this node's clients have too much unread data. Answers that can wait should then wait.
   [[nodiscard]] virtual bool has_room() const { return true; }
-  // Is notified when has_room() may have become true, when queued_bytes() has fallen, and when the call has ended.
+  // Returns a signal that is notified when has_room() may have become true, when queued_bytes() has fallen, and when
+  // the call has ended.
   [[nodiscard]] const std::shared_ptr<node::RoomSignal>& room() const {
     if (room_ == nullptr) room_ = room_of_port();
     return room_;
@@ -112,7 +113,7 @@ class Answers {
   }
 
  private:
-  mutable std::shared_ptr<node::RoomSignal> room_;  // null: nobody has waited
+  mutable std::shared_ptr<node::RoomSignal> room_;  // created by the first call of room()
   std::string token_;
   std::optional<Bytes> proved_user_;
   bool has_call_ended_ = false;

@@ -91,7 +91,7 @@ void Callers::admit_to_status(const Answers& caller, Then<kv::Admitted> then) {
                      if (!is_denied && !(status_.has_member() && has_accounts())) return then(kv::Admitted());
                      if (is_denied && kind != kv::Caller::Kind::token)
                        return then(std::unexpected(std::move(answer.error())));
-                     // This member cannot tell, or may lag and not know the token yet. So the leader decides.
+                     // This member could not answer, or may lag and not know the token yet. So the leader decides.
                      reads_.ask_leader({query, {}}, loop_.now() + options_.request_time(),
                                        [then = std::move(then)](StoreAnswer newest) mutable {
                                          newest ? then(kv::Admitted()) : then(std::unexpected(newest.error()));

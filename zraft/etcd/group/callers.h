@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Who sends a request. Each read and write names its Sender. The guard of the node (roles/guard.h) decides by the
-// roles. While etcd's authentication is on, the node signs each request with the name of its user, the store checks it,
-// and a denial becomes the status of the request. A null caller is this node itself.
+// Identifies and authorizes the client of a request. Each read and write names its Sender. The node's guard
+// (roles/guard.h) checks the client's roles. While etcd's authentication is on, the node signs each request with the
+// name of its user, the store checks that user's permissions, and a denial becomes the status of the request. A null
+// caller stands for this node itself.
 #pragma once
 
 #include <utility>
@@ -24,11 +25,13 @@ class Callers {
 
   // --- roles ---
 
-  // See Guard::refuse_early().
+  // Fails if the node's guard would refuse the request now (Guard::refuse_early()). Otherwise returns the callback that
+  // logs the outcome for the audit, or null.
   [[nodiscard]] Result<Audited> refuse_early(const Sender& sender, const net::RequestBody& request) const;
   // False if refuse_early() would neither refuse nor log a read or write of keys, so that the call can be skipped.
   [[nodiscard]] bool may_refuse_early(const Sender& sender) const;
-  // Gives `then` the error in a later task, because the callers of a read or write expect no answer within their call.
+  // Passes the error to `then` in a later task, because callers of a read or write do not expect a synchronous
+  // callback.
   template <class Value>
   void refuse_later(Status why, Then<Value>&& then) const {
     loop_.post([life = lifetime_.watch(), why = std::move(why), then = std::move(then)]() mutable {
@@ -45,14 +48,15 @@ class Callers {
   // Asks the store, at this node, whether the caller has the rights in `needs`.
   void admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admitted> then,
              MemberReads::Ask ask = &MemberReads::ask_local);
-  // Asks whether the caller is a user. Status requests matter most during failures, so stale state of this node's
-  // member is good enough. A node without a member admits everybody.
+  // Checks that the caller is a valid user. Status requests matter most during failures, so the check accepts stale
+  // state of this node's member. A node without a member admits everybody.
   void admit_to_status(const Answers& caller, Then<kv::Admitted> then);
   // True if a request about users failed only because this group does not support accounts.
   [[nodiscard]] bool lacks_accounts(const Status& why) const;
 
-  // Calls `send` with the message and a callback. Older groups reject signatures, which only authentication needs. So a
-  // node in doubt sends the message unsigned, and retries signed if the store denies it with `no_user`.
+  // Calls `send` with the message, signed by `who` if needed, and a callback. Older groups reject signed messages, and
+  // only authentication needs them. So a node that is unsure sends the message unsigned, and retries signed if the
+  // store denies it with `no_user`.
   template <class Value, class Send>
   void send_as(const kv::Caller& who, Bytes&& message, const Send& send, Then<Value>&& then) const {
     if (who.kind == kv::Caller::Kind::nobody) return send(std::move(message), std::move(then));

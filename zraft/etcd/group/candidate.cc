@@ -94,7 +94,8 @@ Candidate::~Candidate() {
 
 kv::PutOperation Candidate::put() const { return {.key = place_.key, .value = wanted_.value, .lease = place_.lease}; }
 
-// A write that was sent goes on after the call has ended, because only its outcome tells whether to delete the key.
+// Creates the candidate's key. Once sent, the write continues even if the call ends, because only its outcome shows
+// whether the key must be deleted.
 void Candidate::join() {
   place_.key = wanted_.name + "/" + in_hexadecimal(place_.lease);
   const auto is_answered = std::make_shared<bool>(false);
@@ -134,7 +135,8 @@ void Candidate::take_over() {
                });
 }
 
-// Reads this candidate's key and its predecessor in the queue. Directly after its own write, a local read is as new.
+// Reads this candidate's key and its predecessor in the queue. Directly after the candidate's own write, a local read
+// is fresh enough.
 void Candidate::look(MemberReads::Ask ask) {
   const kv::Txn reading = only(kv::RangeOperation{.keys = keys_of_candidates(wanted_.name),
                                                   .limit = 2,

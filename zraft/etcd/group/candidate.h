@@ -63,7 +63,8 @@ class Candidate {
   // Called once: when the candidate holds the lock, or with the reason why it never will.
   using Done = MoveOnlyFunction<void(std::expected<Won, Status>)>;
 
-  // The rights of `caller` are checked. Requires: group and hub outlive this object, and `done` does not destroy it.
+  // Joins the queue with the permissions of `caller`. Requires: `group` and `hub` outlive this object, and `done` does
+  // not destroy it.
   Candidate(GroupClient& group, WatchHub& hub, std::shared_ptr<Answers> caller, Campaign wanted, Done done);
   // Leaves the queue if this candidate created its key and still waits. A lock that is held stays held.
   ~Candidate();

@@ -15,7 +15,7 @@ namespace zraft::etcd {
 namespace {
 
 constexpr Duration patient_time = Duration::seconds(600);
-constexpr std::size_t write_bytes = 1'024;  // the memory of a write without its command
+constexpr std::size_t write_bytes = 1'024;  // the memory that a write needs besides its command
 constexpr Duration time_for_change = Duration::seconds(4);
 constexpr Duration pause_until_ready = Duration::milliseconds(100);
 
@@ -60,7 +60,7 @@ GroupClient::GroupClient(node::Loop& loop, node::Network& network, GroupOptions 
 
 // --- the start ---
 
-// A member knows the version of its group only when its state is confirmed. So begin() starts with a read.
+// Starts with a read, because a member knows the version of its group only after a leader has confirmed its state.
 void GroupClient::begin(Instant deadline, Then<void> then) {
   if (history_ == History::begun) return then({});
   if (history_ == History::unwanted) history_ = History::wanted;
@@ -82,7 +82,8 @@ void GroupClient::begin(Instant deadline, Then<void> then) {
 void GroupClient::begin_history(Instant deadline, Then<void> then) {
   const std::uint16_t version = status_.member().version;
   const bool is_old = version != 0 && version < versions::v5;
-  // The member may still be behind if the leader has answered instead, or the group may have been upgraded just now.
+  // An old version may be stale: the member may lag while the leader has answered, or the group may just have been
+  // upgraded. So the write is still tried, with a short deadline.
   const Instant until = is_old ? std::min(deadline, loop_.now() + options_.patience()) : deadline;
   auto done = [this, version, is_old, then = std::move(then)](const client::Outcome& outcome) mutable {
     if (outcome.error.code != Code::ok) {
@@ -208,7 +209,7 @@ void GroupClient::send(const Answers* caller, Sender&& who, Bytes&& command, Ins
       outlives_call ? writes_.cancel_unless_applied(write->number) : writes_.cancel(write->number);
     });
   }
-  if (outlives_call) deadline = options_.deadline_of(caller, loop_.now());  // for the start of the history
+  if (outlives_call) deadline = options_.deadline_of(caller, loop_.now());  // this deadline applies only to begin()
   if (history_ == History::begun && !has_left) {
     if (caller == nullptr || command.size() <= node::ByteWindow::small_write_bytes) {
       return send_now(write, std::move(command), std::move(then));
@@ -322,7 +323,8 @@ void GroupClient::read_here(const Answers* caller, const kv::RevisionQuery& quer
   read_by(&MemberReads::ask_local, caller, query, std::move(then));
 }
 
-// A watch from now on must not get a write that was answered here, even if this member lacks it and is cut off.
+// A new watch must not report a write that this node has already acknowledged. So if the member is cut off and misses
+// that write, the revision is raised to the highest one that clients have seen.
 void GroupClient::read_start_of_watch(Then<kv::RevisionAnswer> then) {
   begin(loop_.now() + options_.request_time(), [this, then = std::move(then)](auto begun) mutable {
     if (!begun) return then(std::unexpected(std::move(begun.error())));
@@ -342,7 +344,8 @@ void GroupClient::ask_hold(const kv::Hold& hold, Then<kv::RevisionAnswer> then) 
                   std::move(then));
 }
 
-// A watch may know of revisions that a member which is cut off lacks. It would ask for them again at once.
+// Delays the answer if the member is cut off and does not have the requested revision yet. Otherwise a watch that knows
+// of that revision would retry in a busy loop.
 void GroupClient::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
   auto pace = [this, from = query.from, then = std::move(then)](StoreAnswer answer) mutable {
     const kv::Revision known = answer ? revision_in(*answer) : 0;
@@ -356,15 +359,17 @@ void GroupClient::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> t
                   &MemberReads::ask_local, std::move(pace));
 }
 
-// Reads a known revision without waiting: a restarted member knows no entry with a change, and would wait in vain.
+// A revision that is already known is read without waiting. A restarted member does not know which log entry made the
+// last change, and would wait in vain.
 void GroupClient::await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
   if (query.from <= reads_.answered()) return read_changes(std::move(query), std::move(then));
   callers_.ask_as(Sender::this_node(), encode_for_any_build(std::move(query)), loop_.now() + time_for_change,
                   &MemberReads::ask_after_change, std::move(then));
 }
 
-// Builds before version 10 can neither choose among ranges nor cut a revision. Another node answers only if this one
-// has no member that follows. Its build is then known from its status, or is at least of the group's version.
+// Encodes the query so that the answering node can decode it. Builds before version 10 can neither filter by ranges nor
+// split a revision. Another node answers only if this node has no member that keeps up. That node's build is then known
+// from its status, or supports at least the group's version.
 Bytes GroupClient::encode_for_any_build(kv::ReadChanges query) const {
   const std::uint16_t build = status_.has_member() ? status_.member().version : status_.member().version_newest;
   if (!status_.follows() && build == versions::v5) {

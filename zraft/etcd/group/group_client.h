@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The reads and writes through which the API's calls reach the group. Writes are applied exactly once, even if the
-// leader changes. All go to this node's member, which forwards what needs the leader (host/shard_forwarding.cc). Three
-// parts help: member_status.h, member_reads.h and callers.h.
+// leader changes. All requests go to this node's member, which forwards those that need the leader
+// (host/shard_forwarding.cc). GroupClient delegates to member_status.h, member_reads.h and callers.h.
 //
-// The first request begins the history of the store (kv/revisions.h). So a group whose clients do not use this API
-// keeps none.
+// The first request makes the store start keeping a history (kv/revisions.h). So a group whose clients do not use this
+// API keeps no history.
 #pragma once
 
 #include <cstdint>
@@ -24,11 +24,11 @@ class GroupClient {
   // Requires: the loop and the network outlive this object.
   GroupClient(node::Loop& loop, node::Network& network, GroupOptions options, Random random);
 
-  // `caller`: the call that requests the write; null: this node itself. A refusal of the store arrives as an outcome,
-  // not as a Status. The write is not retried after the call has ended.
+  // Writes the command exactly once. `caller`: the call that requests the write; null: this node itself. A refusal of
+  // the store arrives as an outcome, not as a Status. The write is not retried after the call has ended.
   void write(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
   void write_encoded(const Answers* caller, Bytes command, Then<kv::RevisionOutcome> then);
-  // Like write(), without a call. It is not refused in an overload.
+  // Like write(), but not tied to a call, and not refused in an overload.
   void write_as(Sender sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
   // Like write(), but retries after the call has ended and through a loss of quorum. `caller` only names the writer.
   void write_patiently(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
@@ -36,8 +36,8 @@ class GroupClient {
   // learns the outcome even after the call has ended. Refuses the write while GroupOptions::patient_bytes is used up.
   void write_patiently_once_sent(const Answers& caller, const kv::RevisionCommand& command,
                                  Then<kv::RevisionOutcome> then);
-  // For a command that may be applied twice, and whose outcome has no keys. It needs no session, and so does not wait
-  // behind this node's other writes.
+  // Writes a command that is safe to apply twice, and whose outcome has no keys. The write needs no session, so it does
+  // not wait behind this node's other writes.
   void write_at_least_once(const Sender& sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
 
   // Linearizable read: sees every write that was acknowledged before.
@@ -46,20 +46,21 @@ class GroupClient {
   }
   void read_by(MemberReads::Ask ask, const Answers* caller, const kv::RevisionQuery& query,
                Then<kv::RevisionAnswer> then);
-  // Like read(), without a call. Nothing is refused early.
+  // Like read(), but not tied to a call, and without the early role check of Callers::refuse_early().
   void read_as(const Sender& sender, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
                MemberReads::Ask ask = &MemberReads::ask_newest);
   // Local read, which needs no leader: see MemberReads::ask_local().
   void read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
-  // Begins the history, and reads a kv::Overview here.
+  // Starts the store's history if necessary, then reads a kv::Overview locally. A new watch starts from its revision.
   void read_start_of_watch(Then<kv::RevisionAnswer> then);
-  // read_here() for this node itself. A node of an older build answers with all keys, and with whole revisions.
+  // Reads changes locally, in the name of this node. A node of an older build ignores the key ranges in `query.among`,
+  // and answers with whole revisions.
   void read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);
   // Like read_changes(), but waits some seconds for the first revision to be applied.
   void await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);
-  // Asks this node's member, and nobody else.
+  // Sends one step of a long read (held_state.h) to this node's member. Never falls back to the leader.
   void ask_hold(const kv::Hold& hold, Then<kv::RevisionAnswer> then);
-  [[nodiscard]] kv::RevisionQuery query_of_alarms() const;  // suits the store
+  [[nodiscard]] kv::RevisionQuery query_of_alarms() const;  // a query that the store's version supports
 
   // Calls `then` as soon as this node runs a member, and MemberStatus::problem() is empty.
   void await_ready(MoveOnlyFunction<void()> then);
@@ -90,14 +91,15 @@ class GroupClient {
     unwanted,  // no client has used this API
     wanted,
     begun,
-    replaced,  // with the group. Waiting watches send no request that would begin the new history, so the node does
+    // The group was replaced. Waiting watches send no request that would start the new history, so probe() starts it.
+    replaced,
   };
   struct WriteInProgress {
     Instant deadline;
     Sender sender;
     Audited audited;
-    bool has_left = false;     // the caller has gone
-    bool is_own = false;       // of this node, like the renewals of leases, and so not refused in an overload
+    bool has_left = false;     // the client's call has ended
+    bool is_own = false;       // made by this node, like lease renewals, so never refused in an overload
     std::uint64_t number = 0;  // identifies the write in `writes_`
   };
 
@@ -106,7 +108,8 @@ class GroupClient {
   void begin_history(Instant deadline, Then<void> then);
   void probe(MoveOnlyFunction<void(bool is_current)> then);
 
-  // `caller`: null if the write does not end with its call. `outlives_call`: see write_patiently_once_sent().
+  // `caller`: the call whose end cancels the write; may be null. `outlives_call`: cancel only while the write cannot
+  // have reached the log, as in write_patiently_once_sent().
   void send(const Answers* caller, Sender&& who, Bytes&& command, Instant deadline, Then<kv::RevisionOutcome>&& then,
             bool outlives_call = false);
   void send_patiently(const Answers* caller, Sender&& who, Bytes&& command, Then<kv::RevisionOutcome>&& then);

@@ -28,7 +28,7 @@ using roles::Audited;
 struct Sender {
   kv::Caller user;
   net::Requesters requesters;
-  bool is_limited = false;  // its roles cover only some keys, so that it cannot share a request with others
+  bool is_limited = false;  // its roles cover only some keys, so its writes are not batched with others
 
   [[nodiscard]] static Sender this_node() { return {.user = {.kind = kv::Caller::Kind::node}, .requesters = {}}; }
 };
@@ -37,20 +37,20 @@ struct GroupOptions {
   std::string own_address = {};  // this node's "host:port"
   std::string name = "kv";       // the name of the group
   std::shared_ptr<net::TlsContext> tls = {};
-  std::shared_ptr<client::LocalNode> local_node = {};  // null: the client connects to this node too
-  Duration election_timeout = Duration::seconds(1);    // of this node; the limits of time follow from it
+  std::shared_ptr<client::LocalNode> local_node = {};  // null: the client reaches this node over TCP too
+  Duration election_timeout = Duration::seconds(1);    // of this node; the timeouts derive from it
   bool raises_alarm = false;  // raise NOSPACE when the store refuses a write because of its quota
   // If true, only this node's member is asked for the leader, because other nodes may have started another group.
   bool needs_own_member = false;
-  std::shared_ptr<roles::Guard> guard = {};                 // of the node. Null: there are no roles
-  std::function<kv::Caller(const Answers&)> identify = {};  // null: every client is nobody
-  node::Allowance patient_bytes = {};                       // for the writes that may go on after their calls
+  std::shared_ptr<roles::Guard> guard = {};                 // the node's guard; null: there are no roles
+  std::function<kv::Caller(const Answers&)> identify = {};  // finds a call's user; null: all are anonymous
+  node::Allowance patient_bytes = {};                       // memory for writes that may outlive their calls
 
-  // For a step that needs no election, and no disk.
+  // The timeout for a step that needs neither an election nor the disk.
   [[nodiscard]] Duration patience() const { return client::patience_for(election_timeout); }
-  // A request then ends with `Unavailable`, so its client tries another node.
+  // The timeout of a request. The request then ends with `Unavailable`, so its client tries another node.
   [[nodiscard]] Duration request_time() const { return client::request_time_for(election_timeout); }
-  // Returns when the request of this call ends. Null: the node itself asks.
+  // Returns the deadline for a request of this call. `caller` is null for a request of the node itself.
   [[nodiscard]] Instant deadline_of(const Answers* caller, Instant now) const {
     return caller == nullptr ? now + request_time() : std::min(now + request_time(), caller->deadline());
   }

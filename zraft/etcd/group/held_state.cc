@@ -46,7 +46,8 @@ void HeldState::freeze_for(const Answers& caller, Then<void> then) {
   });
 }
 
-// If the member does not answer, the history may. A member that was only busy still has what the history has lost.
+// If the member does not answer from the held state, reads from the history instead. If the history is compacted,
+// retries the held state, because a member that was only busy still has it.
 // NOLINTNEXTLINE(misc-no-recursion): from a callback
 void HeldState::read(kv::Txn ranges, Then<kv::RevisionAnswer> then) {
   if (!is_frozen_) return group_.read_here(nullptr, std::move(ranges), std::move(then));

@@ -6,9 +6,9 @@
 //   3. freeze()
 //   4. read() for each page. A request is authorised once, so the node reads the pages in its own name.
 //
-// Without a hold, the pages come from the history, and a compaction can end the read. That happens if this node has no
-// member that follows, if the member is over its limits (machines/rules/held_states.h), or after `patience` without a
-// read.
+// Without a hold, the pages come from the history, and a compaction can end the read. There is no hold if this node has
+// no member that keeps up, if the member is over its limits (machines/rules/held_states.h), or after `patience` has
+// passed without a read.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@
 
 namespace zraft::etcd {
 
-// The destructor releases the state. No callback is called after the end of the group.
+// The destructor releases the state. No callback runs after the GroupClient is destroyed.
 class HeldState : public std::enable_shared_from_this<HeldState> {
  public:
   static constexpr Duration patience = Duration::seconds(120);
@@ -34,11 +34,11 @@ class HeldState : public std::enable_shared_from_this<HeldState> {
   void freeze(node::Task then);
   // Like freeze(), but first checks that the caller may read all keys.
   void freeze_for(const Answers& caller, Then<void> then);
-  // True if a state is held, but a compaction has freed this revision before.
+  // True if a state is held, but a compaction had freed `revision` before the state was frozen.
   [[nodiscard]] bool is_too_late_for(kv::Revision revision) const { return is_frozen_ && revision < oldest_; }
   // Requires: each range names its revision.
   void read(kv::Txn ranges, Then<kv::RevisionAnswer> then);
-  // Begins `patience` again, as read() does.
+  // Restarts the idle timeout `patience`, as read() does.
   void note_progress() { used_ = group_.loop().now(); }
 
  private:
@@ -50,7 +50,7 @@ class HeldState : public std::enable_shared_from_this<HeldState> {
   const std::uint64_t id_;
   bool is_known_ = false;  // the member may have a hold with `id_`
   bool is_frozen_ = false;
-  kv::Revision oldest_ = 0;  // of the frozen state
+  kv::Revision oldest_ = 0;  // the compacted revision of the frozen state
   Instant used_;
   node::TimerId timer_;
 };

@@ -15,7 +15,7 @@ constexpr std::size_t bound_bytes_max = 256;
 
 bool ends_before(const kv::KeyRange& range, BytesView key) { return range.end != kv::no_end && range.end < key; }
 
-// A range with an end, and with short bounds, that contains the keys.
+// Returns a range that contains `keys`, has an explicit end, and whose bounds have at most `bound_bytes_max` bytes.
 kv::KeyRange widened(const kv::KeyRange& keys) {
   const Bytes end = keys.end.empty() ? keys.key + '\0' : keys.end;
   const bool is_short = end.size() <= bound_bytes_max;

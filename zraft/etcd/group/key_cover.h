@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A short list of ranges that contains all keys of many ranges. The feed of watches reads only the changes of these
-// keys. When the list is full, the two closest ranges are joined, so the cover may contain other keys too.
+// A short list of ranges that contains all keys of many ranges. The feed of the WatchHub reads only the changes of
+// these keys. When the list is full, the two closest ranges are joined, so the cover may contain other keys too.
 //
 //   add /a/1, /a/2, /b/...  ->  {/a/1} {/a/2} [/b/, /b0)
-//   the same with room for two  ->  [/a/1, /a/2] [/b/, /b0)
+//   with ranges_max = 2     ->  [/a/1, /a/2] [/b/, /b0)
 #pragma once
 
 #include <cstddef>

@@ -98,7 +98,7 @@ void LeaseRenewals::ask_passed(std::int64_t lease, Then<Passed> then) {
          if (!answer) return then(std::unexpected(status_of(answer.error())));
          const auto* start = std::get_if<kv::LeaseStart>(&*answer);
          if (start == nullptr) return then(std::nullopt);
-         // A member that has stopped leading since it confirmed the read tells no time.
+         // A member that has lost leadership since it confirmed the read reports no cluster time.
          if (data->time == ClusterTime{} && start->time != ClusterTime{})
            return then(std::unexpected(statuses::timed_out));
          then(Duration::nanoseconds(std::max<std::int64_t>(data->time.ns - start->time.ns, 0)));

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The time to live of leases, as clients see it. Renewals that arrive while others are in flight share the next
-// request. Since group version 12 that is a query, so it waits neither for a disk nor behind large entries.
-// The leader ends the leases that nobody renews (host/store/lease_expiry.h).
+// Renews leases, and reports their time to live to clients. Renewals that arrive while others are in flight share the
+// next request. Since group version 12 that request is a query, so it waits neither for a disk nor behind large
+// entries. The leader ends the leases that nobody renews (host/store/lease_expiry.h).
 #pragma once
 
 #include <cstdint>
@@ -26,8 +26,8 @@ class LeaseRenewals {
     std::int64_t seconds = 0;   // the time to live; 0: there is no such lease
   };
   void renew(std::int64_t lease, const net::Requesters& requesters, Then<Renewed> then);
-  // Asks the leader for the time since the last renewal. Empty: there is no such lease. 0 from a leader of a build
-  // before version 10, which cannot tell.
+  // ask_passed() asks the leader for the time since the lease's last renewal. The result is nullopt if there is no such
+  // lease, and 0 if the leader runs a build before version 10, which does not report the time.
   using Passed = std::optional<Duration>;
   void ask_passed(std::int64_t lease, Then<Passed> then);
   // The full seconds until the lease ends, if it is not renewed.
@@ -44,7 +44,8 @@ class LeaseRenewals {
 
   [[nodiscard]] static kv::RenewLeases request_for(const Renewals& all);
   [[nodiscard]] Sender sender_of(const Renewals& all) const;
-  // Ends the renewals, and returns those that need the command instead.
+  // Passes the result to the callbacks of the renewals. Returns the renewals that a query cannot do, and that must be
+  // written to the log instead.
   template <class Message>
   static Renewals tell(Renewals all, const std::expected<Message, Status>& result);
   void renew_waiting();

@@ -11,7 +11,7 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr std::int64_t share_of_lagging_member = 10;  // of the time that a current one gets
+constexpr std::int64_t share_of_lagging_member = 10;  // a lagging member gets 1/10 of a current member's timeout
 constexpr std::int64_t share_of_keyless_answer = 4;
 
 // True for errors that are specific to one node, so that another node may succeed.
@@ -33,7 +33,7 @@ MemberReads::MemberReads(node::Loop& loop, client::AsyncClient& client, const Gr
   });
 }
 
-// How long this node's member may try, so that the leader has time to answer instead.
+// Returns the deadline for this node's member. It is early enough that the leader still has time to answer instead.
 Instant MemberReads::end_of_try(Instant deadline) const {
   const Instant now = loop_.now();
   const Duration time = status_.is_current() ? options_.patience() : options_.patience() / share_of_lagging_member;
@@ -58,8 +58,8 @@ void MemberReads::ask_leader(Question&& query, Instant deadline, Then<kv::Revisi
       std::move(query.requesters));
 }
 
-// A bounded read with the longest bound contacts the leader only once after the member starts. An unknown token is
-// retried at the leader, because the member may lag.
+// Asks this node's member, and falls back to `other`. The read is bounded with the longest staleness, so it contacts
+// the leader only once after the member starts. An unknown token also falls back, because the member may lag.
 void MemberReads::ask_member_or(Ask other, Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   auto take = [this, other, deadline, query, then = std::move(then)](std::optional<StoreAnswer> answer) mutable {
     const bool is_final = answer && (*answer || answer->error().denial != kv::Denial::invalid_token);
@@ -76,7 +76,8 @@ void MemberReads::ask_local(Question&& query, Instant deadline, Then<kv::Revisio
   ask_member_or(&MemberReads::forward_local, std::move(query), deadline, std::move(then));
 }
 
-// This node's member usually has the leader's revision when the answer arrives. Otherwise it gets a moment for it.
+// This node's member has usually applied the leader's revision when the answer arrives. If not, the answer waits
+// briefly for the member to catch up.
 void MemberReads::ask_leader_keyless(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   if (!status_.has_member() || status_.leads()) return ask_leader(std::move(query), deadline, std::move(then));
   auto take = [this, then = std::move(then)](const client::Outcome& outcome) mutable {
@@ -114,7 +115,8 @@ void MemberReads::forward_local(Question&& query, Instant deadline, Then<kv::Rev
   if (status_.is_cut_off()) take_back(number, read);
 }
 
-// A refusal or denial may only show what the member lacks, such as a revision or a token. That needs the leader.
+// Lets this node's member, which is cut off, answer a read that was forwarded to the leader. A refusal or denial is
+// ignored, because the member may only be missing a revision or a token. The read then keeps waiting for the leader.
 void MemberReads::take_back(std::uint64_t number, Forwarded& read) {
   if (std::exchange(read.asks_member, true)) return;
   const auto take = [this, number](std::optional<StoreAnswer> answer) {
@@ -136,8 +138,8 @@ void MemberReads::ask_stale(Question&& query, Instant deadline, Then<kv::Revisio
       std::move(query.requesters));
 }
 
-// A member waits for an entry of the log, and a watch for a revision. The two are different numbers, so only an earlier
-// answer tells which entry to wait after. A member that applies nothing looks like a quiet store, hence the doubt.
+// A member waits for a log index, but a watch waits for a revision. So the request waits after the index of the last
+// answer. A member that applies nothing looks like an idle store, so this function also schedules a status check.
 void MemberReads::ask_after_change(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   const net::QueryChanges request{
       .group = options_.name, .after = shown_.answered_index, .data = std::move(query.query)};
@@ -189,7 +191,8 @@ void MemberReads::note_alarm(std::uint64_t member) {
   if (shown_.alarms.empty()) shown_.alarms = {member};
 }
 
-// A denial of the caller, unlike that of a change, shows that authentication is on. A wrong guess costs a signature.
+// Returns the status for a denial. If the store denied the caller, and not a change of accounts, authentication is on.
+// A wrong guess only causes needless signatures.
 Status MemberReads::take_denial(const kv::Denied& denied) {
   if (denied.why <= kv::Denial::no_permission) shown_.may_have_authentication = true;
   return status_of(denied.why);

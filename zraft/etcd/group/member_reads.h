@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Chooses the member that answers a query, and remembers what the answers have shown of the store. The revision that
-// clients see at a node does not fall, not even when the node restarts:
+// clients see at a node never decreases, even when the node restarts:
 //   1. A member answers only after a leader has confirmed its state, once after each start.
 //   2. The answer to a write waits until this node's member has applied it too (host::Group::should_await). So this
-//      member can go on without a majority.
+//      member can serve local reads without a majority.
 //   3. If this node's member still lags, the leader answers, or the request fails.
-//   4. An answer of the leader that has no keys, such as that to a renewal, names no revision that this member lacks.
+//   4. A leader's answer without keys, such as that to a renewal, reports no revision that this member has not applied.
 // The one exception: if a member lags (3) and is then cut off, it serves local reads from the state that it has.
-// But a member never answers while it lacks a loss of rights that it has forwarded (host/store/store_users.h).
+// But a member never answers until it has applied each loss of permissions that it has forwarded
+// (host/store/store_users.h).
 #pragma once
 
 #include <algorithm>
@@ -41,28 +42,32 @@ class MemberReads {
   // Requires: the references outlive this object, and no callback of `client` runs after it.
   MemberReads(node::Loop& loop, client::AsyncClient& client, const GroupOptions& options, MemberStatus& status);
 
-  // --- the ways of a query ---
+  // --- ways to send a query ---
 
   using Ask = void (MemberReads::*)(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   void ask_newest(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);  // linearizable
   void ask_leader(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  // Sees what this node has applied, and told(). If this node has no member, or its member lags, the leader answers.
+  // Reads from this node's member. The answer has at least the revision told(). If this node has no member, or its
+  // member lags, the leader answers.
   void ask_here(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Like ask_here(), but a member that is cut off answers even if it lags.
   void ask_local(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  // Like ask_leader(), for an answer without keys: rule 4 above.
+  // Like ask_leader(), for an answer without keys. The reported revision is lowered to one that clients have already
+  // seen or that this node's member has applied (rule 4 above).
   void ask_leader_keyless(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  // Asks this node's member, whatever its state, and nobody else. The revision of the answer does not count as told.
+  // Asks only this node's member, however stale it is. The revision of the answer does not raise told().
   void ask_stale(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Waits until halfway to the deadline for a change after answered(). If this node's member lags, waits at the leader.
   void ask_after_change(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  // `then` gets nothing if this node's member times out, or answers with a revision that is too old and not `may_lag`.
+  // Asks this node's member. `then` gets nullopt if the member times out, or if its revision is below told() and
+  // `may_lag` is false.
   void ask_member(Question&& query, net::Consistency consistency, Instant deadline,
                   MoveOnlyFunction<void(std::optional<StoreAnswer>)> then, bool may_lag = false);
 
   // --- what the answers have shown ---
 
-  // The highest revision in any answer, the highest in an answer of this node's member, and that of the last answer.
+  // told(): the highest revision in any answer, which clients may have seen. applied_here(): the highest revision in an
+  // answer of this node's member. answered(): the revision of the last answer.
   [[nodiscard]] kv::Revision told() const { return shown_.told; }
   [[nodiscard]] kv::Revision applied_here() const { return shown_.applied_here; }
   [[nodiscard]] kv::Revision answered() const { return shown_.answered; }
@@ -70,7 +75,8 @@ class MemberReads {
   // The members for which the alarm NOSPACE is raised.
   [[nodiscard]] const std::vector<std::uint64_t>& alarms() const { return shown_.alarms; }
   void note_alarm(std::uint64_t member);
-  // Becomes true with the check (member_status.h) after authentication is turned on.
+  // True if etcd's authentication may be on. After authentication is turned on, the next status check (member_status.h)
+  // sets this flag.
   [[nodiscard]] bool may_have_authentication() const { return shown_.may_have_authentication; }
   void note_authentication(bool is_on) { shown_.may_have_authentication = is_on; }
   [[nodiscard]] Status take_denial(const kv::Denied& denied);
@@ -86,7 +92,7 @@ class MemberReads {
     bool may_have_authentication = false;
   };
 
-  // A local read that the leader is asked for.
+  // A local read that was forwarded to the leader, because this node's member could not answer it.
   struct Forwarded {
     Question query;
     Then<kv::RevisionAnswer> then;

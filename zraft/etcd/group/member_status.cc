@@ -13,7 +13,7 @@ namespace {
 
 constexpr Duration check_pause = Duration::seconds(1);
 constexpr Duration check_pause_while_lagging = Duration::milliseconds(200);
-constexpr Duration time_for_report = Duration::seconds(120);  // the host answers after half of it
+constexpr Duration time_for_report = Duration::seconds(120);  // the host answers after half of this time
 constexpr std::int64_t silent_requests_max = 3;
 constexpr std::int64_t timeouts_of_election = 3;
 
@@ -97,7 +97,8 @@ bool MemberStatus::take(const net::Reply& reply) {
   leaderless_since_ = there.leader.empty() ? std::optional(leaderless_since_.value_or(loop_.now())) : std::nullopt;
   cluster_id_ = cluster_note_of(there).id;
   member_id_ = public_id_of(there.membership, there.self);
-  if (reply.leader.empty()) client_.learn(*status);  // otherwise the leader is not where the membership says
+  // If the reply names a leader, the leader is not at the address in the membership, so the client must not learn that.
+  if (reply.leader.empty()) client_.learn(*status);
   return true;
 }
 
@@ -117,7 +118,7 @@ void MemberStatus::end_learning(Instant asked, bool has_answer) {
 
 // --- checks ---
 
-// A check in progress may have missed the reason for the doubt.
+// Schedules another check even if one is in progress, because that check may have missed the new problem.
 void MemberStatus::suspect() { check_at(checked_.value_or(loop_.now()) + check_pause); }
 
 void MemberStatus::check_at(Instant due) {
@@ -154,7 +155,8 @@ void MemberStatus::check() {
   });
 }
 
-// The check that follows a report sees every change before it, and the next request names its stamp.
+// Waits for the host's next status report. No change is missed: the check after a report sees all earlier changes, and
+// the next request passes that report's stamp.
 void MemberStatus::await_report() {
   const std::optional<raft::Index> seen = std::exchange(stamp_, std::nullopt);
   if (!seen) return;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the API of etcd knows of this node's member of a group, and the one source that tells of its changes.
+// What the etcd API knows of this node's member of a group. Listeners learn of all status changes from this class.
 //
 // The host reports a new role, leader, membership, version, alarm or authentication at once (net::AwaitStatus). Each
-// report leads to a *check*: the status is read, and then the member must answer a query. So an idle, healthy member
-// causes one check a minute. While something is wrong, or requests fail, there is one a second. Figures and problems
-// change without a report: call learn() before you show them.
+// report triggers a *check*: this class reads the status, and then sends the member a test query. An idle, healthy
+// member is checked once a minute. While something is wrong, or requests fail, it is checked once a second. Counters
+// and problems change without a report: call learn() before you show them.
 #pragma once
 
 #include <algorithm>
@@ -25,9 +25,10 @@ namespace zraft::etcd {
 class MemberStatus {
  public:
   struct Owner {
-    // Asks the member, and tells whether it answers in time, with every revision that clients have seen.
+    // Sends the member a test query. Reports whether the member answers in time, with every revision that clients have
+    // seen.
     std::function<void(MoveOnlyFunction<void(bool is_current)>)> probe;
-    // The group was destroyed, and then created or restored again.
+    // Called when the group was destroyed, and then created or restored again.
     std::function<void()> on_replaced;
   };
 
@@ -40,23 +41,24 @@ class MemberStatus {
   // Status of this node's member, or else of the leader or another node's member.
   [[nodiscard]] const net::PeerStatus& member() const { return member_; }
   [[nodiscard]] bool has_member() const { return !absence_; }  // this node runs a member
-  // Why no member runs here, if that is known.
+  // The reason why no member runs on this node; empty if a member runs or the reason is unknown.
   [[nodiscard]] std::string absence() const { return absence_.value_or(""); }
-  [[nodiscard]] const std::string& node_problem() const { return node_problem_; }  // see net::NodeStatus
+  // Why the node is not ready, whatever its members report (net::NodeStatus::problem); empty if there is no reason.
+  [[nodiscard]] const std::string& node_problem() const { return node_problem_; }
   [[nodiscard]] bool leads() const { return has_member() && member_.is(net::MemberRole::leader); }
-  // The member answers in time, and has every revision that clients have seen.
+  // True if the member answers in time, and has every revision that clients have seen.
   [[nodiscard]] bool is_current() const { return is_current_; }
-  // The member also applies what is committed.
+  // True if this node's member keeps up: it is current, applies the committed entries, and reports no problem.
   [[nodiscard]] bool follows() const { return has_member() && is_current_ && !is_stalled_ && member_.problem.empty(); }
-  // The member knows no leader, and not just for an election: it reaches no quorum, or has been without one for long.
+  // True if the member knows no leader, and either reaches no quorum or has been leaderless for three timeouts.
   [[nodiscard]] bool is_cut_off() const;
-  // The store has the features of this version of a group (base/versions.h).
+  // True if the store has revisions, and the features of this group version (base/versions.h).
   [[nodiscard]] bool store_has(std::uint16_t version) const {
     return member_.has_revisions && member_.version >= version;
   }
   [[nodiscard]] std::uint64_t cluster_id() const { return cluster_id_; }
   [[nodiscard]] std::uint64_t member_id() const { return member_id_; }  // as clients see it
-  // At least the term of every answer so far.
+  // The current term. It is at least the term of every answer so far.
   [[nodiscard]] raft::Term term() const { return std::max(member_.term, client_.term()); }
   // Increases when the group is replaced by another group with the same name.
   [[nodiscard]] std::uint64_t generation() const { return generation_; }
@@ -67,7 +69,7 @@ class MemberStatus {
 
   // Reads the status now.
   void learn(MoveOnlyFunction<void()> then);
-  // Asks for a check, within a second.
+  // Schedules a check of the member within a second.
   void suspect();
   void note_current() { is_current_ = true; }
   // Calls `listener` whenever the status may have changed, until `life` is over. It must not call listen().
@@ -90,24 +92,25 @@ class MemberStatus {
   std::vector<std::pair<node::Lifetime::Watch, std::function<void()>>> listeners_;
 
   net::PeerStatus member_;
-  std::optional<std::string> absence_ = "";  // empty: this node runs a member
+  std::optional<std::string> absence_ = "";  // why no member runs here; nullopt if a member runs
   std::string node_problem_;
   std::uint64_t cluster_id_ = 0;
   std::uint64_t member_id_ = 0;
   std::uint64_t generation_ = 0;
-  std::optional<Instant> silent_since_;  // since when no member tells its status
+  std::optional<Instant> silent_since_;  // since when no member has answered a status request
   std::optional<Instant> leaderless_since_;
-  std::size_t others_failed_ = 0;  // requests in a row for the status of another node's member
+  std::size_t others_failed_ = 0;  // consecutive failed status requests to other nodes
 
   bool is_current_ = false;
   bool is_stalled_ = false;  // the member has not applied `committed_`
   raft::Index committed_;    // the commit index at `sampled_`
   Instant sampled_;
 
-  std::optional<Instant> checked_;  // when the last check began. Empty: one is in progress
-  Instant due_ = Instant::never();  // of the next check
+  std::optional<Instant> checked_;  // when the last check began; nullopt while a check runs
+  Instant due_ = Instant::never();  // when the next check is due
   node::TimerId timer_;
-  std::optional<raft::Index> stamp_ = raft::Index{};  // of the last report. Empty: the next one is awaited
+  // The stamp of the host's last report (net::AwaitStatus); nullopt while the request for the next report is in flight.
+  std::optional<raft::Index> stamp_ = raft::Index{};
 };
 
 }  // namespace zraft::etcd

@@ -32,7 +32,8 @@ struct MemberNote {
   std::vector<std::string> peer_urls = {};
   std::vector<std::string> client_urls = {};
   bool awaits_vote = false;  // the member was added as a voter, but is a learner until it starts
-  // Since version 14. The id that clients see, which stays when a new member takes the place of a lost one. 0: its own.
+  // The id that clients see. It stays the same when a new member replaces a lost one. 0: clients see the Raft id.
+  // Stored since group version 14.
   std::uint64_t id = 0;
 
   static void list(auto& self, auto& fields) {
@@ -50,7 +51,8 @@ struct MemberNote {
 }
 // Returns the member's note. Without a note, the name is the node's name, and there are no URLs.
 [[nodiscard]] MemberNote member_note_of(const raft::Membership& membership, const raft::Member& member);
-// The id by which clients know this member, and the member that they know by this id. Null: there is none.
+// Convert between a member of Raft and the id by which clients know it. find_by_public_id() returns null if no member
+// has that id.
 [[nodiscard]] std::uint64_t public_id_of(const raft::Membership& membership, raft::NodeId id);
 [[nodiscard]] const raft::Member* find_by_public_id(const raft::Membership& membership, std::uint64_t id);
 

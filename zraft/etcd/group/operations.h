@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Builds transactions with one operation. The operation is emplaced, or gcc 12 warns of uninitialized memory.
+// Builds transactions with one operation. The operation is emplaced, because gcc 12 otherwise warns of uninitialized
+// memory.
 #pragma once
 
 #include <utility>

@@ -65,7 +65,8 @@ Status status_of(const kv::Refusal& refusal) {
 
 Status status_of(const Error& error) {
   switch (error.code) {
-    // A request that is too large for etcd never reaches the group. So this is a limit of zraft, which the text names.
+    // A request above etcd's size limit never reaches the group. So this error comes from a zraft limit, and its text
+    // names that limit.
     case Code::too_large: return {Status::Code::invalid_argument, error.text};
     case Code::busy: return {Status::Code::resource_exhausted, statuses::too_many_requests.text + ": " + error.text};
     case Code::no_space: return statuses::no_space;

@@ -48,7 +48,7 @@ inline const Status timed_out{Status::Code::unavailable, "etcdserver: request ti
 [[nodiscard]] Status status_of(kv::Denial denial);
 // Returns the status for a request that the group did not answer.
 [[nodiscard]] Status status_of(const Error& error);
-// True if etcd's users or the roles have refused the request.
+// True if the request was denied, by etcd's authentication or by zraft's roles.
 [[nodiscard]] inline bool is_denial(const Status& why) {
   return why.denial || why.code == Status::Code::permission_denied;
 }

@@ -20,14 +20,15 @@ constexpr Duration shrinking_pause = Duration::milliseconds(100);
 constexpr Duration shrinking_pause_of_watch = Duration::microseconds(200);
 constexpr Duration silent_failures = Duration::seconds(2);  // no warning before this; an election is shorter
 constexpr Duration warning_interval = Duration::seconds(20);
-constexpr std::int64_t few_revisions = 1'000;     // watches that have missed fewer count as equally far behind
+constexpr std::int64_t few_revisions = 1'000;     // watches that miss fewer revisions count as equally far behind
 constexpr std::size_t reads_max = 8;              // limit for history reads in flight
-constexpr std::size_t small_pages_per_page = 16;  // a page this many times smaller is small
-constexpr std::size_t stored_overhead = 32;       // bytes, besides the key and the value
+constexpr std::size_t small_pages_per_page = 16;  // a page is small up to 1/16 of `page_bytes`
+constexpr std::size_t stored_overhead = 32;       // bytes per key-value pair, besides the key and the value
 
 const kv::KeyRange all_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 
-// A change with a previous value may be encoded twice: with it and without.
+// Estimates the memory for the changes. A change with a previous value counts twice, because it may be encoded both
+// with and without that value.
 std::size_t bytes_of(const std::vector<kv::ChangeOfKey>& changes) {
   const auto size_of = [](const kv::MvccKeyValue& one) { return one.key.size() + one.value.size() + stored_overhead; };
   std::size_t bytes = 0;
@@ -40,7 +41,7 @@ std::size_t bytes_of(const std::vector<kv::ChangeOfKey>& changes) {
 struct PageMemory {
   explicit PageMemory(const WatchHubOptions& options) : kept(options.kept_bytes), further(options.revision_bytes) {}
   node::Allowance::Charge kept;
-  node::Allowance::Charge further;  // of a large revision
+  node::Allowance::Charge further;  // the part of a large revision that `kept` does not count
 };
 
 // The number of changes before this revision.
@@ -187,7 +188,8 @@ void WatchHub::say_farewell() {
 
 // --- the ends of watches ---
 
-// The revisions of the former group mean nothing in the new one, which may begin at 1 again.
+// Ends all watches if the group was replaced. The old group's revisions mean nothing in the new group, which may begin
+// at 1 again.
 void WatchHub::end_watches_of_former_group() {
   if (std::exchange(generation_, group_.status().generation()) == group_.status().generation()) return;
   Numbers all;
@@ -245,7 +247,8 @@ void WatchHub::after(Duration pause, MoveOnlyFunction<void()> then) {
 
 // --- pages ---
 
-// Returns nothing if the page must wait for memory. A partly delivered revision never waits: its start holds memory.
+// Builds a page and charges its memory. Returns nullopt if the page must wait for memory. The rest of a partly
+// delivered revision never waits, because the delivered part holds memory until the revision is complete.
 std::optional<WatchHub::Page> WatchHub::page_of(std::vector<kv::ChangeOfKey> changes, Cursor& cursor) {
   std::size_t bytes = bytes_of(changes);
   if (cursor.unfinished.empty()) {
@@ -263,7 +266,8 @@ std::optional<WatchHub::Page> WatchHub::page_of(std::vector<kv::ChangeOfKey> cha
   return Page{.changes = std::move(changes), .share = share};
 }
 
-// Leaves out the changes before the first revision of the watch. Returns false if the watch pauses, or has gone.
+// Delivers the part to a watch, without the changes before the watch's first revision. Returns false if the watch
+// pauses or no longer exists.
 bool WatchHub::give(std::uint64_t number, const Part& part, Cursor& cursor) {
   const auto found = watches_.find(number);
   if (found == watches_.end()) return false;
@@ -296,13 +300,14 @@ bool WatchHub::give(std::uint64_t number, const Part& part, Cursor& cursor) {
 
 // --- the history ---
 
-// True if the feed has read nothing that the watch needs.
+// True if the feed has not yet passed any change that the watch needs.
 bool WatchHub::can_join_feed(const Watch& watch) const {
   return feed_ && watch.wanted.next >= feed_->next + (feed_->passed == 0 ? 0 : 1);
 }
 
-// A watch that cannot join the feed waits for start_reads(). It shares its reader with watches that are at most twice
-// as far behind, so a long pass does not delay a watch that has missed little.
+// Puts the watch on the feed if possible, or else on a history reader, which start_reads() starts. The watch shares its
+// reader with watches that are at most twice as far behind, so a long pass does not delay a watch that has missed
+// little.
 void WatchHub::go_on(std::uint64_t number, Watch& watch) {
   if (can_join_feed(watch)) return join_feed(number, watch);
   const Subscription& wanted = watch.wanted;
@@ -338,7 +343,7 @@ void WatchHub::leave_reader(std::uint64_t number, Watch& watch) {
   if (reader->ranges.remove(watch.wanted.keys, number)) reader->cover.clear();
 }
 
-// The watches that resume in the same turn of the loop get the same reader.
+// Posts start_reads(), so that watches that resume in the same turn of the loop can share a reader.
 void WatchHub::start_reads_soon() {
   if (ready_.empty() || std::exchange(is_start_posted_, true)) return;
   group_.loop().post([this, life = lifetime_.watch()] {
@@ -392,7 +397,7 @@ void WatchHub::on_history(const std::shared_ptr<Reader>& reader, Answer answer) 
     return gives_up(cursor, answer) ? end_failed(reader->watches, answer) : after(retry_pause, read_again);
   }
   cursor.failing_since.reset();
-  // Retries if the answer came from a lagging member that lacks the revision.
+  // Retries if the answer came from a lagging member that does not have the revision yet.
   if (read->next == cursor.next && read->passed < cursor.passed) return after(retry_pause, read_again);
   cut_at_revision(*read, cursor.next);
   const std::vector<Audience> audiences = reader->ranges.keep_wanted(read->changes);
@@ -408,7 +413,8 @@ void WatchHub::on_history(const std::shared_ptr<Reader>& reader, Answer answer) 
   ready_.push_front(reader);
 }
 
-// The member may still have some revisions before `compacted`, so each later start among them is tried by itself.
+// Ends the watches that need the reader's compacted revision. The member may still have some revisions before
+// `compacted`, so watches that start later get new readers, one for each start revision below `compacted`.
 void WatchHub::on_history_compacted(Reader& reader, kv::Revision compacted) {
   Numbers lost;
   std::map<kv::Revision, std::shared_ptr<Reader>> later;
@@ -459,8 +465,8 @@ void WatchHub::move_on(const std::shared_ptr<Reader>& reader, const kv::Changes&
   if (begins_feed) read_feed(wanting_previous_ != 0);
 }
 
-// Called if the page must wait for memory. Half of its audiences get a reader of their own, so that in the end only the
-// watches with large events wait.
+// Called if a page must wait for memory. Moves half of the page's audiences to a new reader. After repeated splits,
+// only the watches with large events wait.
 void WatchHub::split_or_wait(const std::shared_ptr<Reader>& reader, const std::vector<Audience>& audiences) {
   const bool is_alone = audiences.empty() || audiences.front().watches.size() == reader->watches.size();
   if (is_alone || is_out_of_memory()) return wait_for_memory(reader);
@@ -480,7 +486,7 @@ void WatchHub::wait_for_memory(const std::shared_ptr<Reader>& reader) {
   watch_memory();
 }
 
-// With enough memory, the readers go on one at a time.
+// Arms the wake-up for the readers that wait for memory. While memory suffices, they resume one at a time.
 void WatchHub::watch_memory() {
   if (starved_.empty()) return;
   waiter_.wait(kept().room());
@@ -510,7 +516,8 @@ WatchHub::Numbers WatchHub::all_fed() const {
   return all;
 }
 
-// The pause grows with the number of watches, so that rebuilding the cover takes a small share of the time.
+// Rebuilds the cover after ranges have left the feed. The pause between rebuilds grows with the number of watches, so
+// that rebuilding takes a small share of the time.
 void WatchHub::shrink_cover() {
   const Instant now = group_.loop().now();
   if (!may_cover_shrink_ || now < next_shrinking_) return;
@@ -522,8 +529,8 @@ void WatchHub::shrink_cover() {
   }
 }
 
-// An answer may lack changes for a watch that has joined meanwhile. The feed then reads again for all keys, because
-// with a new cover each further watch could force another retry.
+// Reads the next page of the feed. An answer may miss changes for a watch that has joined meanwhile. The feed then
+// reads again with `of_all_keys`, because with only a larger cover, each further watch could force another retry.
 void WatchHub::read_feed(bool with_previous, bool of_all_keys) {
   if (fed_.is_empty() || !feed_) return feed_.reset();
   shrink_cover();
@@ -563,7 +570,7 @@ void WatchHub::on_feed(Answer answer, bool has_previous, bool has_all_keys) {
     return feed_.reset();
   }
   feed.failing_since.reset();
-  // Without this pause, a group that was created again, and has no history yet, would be asked without end.
+  // The answer made no progress. Without a pause, the feed would spin on a recreated group that has no history yet.
   if (read->next == feed.next && read->passed <= feed.passed) return after(idle_pause, read_again);
   if (has_cover_grown_ && !has_all_keys) return read_feed(wanting_previous_ != 0, true);
   cut_at_revision(*read, feed.next);
@@ -575,7 +582,8 @@ void WatchHub::on_feed(Answer answer, bool has_previous, bool has_all_keys) {
                               });
   if (needs_previous && !has_previous) return read_feed(true, has_all_keys);
   give_feed(audiences, std::move(*read));
-  // The previous values of a large deletion are read only where a watch wants them.
+  // Inside a large revision, such as a range deletion, previous values are read only if a watch of the last page wanted
+  // them.
   read_feed(feed.passed == 0 ? wanting_previous_ != 0 : needs_previous);
 }
 

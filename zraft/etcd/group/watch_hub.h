@@ -5,7 +5,7 @@
 // the history until it has caught up with the feed. Watches that are about equally far behind share one pass.
 //
 // A slow client delays nobody: its unread events are read again from the history. While watchers hold too much memory,
-// large pages are delayed for all watchers, and small pages are still delivered, up to a limit of their own.
+// large pages are delayed for all watchers. Small pages are still delivered, up to a higher limit.
 //
 // Everything runs on the loop of the group.
 #pragma once
@@ -32,13 +32,13 @@
 namespace zraft::etcd {
 
 struct WatchHubOptions {
-  // Memory limit for pages that watchers hold. One revision counts at most half, so one slow reader blocks nobody.
-  // Small pages may take half as much again.
+  // Memory limit for the pages that watchers hold. One revision counts for at most half of the limit, so one slow
+  // reader blocks nobody. Small pages may exceed the limit by 50%.
   node::Allowance kept_bytes = std::size_t{256} << 20;
   std::uint32_t page_bytes = 1U << 20;
   LogSink log = {};
-  // A revision is held until it is complete. This is for what `kept_bytes` does not count of it. Beyond it, its
-  // watches end as compacted, so their clients list again.
+  // Memory limit for the part of large revisions that `kept_bytes` does not count. A revision stays in memory until it
+  // is complete. Above this limit, the revision's watches end as compacted, so their clients list the keys again.
   node::Allowance revision_bytes = {};
 };
 
@@ -73,9 +73,9 @@ class WatchHub {
     // Returns false if the client has too many unread events; the watch then pauses until resume(). A watch never
     // pauses after an unfinished part.
     virtual bool on_changes(const Part& part) = 0;
-    // Revisions before this one can no longer be read. The watch has ended.
+    // Called when the watch has ended because of a compaction. Revisions before `compacted` can no longer be read.
     virtual void on_compacted(kv::Revision compacted) = 0;
-    // The watch has ended, because its changes could not be read for `patience`.
+    // Called when the watch has ended because reading its changes has failed for the time `patience`.
     virtual void on_failed(const Status& why) = 0;
     // Called when this node stops. All changes up to `reached` were reported, and the history begins at `compacted`.
     virtual void on_farewell(kv::Revision /*reached*/, kv::Revision /*compacted*/) {}
@@ -122,8 +122,8 @@ class WatchHub {
     kv::Revision next = 0;
     std::uint64_t passed = 0;  // how many changes of the revision `next` were read
     Numbers unfinished = {};   // the watches that have received a part of that revision
-    std::size_t counted = 0;   // the bytes of that revision that kept() counts
-    std::size_t bytes = 0;     // and all its bytes
+    std::size_t counted = 0;   // the bytes read of that revision that kept() counts
+    std::size_t bytes = 0;     // all bytes read of that revision
     std::optional<Instant> failing_since = {};
   };
   // The watches of one range of keys, and their changes.
@@ -156,7 +156,7 @@ class WatchHub {
     bool wants_previous = false;
     Numbers watches = {};
     Ranges ranges = {};
-    std::vector<kv::KeyRange> cover = {};  // of `ranges`; empty: they have changed since the last read
+    std::vector<kv::KeyRange> cover = {};  // covers `ranges`; empty if they have changed since the last read
     std::size_t cover_bytes = 0;           // an upper bound of the encoded size of `cover`; never falls
   };
   struct Watch {
@@ -211,19 +211,19 @@ class WatchHub {
   std::uint64_t generation_ = 0;  // the group generation of all watches
   Instant next_warning_;
 
-  // The readers that have not begun, so further watches can join. By the bit width of their distance from the newest
-  // revision, and by `wants_previous`.
+  // The readers that have not started yet, so further watches can join them. The key is the bit width of the reader's
+  // distance from the newest revision, and `wants_previous`.
   std::map<std::pair<int, bool>, std::shared_ptr<Reader>> open_;
   std::deque<std::shared_ptr<Reader>> ready_;    // readers that wait for their next read
   std::deque<std::shared_ptr<Reader>> starved_;  // readers that wait for memory
   std::weak_ptr<Reader> inside_;                 // the only reader that may have unfinished watches
   std::size_t reads_ = 0;                        // history reads in flight
-  node::RoomWaiter waiter_;                      // for `starved_`
+  node::RoomWaiter waiter_;                      // wakes the readers in `starved_` when memory is freed
   bool is_start_posted_ = false;
 
   std::optional<Cursor> feed_;  // has a value while the feed reads or pauses
   Ranges fed_;
-  KeyCover cover_;                    // covers the ranges of `fed_`, and some that have left
+  KeyCover cover_;                    // covers the ranges of `fed_`, and maybe some removed ranges
   bool has_cover_grown_ = false;      // the cover has grown since the feed's last request
   bool may_cover_shrink_ = false;     // a range has left the feed
   Instant next_shrinking_;            // the earliest time to shrink the cover

@@ -14,8 +14,8 @@ void WriteTurns::add(const Flow& flow, Write write) {
 }
 
 // In an overload, the next writes have waited longest. If they were sent just before their deadlines, all would be
-// applied, but none answered in time. So a write needs half as much time again as the last one took. With nothing in
-// flight, any write is sent, because the estimate would otherwise never be renewed.
+// applied, but none answered in time. So a write is sent only if it has 1.5 times the last write's latency left. With
+// nothing in flight, any write is sent, because the estimate would otherwise never be updated.
 void WriteTurns::on_ended(std::size_t bytes, Duration took) {
   bytes_in_flight_ -= bytes;
   window_.on_ended(loop_.turn_time(), delay_);
@@ -36,7 +36,8 @@ Result<> WriteTurns::check(const Write& write, Duration time_needed) const {
   return {};
 }
 
-// Sends waiting writes while the window has room. Returns at once if Write::go_on calls it again, through on_ended().
+// Sends waiting writes while they fit into the window. A nested call, from Write::go_on through on_ended(), returns at
+// once.
 void WriteTurns::release(Duration time_needed) {
   if (std::exchange(is_releasing_, true)) return;
   while (!waiting_.empty() && window_.has_room_for(waiting_.front().bytes, bytes_in_flight_)) {

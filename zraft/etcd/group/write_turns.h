@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The large writes of this node's clients, before they enter its session. All clients share that session, and its
-// writes reach the log in their order. So only a window of large writes is in flight (node/byte_window.h). The others
-// wait here, where their connections take turns, where small writes pass them, and where they can still be refused.
+// Queues the large writes of this node's clients before they enter the node's session. All clients share that session,
+// and its writes reach the log in order. So only a window of large writes is in flight (node/byte_window.h). The other
+// large writes wait here: their connections take turns, small writes overtake them, and they can still be refused.
 //
 // Runs on the loop of the group.
 #pragma once
@@ -27,8 +27,8 @@ class WriteTurns {
     std::size_t bytes = 0;
     Instant deadline;
     std::shared_ptr<const bool> is_cancelled;  // if set, the write leaves the queue within `sweep_interval`
-    // Called once. Without an error, it sends the write, and on_ended() must follow.
-    // Errors: cancelled, timeout, busy (it has waited so long that it would not end in time).
+    // Called once, when the write leaves the queue. On success, the callback sends the write, and on_ended() must
+    // follow. Errors: cancelled, timeout, busy (the write has waited so long that it would not finish in time).
     MoveOnlyFunction<void(const Result<>&)> go_on;
   };
 
@@ -58,7 +58,7 @@ class WriteTurns {
   FairQueue<Write> waiting_;
   node::ByteWindow window_;
   std::size_t bytes_in_flight_ = 0;
-  Duration delay_;  // the shortest time of a write in `term_`; another leader may be further away
+  Duration delay_;  // the lowest write latency in `term_`; reset in a new term, whose leader may be further away
   raft::Term term_;
   node::TimerId timer_;
   bool is_releasing_ = false;
