@@ -15,7 +15,7 @@ struct AuthSettings {
   std::string public_key = {};
   std::size_t bcrypt_cost = 10;
   bool has_certificate_users = true;  // without a token, the certificate's common name is the user
-  // Calls that anybody may make, as in the first releases of etcd 3.4 to 3.6. See calls/open_calls.h.
+  // If set, anybody may make that kind of call, as in the first releases of etcd 3.4 to 3.6. See calls/open_calls.h.
   bool has_open_status = false;
   bool has_open_leases = false;
   bool has_open_compaction = false;

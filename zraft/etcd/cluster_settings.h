@@ -24,16 +24,16 @@ struct ClusterSettings {
   std::vector<std::string> peer_urls = {};     // this node's peer URLs; empty: taken from initial_cluster
   std::vector<std::string> client_urls = {};   // this node's advertised client URLs; empty: the open addresses
 
-  // The folder `member` of a stopped etcd, whose data the group begins with. Empty: none.
+  // The folder `member` of a stopped etcd. The group begins with the data in that folder. Empty: nothing is imported.
   std::string etcd_data = {};
   std::string etcd_wal = {};  // empty: the folder `wal` in etcd_data
 
   bool is_forced_alone = false;                 // at its start, this node removes all other members
-  bool has_strict_changes = true;               // refuses changes of members after which no majority would run
+  bool has_strict_changes = true;               // refuses membership changes after which no majority would run
   std::size_t learners_max = 1;                 // limit for learners that clients of etcd add
-  std::uint64_t quota_bytes = 0;                // the store's quota, with an alarm above it; 0: not chosen
-  bool is_quota_off = false;                    // removes the quota that was chosen before
-  std::optional<kv::Retention> retention = {};  // the store's retention; no value: not chosen
+  std::uint64_t quota_bytes = 0;                // the store's quota, with an alarm above it; 0: not set
+  bool is_quota_off = false;                    // removes a quota that was set earlier
+  std::optional<kv::Retention> retention = {};  // the store's retention; nullopt: not set
 };
 
 }  // namespace zraft::etcd

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See front_end.h. Connects the parts with the real loop and network.
+// See front_end.h. This file connects the parts of the front end to the real event loop and network.
 #include "zraft/etcd/front_end.h"
 
 #include <unistd.h>
@@ -43,7 +43,8 @@
 namespace zraft::etcd {
 namespace {
 
-// The file is not synced: if it is lost, the members that run tell their addresses again.
+// Persists the members' client URLs in the file at `path`. The file is not synced: if it is lost, the running members
+// report their addresses again.
 void keep_client_urls_in(const std::string& path, ServedGroupOptions& group) {
   group.saved_urls.resize(std::size_t{64} << 10);
   std::ifstream old(path);
@@ -70,7 +71,7 @@ std::vector<std::string> own_names_of(const std::vector<net::Url>& urls) {
 
 }  // namespace
 
-// The thread is the last member, so it stops first.
+// Owns all parts of the front end. `thread` is the last member, so it stops before the other parts are destroyed.
 struct FrontEnd::World {
   [[nodiscard]] Result<> open_ports(const Options& options, host::EmbeddedHost& host, ServiceOptions service,
                                     Methods methods);
@@ -87,7 +88,7 @@ struct FrontEnd::World {
   std::unique_ptr<net::WorkerPool> hashers;
   std::unique_ptr<HashQueue> hashes;
   std::unique_ptr<NodeMetrics> metrics;
-  std::unique_ptr<client::AsyncClient> monitor_client;  // null without Options::monitor, like the next one
+  std::unique_ptr<client::AsyncClient> monitor_client;  // null without Options::monitor, as is `monitor`
   std::unique_ptr<http::NodeMonitor> monitor;
   std::unique_ptr<http::Port> port;
   Service* api = nullptr;                    // the service of `port`
@@ -95,14 +96,16 @@ struct FrontEnd::World {
   std::optional<net::LoopThread> thread;
 };
 
-// Whoever has waited for a probe expects that clients are served, and that the members list this node's client URLs.
+// Reports a problem until the service is released. A caller that has waited for a probe expects that clients are
+// served, and that the members list this node's client URLs.
 Health FrontEnd::World::health() const {
   Health health = group->health.now();
   if (api->is_held() && health.problem().empty()) health.leader = "this member is still starting";
   return health;
 }
 
-// The metrics port is the same service without methods, so it has all pages, and connections of its own.
+// Opens the client port and the metrics port. The metrics port runs the same Service without gRPC methods, so it has
+// all pages, and its own connections.
 Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost& host, ServiceOptions service,
                                      Methods methods) {
   http::PortOptions wanted{.name = "etcd API",
@@ -158,8 +161,8 @@ Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHo
   return {};
 }
 
-// The dashboard shows neither keys nor the log, and changes nothing. It names nodes only to a caller who may ask for
-// the status of a member.
+// Adds zraft's dashboard and metrics to the service. The dashboard is read-only, and shows neither keys nor the log. It
+// names nodes only to a caller who may request a member's status.
 void FrontEnd::World::add_monitor(http::NodeMonitor::Options wanted, const Options& options, host::EmbeddedHost& host,
                                   ServiceOptions& service) {
   const client::Settings settings{
@@ -192,7 +195,7 @@ void FrontEnd::World::add_monitor(http::NodeMonitor::Options wanted, const Optio
   };
 }
 
-// Logins get a quarter of the processors, from one to eight threads.
+// Starts the threads that hash passwords: a quarter of the processors, at least one and at most eight.
 Result<> FrontEnd::World::start_hashers() {
   const std::size_t threads = std::clamp(std::thread::hardware_concurrency() / 4, 1U, 8U);
   auto pool = net::WorkerPool::start(*loop, threads);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The API of etcd on one node: unmodified etcd clients read and write the keys of a zraft group. The front end has its
-// own thread, and reaches the group like a client. Writes go to the leader. The member of this node serves reads and
-// watches while it follows, and the leader otherwise.
+// The etcd API on one node: unmodified etcd clients read and write the keys of a zraft group. The front end has its own
+// thread, and reaches the group like a client. Writes go to the leader. This node's member serves reads and watches
+// while it keeps up with the group; otherwise the leader does.
 #pragma once
 
 #include <memory>
@@ -37,8 +37,8 @@ class FrontEnd {
     std::shared_ptr<net::TlsContext> tls = {};  // for the clients; null: the certificates of the host
     AuthSettings auth = {};
     LogSink header_log = {};                           // gets each header field of HTTP/2; may be null
-    std::shared_ptr<node::MemoryAccount> memory = {};  // of the node; null: it has plenty
-    Duration election_timeout = Duration::seconds(1);  // of the node
+    std::shared_ptr<node::MemoryAccount> memory = {};  // the node's memory account; null: memory is plentiful
+    Duration election_timeout = Duration::seconds(1);  // the node's election timeout
     // If set, the ports also serve the metrics of zraft and a dashboard, for a node that has no admin port.
     std::optional<http::NodeMonitor::Options> monitor = {};
   };
@@ -49,12 +49,12 @@ class FrontEnd {
   FrontEnd(const FrontEnd&) = delete;
   FrontEnd& operator=(const FrontEnd&) = delete;
 
-  // Calls `then` on the thread of this object, as soon as this node serves clients, and its probes say so. With an
-  // initial cluster, clients of gRPC wait until then.
+  // Calls `then` on the thread of this object as soon as this node serves clients and its health probes report ready.
+  // If ClusterSettings::initial_cluster is set, gRPC clients wait until then.
   void await_ready(MoveOnlyFunction<void()> then);
 
-  // Call before the node stops, to send the clients to other nodes. Blocks until their requests are answered, at most
-  // two seconds. See http::Port.
+  // Starts a graceful shutdown (http::Port::send_away()), which asks the clients to use other nodes. Call it before the
+  // node stops. Blocks until the requests in flight are answered, for at most two seconds.
   void send_away();
 
   // The addresses on which the front end listens, with the port numbers that were actually bound.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The limits of the etcd port that an operator can set. docs/etcd_differences.md lists them with the fixed ones.
+// The limits of the etcd port that an operator can set. docs/etcd_differences.md also lists the fixed limits.
 #pragma once
 
 #include <cstddef>
@@ -20,8 +20,9 @@ struct PortLimits {
   Duration progress_interval = Duration::seconds(600);  // between progress notifications to an idle watch
 };
 
-constexpr std::size_t operation_bytes = 1'536;  // of a transaction, in all its forms together
-// How many one transaction may have at a node with this memory.
+// Memory for one operation of a transaction, in all its representations together.
+constexpr std::size_t operation_bytes = 1'536;
+// Returns how many operations one transaction may have at a node with this much memory.
 [[nodiscard]] constexpr std::size_t operations_for(std::size_t memory) { return memory / 8 / operation_bytes; }
 
 }  // namespace zraft::etcd

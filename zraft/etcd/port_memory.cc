@@ -15,14 +15,17 @@ namespace {
 constexpr std::size_t mebibyte = std::size_t{1} << 20;
 constexpr std::size_t gibibyte = std::size_t{1} << 30;
 constexpr std::size_t plenty_of_memory = 64 * gibibyte;
-constexpr std::size_t memory_for_bulk = 5 * gibibyte / 2;     // the largest result of the store is a small part of it
-constexpr std::size_t memory_for_snapshot = 1300 * mebibyte;  // allows one more
-constexpr std::size_t memory_for_list = 256 * mebibyte;       // the same
+// From this much memory on, the store's largest result is a small part of the memory, so requests may load it whole.
+constexpr std::size_t memory_for_bulk = 5 * gibibyte / 2;
+constexpr std::size_t memory_for_snapshot = 1300 * mebibyte;  // memory per concurrent snapshot
+constexpr std::size_t memory_for_list = 256 * mebibyte;       // memory per concurrent read of a whole list
 constexpr std::size_t fields_of_operation = 12;
 constexpr std::size_t message_overhead = std::size_t{512} << 10;  // as in etcd
-constexpr std::size_t least_window = 65'535;                      // RFC 9113, 6.9.2: a client begins with it anyway
+// HTTP/2's initial window (RFC 9113, 6.9.2), which a client may use anyway.
+constexpr std::size_t least_window = 65'535;
 
-// A page is a small part of the memory, so that many clients can have one.
+// Returns the page size for a memory limit. A page is a small part of the memory, so that many clients can each hold
+// one.
 std::uint32_t page_bytes_for(std::size_t limit) {
   constexpr std::size_t page_bytes_min = std::size_t{64} << 10;
   return static_cast<std::uint32_t>(std::clamp<std::size_t>(limit / 2'048, page_bytes_min, range_page_bytes));
@@ -57,7 +60,8 @@ Limits PortMemory::limits_of_transport(const PortLimits& port) const {
   limits.unread_bytes = node::Allowance(account_, {.kind = answers, .eighths = 2, .most = 256 * mebibyte});
   limits.call_bytes = {account_, {.kind = requests, .least = 3 * mebibyte, .most = gibibyte}};
   limits.waiting_bytes = {account_, {.kind = buffers, .eighths = 5, .least = 4 * mebibyte, .most = gibibyte}};
-  const std::size_t body = limits.json_message_bytes();  // a request that never fits would block the others
+  // The allowance must fit one body, or that request blocks all others.
+  const std::size_t body = limits.json_message_bytes();
   limits.admitted_bytes = {account_,
                            {.kind = requests, .eighths = 2, .least = std::max(body, 3 * mebibyte), .most = gibibyte}};
   return limits;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the clients of the etcd port draw from the memory of the node (node/allowance.h). Whatever is copied on its way,
-// or may exceed its allowance, gets a smaller part of what is free.
+// Divides the node's memory into allowances for the clients of the etcd port (node/allowance.h). Data that is copied on
+// its way, or that may exceed its allowance, gets a smaller share of the free memory.
 #pragma once
 
 #include <cstddef>
@@ -17,19 +17,20 @@ namespace zraft::etcd {
 
 class PortMemory {
  public:
-  // Null: the node has plenty of memory.
+  // `account` is null if memory is plentiful.
   explicit PortMemory(std::shared_ptr<node::MemoryAccount> account);
 
   [[nodiscard]] Limits limits_of_transport(const PortLimits& port) const;
   void set_in(ServedGroupOptions& group) const;
   [[nodiscard]] WatchLimits limits_of_watches(const PortLimits& port) const;
-  [[nodiscard]] node::Allowance streams() const;  // a new one for each call, so that watches keep no renewal out
+  // Returns a new allowance each time, so that watches cannot use up the memory for the streams that renew leases.
+  [[nodiscard]] node::Allowance streams() const;
   [[nodiscard]] node::Allowance renewals() const;
-  [[nodiscard]] std::size_t snapshots() const;  // how many may be written at a time
+  [[nodiscard]] std::size_t snapshots() const;  // how many snapshots may be written at a time
 
  private:
   const std::shared_ptr<node::MemoryAccount> account_;
-  const std::size_t limit_;  // at the start. The sizes of pages and windows follow from it
+  const std::size_t limit_;  // the account's limit at startup; page and window sizes derive from it
 };
 
 }  // namespace zraft::etcd
