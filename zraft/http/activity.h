@@ -18,18 +18,20 @@ class Activity {
   static constexpr Duration interval = Duration::seconds(2);
   static constexpr std::size_t samples_max = 150;
 
-  // Call once in each interval. `time_ms`: since 1970. `lag`: see host::Host::read_lag().
+  // Adds a sample. Call it once in each `interval`. `time_ms`: Unix time. `lag`: the largest lag of a member on this
+  // host, in entries (host::Host::read_lag()).
   void add(Instant now, std::int64_t time_ms, const monitoring::Measurements::Reading& measured,
            std::optional<std::uint64_t> lag);
-  // Oldest first. A value that does not exist is null, such as the duration of requests while there are none.
+  // Returns the samples, oldest first. A missing value is null, such as the request duration when there were no
+  // requests.
   [[nodiscard]] client::Json json() const;
 
  private:
   struct Sample {
     std::int64_t time_ms = 0;
     double applied_per_second = 0;
-    double requests_per_second = 0;    // also those that the node has forwarded
-    std::optional<double> request_ms;  // the 99th percentile, like the next one
+    double requests_per_second = 0;    // includes requests that the node has forwarded
+    std::optional<double> request_ms;  // the 99th percentile, as is `sync_ms`
     std::optional<double> sync_ms;
     std::optional<std::uint64_t> lag;
   };

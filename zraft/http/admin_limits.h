@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The limits of the admin port that follow from the memory of the node. The defaults suit a node with plenty.
+// The limits of the admin port that derive from the node's memory. The defaults suit a node with plenty of memory.
 #pragma once
 
 #include <cstddef>
@@ -13,7 +13,7 @@ namespace zraft::http {
 struct AdminLimits {
   std::size_t connections = 1'000;
   std::size_t memory_bytes = std::size_t{128} << 20;  // for requests and unread answers; one body may have half
-  // If set, the port may use more than `memory_bytes` while the node has room, but for no larger body.
+  // If set, the port may use more than `memory_bytes` while the node has free memory. The limit for one body stays.
   std::shared_ptr<node::MemoryAccount> account = {};
 };
 

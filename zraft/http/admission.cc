@@ -9,10 +9,10 @@
 namespace zraft::http {
 namespace {
 
-constexpr std::size_t tiny_request_bytes = 512;                  // the memory of its call includes it
-constexpr Duration admission_pause = Duration::milliseconds(1);  // see node::RoomWaiter
-constexpr Duration patience = Duration::seconds(4);              // with a silent request
-constexpr std::size_t socket_bytes = std::size_t{128} << 10;     // Linux's default buffer for receiving
+constexpr std::size_t tiny_request_bytes = 512;                  // the memory of a call covers a body up to this size
+constexpr Duration admission_pause = Duration::milliseconds(1);  // the shortest time between two retries
+constexpr Duration patience = Duration::seconds(4);              // how long a silent request may keep others waiting
+constexpr std::size_t socket_bytes = std::size_t{128} << 10;     // Linux's default receive buffer
 
 std::size_t running_max_of(const node::MemoryAccount* account) {
   constexpr std::int64_t part_of_limit = 32;
@@ -55,11 +55,13 @@ node::Allowance::Share Admission::take_for_socket(std::size_t request_bytes) con
 void Admission::await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry) {
   last_turn = std::max(last_turn, turn_) + 1;
   const auto added = waiting_.emplace(last_turn, std::move(retry));
-  if (added == waiting_.begin()) bytes_.room()->notify();  // it may fit, unlike the one that it has passed
+  // The new request is first in the queue. It may fit even though the request that it overtook does not, so retry now.
+  if (added == waiting_.begin()) bytes_.room()->notify();
   wait_for_room();
 }
 
-// The first request may also end without getting memory, and must not hold up the others then.
+// Retries when memory is freed, and also on a timer: the first waiting request may end without getting memory, and must
+// not block the others then.
 void Admission::wait_for_room() {
   waiter_.wait_until(loop_.now() + patience / 8);
   waiter_.wait(bytes_.room());

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Gives requests the memory for their bodies. A request without it waits, and its sender with it, because the node
-// reads no more of it. Connections take turns, so one with many requests does not delay the others. Small requests
-// pass those that wait. Only a small part of the memory runs at once, because more would only wait for the log.
+// Admission control: reserves memory for the bodies of requests. A request that gets no memory waits, and so does its
+// client, because the node stops reading the request. Connections take turns, so a connection with many requests does
+// not delay the others. Small requests overtake waiting ones. The requests that run at once use only a small part of
+// the memory, because further requests would only wait for the log.
 #pragma once
 
 #include <cstddef>
@@ -23,15 +24,16 @@ class Admission {
  public:
   static constexpr std::size_t small_bytes = std::size_t{16} << 10;
 
-  // Held from the admission of a request to its answer.
+  // The memory reserved for one request, from its admission until its answer.
   class Ticket {
    public:
     Ticket(const Admission& from, std::size_t bytes)
         : from_(from), memory_(from.bytes_, bytes), running_(from.running_, bytes) {}
 
     void on_input() { silent_ = {}; }
-    // Call every `interval` while the request arrives. Such a slow one keeps its memory, but lets others run. Returns
-    // false if it must end, because it is silent while others wait. Requires: the admission still exists.
+    // Call this every `interval` while the body is still arriving. Such a slow request keeps its memory, but stops
+    // counting as running. Returns false if the request must end, because its client is silent while other requests
+    // wait. Requires: the Admission still exists.
     [[nodiscard]] bool may_go_on(Duration interval);
     void on_complete() { running_.set(memory_.bytes()); }
 
@@ -42,20 +44,21 @@ class Admission {
     Duration silent_;
   };
 
-  // `waiting`: for the sockets of requests that wait.
+  // `bytes`: the memory for bodies. `waiting`: the memory for the socket buffers of waiting requests.
   Admission(node::Loop& loop, const node::Allowance& bytes, const node::Allowance& waiting = {});
   ~Admission() = default;
   Admission(const Admission&) = delete;
   Admission& operator=(const Admission&) = delete;
 
-  // Sets `ticket`, unless the request is tiny. Returns false if the request must wait.
+  // Reserves memory and sets `ticket`; a tiny request needs no ticket. Returns false if the request must wait.
   [[nodiscard]] bool admit(std::size_t request_bytes, std::shared_ptr<Ticket>& ticket) const;
-  // For a request that has arrived, and cannot wait. Null: there is no memory.
+  // Reserves memory for a request that has already arrived and cannot wait. Returns null if there is no memory.
   [[nodiscard]] std::shared_ptr<Ticket> take(std::size_t request_bytes) const;
-  // The memory that the kernel needs while a socket is not read. Null: there is none, so refuse the request.
+  // Reserves the kernel memory that a socket needs while it is not read. Returns null if there is no memory; the caller
+  // must then refuse the request.
   [[nodiscard]] node::Allowance::Share take_for_socket(std::size_t request_bytes) const;
-  // Calls `retry` in its turn, and again whenever memory is freed, until it returns true. `retry` may call
-  // admit(). `last_turn`: of the connection, 0 at first.
+  // Queues a request. Calls `retry` in the request's turn, and again whenever memory is freed, until `retry` returns
+  // true. `retry` may call admit(). `last_turn`: the connection's last turn, initially 0; this call updates it.
   void await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry);
   [[nodiscard]] bool has_waiting() const { return !waiting_.empty(); }
 
@@ -66,8 +69,8 @@ class Admission {
   node::Loop& loop_;
   const node::Allowance bytes_;
   const node::Allowance waiting_bytes_;
-  const node::Allowance running_ = {};                              // only counts
-  std::uint64_t turn_ = 0;                                          // of the last request that has stopped waiting
+  const node::Allowance running_ = {};  // counts the bytes of running requests; has no limit of its own
+  std::uint64_t turn_ = 0;              // the turn of the last request that left the queue
   std::multimap<std::uint64_t, MoveOnlyFunction<bool()>> waiting_;  // by turn
   bool is_retrying_ = false;
   node::RoomWaiter waiter_;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The border between a port for HTTP (port.h) and what answers its requests: the admin port (http_server.h), and the
-// API of etcd (etcd/transport/service.h). Everything runs on one event loop.
+// The interface between an HTTP port (port.h) and the application that answers its requests: the admin port
+// (http_server.h), or the etcd API (etcd/transport/service.h). Everything runs on one event loop.
 #pragma once
 
 #include <cstddef>
@@ -25,7 +25,8 @@ struct Limits {
   // At the limit, a new connection replaces the one that has been idle longest. If none is idle, the new connection is
   // a spare connection, which answers only probes.
   std::size_t connections = 10'000;
-  node::Allowance connection_bytes = {};  // of the connections themselves; without room, the same happens
+  // Memory for the connections themselves. When it is used up, the port acts as at the limit `connections`.
+  node::Allowance connection_bytes = {};
   std::size_t spare_connections = 256;
   std::size_t header_bytes = std::size_t{32} << 10;  // limit for one request's line and headers
   std::size_t body_bytes = std::size_t{64} << 20;
@@ -36,7 +37,7 @@ struct Limits {
   // (ConnectionControl::has_room). While unread answers use more than half of that, a client that reads nothing for
   // this time is disconnected.
   std::optional<Duration> stall_time = std::nullopt;
-  std::optional<node::Allowance> unread_bytes = std::nullopt;  // empty: as much as `memory_bytes`
+  std::optional<node::Allowance> unread_bytes = std::nullopt;  // nullopt: as much as `memory_bytes`
   // Timeouts, accurate to about `check_interval`.
   Duration request_time = Duration::seconds(20);  // for a handshake, and for a request to arrive completely
   Duration idle_time = Duration::seconds(300);    // for HTTP/1.1 only: HTTP/2 may be idle for ever
@@ -46,8 +47,8 @@ struct Limits {
   bool needs_host = true;                         // refuses HTTP/1.1 without the header Host
 
   [[nodiscard]] std::size_t unread_bytes_max() const { return (unread_bytes ? *unread_bytes : memory_bytes).size(); }
-  // Is notified when a client has taken a part of its answers, and when ConnectionControl::has_room() may have become
-  // true.
+  // Returns a signal that is notified when a client has read part of its answers, and when
+  // ConnectionControl::has_room() may have become true.
   [[nodiscard]] const std::shared_ptr<node::RoomSignal>& room_for_answers() const {
     return (unread_bytes ? *unread_bytes : memory_bytes).room();
   }
@@ -65,14 +66,15 @@ struct HttpRequest {
   Bytes body = {};
   bool requires_leader = false;        // the header Grpc-Metadata-hasleader
   std::string token = {};              // Grpc-Metadata-token, or else Authorization
-  node::Allowance::Share memory = {};  // of the body, from Application::admission(); may be null
-  // These three only for HTTP/1.
-  bool names_browser = false;   // by User-Agent or Referer
+  node::Allowance::Share memory = {};  // reserved for the body by Application::admission(); may be null
+  // The next three fields are set only for HTTP/1.
+  bool names_browser = false;   // User-Agent starts with "Mozilla/", or there is a Referer
   bool has_language = false;    // Accept-Language
   bool has_fetch_mode = false;  // Sec-Fetch-Mode
 
-  // For a request without TLS. A page can hide its browser, but cannot drop the language, or add the mode, which
-  // browsers send only with TLS or to localhost. The fetch() of Node.js sends both.
+  // True if a request without TLS may come from a web page. A page can suppress User-Agent and Referer, but cannot
+  // remove Accept-Language or add Sec-Fetch-Mode, which browsers send only with TLS or to localhost. The fetch() of
+  // Node.js sends both headers.
   [[nodiscard]] bool may_be_of_page() const { return names_browser || (has_language && !has_fetch_mode); }
 };
 
@@ -101,7 +103,7 @@ class HttpAnswer {
   virtual void join_parts(std::size_t /*size*/) {}
   virtual void end_parts() = 0;
   [[nodiscard]] virtual std::size_t unsent_bytes() const = 0;
-  [[nodiscard]] virtual bool has_room() const { return true; }  // see ConnectionControl
+  [[nodiscard]] virtual bool has_room() const { return true; }  // backpressure: see ConnectionControl::has_room()
   [[nodiscard]] virtual bool can_hold(std::size_t /*size*/) const { return true; }
   [[nodiscard]] virtual const node::Principal* principal() const = 0;
   [[nodiscard]] virtual std::string client_address() const = 0;
@@ -127,7 +129,8 @@ class Application {
   [[nodiscard]] virtual const Limits& limits() const = 0;
   // Creates the handler of one request. `answer` lives until the exchange has answered, or until Exchange::detach().
   [[nodiscard]] virtual std::shared_ptr<Exchange> begin(HttpAnswer& answer) = 0;
-  // Null: a body needs no admission, and counts for Limits::memory_bytes.
+  // Returns the admission control for bodies. If null, bodies need no admission, and count against
+  // Limits::memory_bytes.
   [[nodiscard]] virtual Admission* admission() { return nullptr; }
   [[nodiscard]] virtual HttpContent explain(const HttpProblem& problem) const = 0;
   // Creates the protocol for an HTTP/2 connection. Returns null if the application supports only HTTP/1.1.

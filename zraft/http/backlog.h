@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The bytes of an answer that its client has not taken yet: copies, and pieces that other answers share. A piece is
-// copied only as the socket takes it, and released with its last byte. Without pieces, a backlog is one string.
+// The bytes of an answer that are not sent yet. They consist of copied bytes, and of pieces shared with other answers.
+// A piece is copied only as the socket accepts it, and is released with its last byte. Without pieces, a backlog is one
+// string.
 #pragma once
 
 #include <cstddef>

@@ -23,7 +23,8 @@ class HttpServer;
 
 class Call final : public Exchange, public std::enable_shared_from_this<Call> {
  public:
-  // The call holds `presence` until it has answered, or has begun to send events.
+  // `presence` makes a stopping server wait for this call. The call holds it until it has answered, or has begun to
+  // send events.
   Call(HttpServer& server, HttpAnswer& back, std::shared_ptr<const char> presence);
 
   [[nodiscard]] Request& request() { return request_; }
@@ -31,7 +32,7 @@ class Call final : public Exchange, public std::enable_shared_from_this<Call> {
   // True if the client has closed the connection, or at least its sending side.
   [[nodiscard]] bool is_left() const { return back_ == nullptr || is_input_over_; }
 
-  // --- one answer; a second one is ignored ---
+  // --- a single answer; a second answer is ignored ---
 
   void answer(Response response);
   void answer(const client::Json& json, int status = 200);
@@ -47,9 +48,9 @@ class Call final : public Exchange, public std::enable_shared_from_this<Call> {
   // Keeps `thing` alive until the call ends.
   void keep(std::shared_ptr<void> thing) { kept_.push_back(std::move(thing)); }
 
-  // --- or server-sent events, until the client goes or end_events() is called ---
+  // --- instead of an answer: server-sent events, until the client disconnects or end_events() is called ---
 
-  // `end` is called once at the end.
+  // Starts the event stream. `end` is called once, when the stream ends.
   void begin_events(std::function<void()> end);
   void send_event(const client::Json& event);
   void end_events();

@@ -47,11 +47,12 @@ std::optional<Bytes> decode_brotli(BytesView body, const Hold& hold) {
   Part part;
   for (;;) {
     auto* next_out = reinterpret_cast<std::uint8_t*>(part.data());
-    std::size_t room = part_size;
-    const auto state = BrotliDecoderDecompressStream(decoder.get(), &left, &next_in, &room, &next_out, nullptr);
+    std::size_t free_bytes = part_size;
+    const auto state = BrotliDecoderDecompressStream(decoder.get(), &left, &next_in, &free_bytes, &next_out, nullptr);
     const bool is_end = state == BROTLI_DECODER_RESULT_SUCCESS;
-    if ((!is_end && state != BROTLI_DECODER_RESULT_NEEDS_MORE_OUTPUT) || !hold(part_size - room)) return std::nullopt;
-    out.append(part.data(), part_size - room);
+    if ((!is_end && state != BROTLI_DECODER_RESULT_NEEDS_MORE_OUTPUT) || !hold(part_size - free_bytes))
+      return std::nullopt;
+    out.append(part.data(), part_size - free_bytes);
     if (is_end) return left == 0 ? std::optional(std::move(out)) : std::nullopt;
   }
 }

@@ -15,8 +15,8 @@ namespace zraft::http {
 // Whether decompress() knows this value of Content-Encoding, given in lower case.
 bool is_known_coding(std::string_view coding);
 
-// `hold` gets the size of each part of the result, and returns false if that is too much memory. decompress() returns
-// nothing if `hold` refuses, or if `body` is not exactly one complete stream.
+// Decompresses `body`. `hold` gets the size of each part of the result, and returns false if there is no memory for it.
+// Returns nullopt if `hold` refuses, or if `body` is not exactly one complete stream.
 // Requires: is_known_coding(coding).
 std::optional<Bytes> decompress(BytesView body, std::string_view coding, const std::function<bool(std::size_t)>& hold);
 

@@ -15,8 +15,9 @@
 namespace zraft::http {
 namespace {
 
-constexpr std::size_t small_backlog_bytes = std::size_t{16} << 10;      // every connection may have this much unread
-constexpr std::size_t proof_of_reading_bytes = std::size_t{512} << 10;  // more than the buffers of sockets take
+constexpr std::size_t small_backlog_bytes = std::size_t{16} << 10;  // every connection may have this much unread
+// A client has proved that it reads once this much was written to it, which is more than socket buffers hold.
+constexpr std::size_t proof_of_reading_bytes = std::size_t{512} << 10;
 constexpr std::size_t control_bytes_max = 64;  // a write up to this size counts as a ping, not as progress
 
 }  // namespace
@@ -76,7 +77,8 @@ std::size_t Connection::memory() const {
 }
 
 // The second half of the memory is reserved for clients that keep up, so that a slow client does not delay them. Only a
-// large answer shows whether a client reads at all, so the last quarter is for those that have read one.
+// large answer shows whether a client reads at all, so the last quarter is reserved for clients that have read a large
+// answer.
 bool Connection::has_room() const {
   const std::size_t quarters = unread_bytes_ >= small_backlog_bytes      ? 2
                                : written_bytes_ < proof_of_reading_bytes ? 3

@@ -22,7 +22,7 @@ class Connection final : public net::TcpConnection, public ConnectionControl {
              std::size_t own_bytes);
 
   void check(Instant now);
-  void send_away();  // see Protocol
+  void send_away();  // asks the client to use another connection, because the server will stop soon
   void stop();       // tells the client that the server stops, if that is possible without waiting
 
   void want_flush() override;
@@ -33,7 +33,7 @@ class Connection final : public net::TcpConnection, public ConnectionControl {
   [[nodiscard]] bool is_spare() const override { return is_spare_; }
   [[nodiscard]] bool has_room() const override;
   [[nodiscard]] bool can_hold(std::size_t size) const override;
-  [[nodiscard]] std::optional<Duration> silence() const;  // see Protocol
+  [[nodiscard]] std::optional<Duration> silence() const;  // idle time; nullopt if the connection must be kept
 
   std::size_t position = 0;  // index in the port's list of connections
 
@@ -54,9 +54,9 @@ class Connection final : public net::TcpConnection, public ConnectionControl {
   Duration age_;                        // counted only for a spare connection
   std::unique_ptr<Protocol> protocol_;  // null until the first bytes have arrived
   Bytes first_bytes_;                   // buffered until they suffice to choose the protocol
-  bool is_finished_ = false;            // the client has everything, and must close the connection now
+  bool is_finished_ = false;            // all output is sent; waiting for the client to close
   Duration waited_;                     // time spent waiting for the first bytes, or for the client to close
-  std::size_t unread_bytes_ = 0;        // as counted in Connections; 0 without Limits::stall_time
+  std::size_t unread_bytes_ = 0;        // this connection's share of the port's total; 0 without Limits::stall_time
   std::uint64_t written_bytes_ = 0;
   Duration stalled_;  // time since the client last read any of the unread bytes
 };

@@ -83,7 +83,8 @@ void Connections::remove(const Connection& connection) {
   connections_.pop_back();
 }
 
-// Bytes that a full socket refuses stay queued. Writes shrink when memory is short, so that all queues fit the limit.
+// Bytes that a full socket does not accept stay queued. So writes shrink when memory is short, and all queues together
+// stay within the limit.
 std::size_t Connections::write_size() const {
   return shared_->inbound_bytes < shared_->bytes_max / 4 ? large_write_bytes : small_write_bytes;
 }
@@ -114,7 +115,8 @@ void Connections::stop() {
   application_->on_stopped();
 }
 
-// A connection counts each check as one elapsed interval, so a second timer would shorten its timeouts.
+// Starts the timer, unless it is already set. A connection counts each check as one elapsed interval, so a second timer
+// would shorten its timeouts.
 void Connections::check_later() {
   if (timer_ != node::TimerId{}) return;
   timer_ = loop_.wake_at(loop_.now() + application_->limits().check_interval, [weak = weak_from_this()] {

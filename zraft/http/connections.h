@@ -24,7 +24,7 @@ class Connections : public std::enable_shared_from_this<Connections> {
   Connections& operator=(const Connections&) = delete;
 
   void accept(int socket, std::string remote, Connection::Encryption encryption);
-  void send_away(MoveOnlyFunction<void()> done);  // see Port
+  void send_away(MoveOnlyFunction<void()> done);  // starts a graceful shutdown: see Port::send_away()
   void stop();                                    // closes all connections
 
   // The connections call the following functions.
@@ -53,7 +53,7 @@ class Connections : public std::enable_shared_from_this<Connections> {
   const std::unique_ptr<Application> application_;
   const std::shared_ptr<net::TcpConnections> shared_;
   std::vector<std::shared_ptr<Connection>> connections_;
-  std::vector<Connection*> spares_;  // those of `connections_` that are above the limit, oldest first
+  std::vector<Connection*> spares_;  // the spare connections among `connections_`, oldest first
   std::size_t unread_bytes_ = 0;
   const std::shared_ptr<node::RoomSignal> room_ = application_->limits().room_for_answers();
   node::Allowance::Charge unread_charge_{application_->limits().unread_bytes.value_or(node::Allowance())};

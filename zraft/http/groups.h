@@ -30,10 +30,11 @@ class GroupRequests {
 
   GroupRequests(node::Loop& loop, node::Network& network, const client::Settings& settings, Random random);
 
-  // `then` gets an answer of the kind that belongs to the query.
+  // Runs the query. `then` gets an answer whose type matches the query, or an error.
   void read(const net::Requesters& requesters, const kv::Query& query, net::ReadChoice choice,
             Then<Result<kv::Answer>> then);
-  // Here and below, `caller` may be null. Otherwise the request is cancelled soon after the caller's client has left.
+  // Commits the transaction. Here and in repeat(), `caller` may be null. If it is set, the request is cancelled soon
+  // after that call's client has disconnected.
   void commit(const net::Requesters& requesters, const kv::Transaction& transaction,
               Then<Result<client::Committed>> then, const CallPtr& caller = nullptr);
   // Calls `then` without an error if the group is a key-value store. Another state machine could misinterpret a write.
@@ -49,7 +50,7 @@ class GroupRequests {
   [[nodiscard]] client::AsyncClient& client() { return client_; }
   [[nodiscard]] client::Watches& watches() { return watches_; }
   [[nodiscard]] Random fork_random() { return random_.fork(); }
-  // The group is not idle while a copy of the result exists.
+  // Returns a token that marks the group as in use: is_idle() is false while a copy of the token exists.
   [[nodiscard]] std::shared_ptr<void> presence() const { return presence_; }
   [[nodiscard]] bool is_idle() const { return presence_.use_count() == 1; }
 
@@ -82,7 +83,8 @@ class Groups {
   // Runs the query, and calls `then` with the answer. Refuses the call if the query fails.
   void read(const CallPtr& call, const kv::Query& query, net::ReadChoice choice,
             GroupRequests::Then<const kv::Answer&> then);
-  // Calls `end` as soon as the client of a call that waits may no longer send `wanted`.
+  // Watches the roles for a waiting call. Calls `end` as soon as the call's client is no longer allowed to send
+  // `wanted`.
   void follow_roles(const CallPtr& call, net::RequestBody wanted, std::function<void(Call&, const Error&)> end);
   void on_roles_changed(const roles::HasLost& has_lost) const { followers_.tell(has_lost); }
 

@@ -75,7 +75,8 @@ void Http1Session::take(BytesView& input) {
   }
 }
 
-// A small body is admitted when it is complete, because a chunked one may still grow.
+// Returns false if the request must wait for memory. A small body is admitted only once it is complete, because a
+// chunked body may still grow.
 bool Http1Session::admit() {
   const Admission* const admission = application_.admission();
   const std::size_t size = reader_.body_bytes(Admission::small_bytes);
@@ -95,7 +96,7 @@ void Http1Session::await_admission() {
     waited_ = {};
     connection_.pause(false);
     start_request();
-    connection_.want_flush();  // also takes the input that waits
+    connection_.want_flush();  // produce() then also handles the buffered input
     return true;
   });
 }
@@ -106,7 +107,7 @@ void Http1Session::refuse_for_memory() {
   respond(503, application_.explain({.status = 503, .text = waited_for_memory}));
 }
 
-// Lets the client send the rest, if the request is not complete yet.
+// Sends "100 Continue" if the client waits for it, and starts the request once it is complete.
 void Http1Session::start_request() {
   if (reader_.take_expectation()) {
     output_.tail() += "HTTP/1.1 100 Continue\r\n\r\n";

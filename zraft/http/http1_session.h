@@ -68,10 +68,10 @@ class Http1Session final : public Protocol, public HttpAnswer {
   std::shared_ptr<Exchange> exchange_;  // null: no request is being answered
   bool is_answered_ = false;            // the answer is complete, but the exchange still exists
   bool is_head_ = false;                // the request is HEAD, so the answer has no body
-  std::size_t body_size_ = 0;           // of the request that is being answered, if it has no admission
+  std::size_t body_size_ = 0;           // size of the current request's body, if it has no admission ticket
   bool has_parts_ = false;
-  std::size_t joined_bytes_ = 0;  // the least size of the next chunk
-  std::size_t chunk_left_ = 0;    // bytes that the current chunk still lacks
+  std::size_t joined_bytes_ = 0;  // the minimum size of the next chunk
+  std::size_t chunk_left_ = 0;    // bytes still to write in the current chunk
   bool is_last_ = false;          // the connection ends after this answer
   bool is_leaving_ = false;       // the next answer is the last one
   bool is_input_over_ = false;
@@ -79,9 +79,9 @@ class Http1Session final : public Protocol, public HttpAnswer {
   Bytes waiting_;          // input that arrived while a request was being answered
   std::size_t taken_ = 0;  // bytes consumed from the front of `waiting_`
   Duration waited_;
-  std::shared_ptr<Admission::Ticket> ticket_;  // of the request that is arriving
-  bool is_complete_ = false;                   // that request has arrived
-  bool is_paused_ = false;                     // it waits for its admission
+  std::shared_ptr<Admission::Ticket> ticket_;  // the memory for the request that is arriving
+  bool is_complete_ = false;                   // the request has arrived completely
+  bool is_paused_ = false;                     // the request waits for admission
   std::uint64_t last_turn_ = 0;
   node::Lifetime lifetime_;
 };

@@ -60,8 +60,9 @@ void LockRequest::begin() {
   enter();
 }
 
-// Does not depend on the other steps, which may wait behind large writes. A session of the group's former life still
-// has its key for a while, so only the keep-alive may notice its end.
+// Renews the session on a timer of its own, because the other steps may wait behind large writes. If the group was
+// recreated, a session of the old group still has its key for a while, so only the keep-alive may notice that the
+// session has ended.
 void LockRequest::keep_alive_later() {
   loop_.wake_at(loop_.now() + keep_alive_interval, [weak = weak_from_this()] {
     const auto self = weak.lock();
@@ -81,11 +82,11 @@ void LockRequest::enter() {
                   [self = shared_from_this()](const Result<client::Committed>& entered) {
                     if (!entered) return self->end(refusal_of(entered.error()));
                     self->made_ = entered->is_applied ? entered->version : 0;
-                    self->look();
+                    self->read_queue();
                   });
 }
 
-void LockRequest::look() {
+void LockRequest::read_queue() {
   has_changed_ = false;
   read_candidates(session_.group(), requesters_, name_,
                   [self = shared_from_this()](const Result<client::Candidates>& queue) {
@@ -98,18 +99,19 @@ void LockRequest::deny(const Error& why) {
   wake();
 }
 
-// The node itself takes a client that has lost its role out of the queue.
+// Ends the request with the error. If the client has lost its role, the node first takes it out of the queue, in the
+// node's own name.
 void LockRequest::give_up(const Error& why) {
   if (why.code != Code::denied || requesters_.empty()) return end(refusal_of(why));
   denial_ = why;
   requesters_.clear();
-  look();
+  read_queue();
 }
 
 void LockRequest::decide(const client::Candidates& queue) {
   const auto own = queue.find(key_);
   if (own == queue.all().end() || has_expired_) {
-    // Another request had made the key, and has removed it.
+    // Another request of the session created the key and has since removed it, so this request enters the queue again.
     if (made_ == 0 && !has_expired_ && !call_->is_left()) return enter();
     return end(refusal_of({Code::session_expired, "the session has ended, or has released the lock"}));
   }
@@ -126,7 +128,7 @@ void LockRequest::leave(const kv::KeyValue& holder, Response refusal) {
       requesters_, kv::Transaction().if_version(holder.key, holder.version).if_version(key_, made_).remove(key_),
       [self = shared_from_this(), refusal = std::move(refusal)](const Result<client::Committed>& left) mutable {
         if (!left) return self->give_up(left.error());
-        left->is_applied ? self->end(std::move(refusal)) : self->look();
+        left->is_applied ? self->end(std::move(refusal)) : self->read_queue();
       });
 }
 
@@ -140,7 +142,7 @@ void LockRequest::wait() {
 void LockRequest::wake() {
   if (!std::exchange(is_waiting_, false)) return;
   loop_.cancel(timer_);
-  look();
+  read_queue();
 }
 
 void LockRequest::end(Response response) {

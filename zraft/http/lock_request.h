@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A request for a lock waits in the queue of client/lock_queue.h, like `zraft lock` and the C++ client, and keeps its
-// session alive meanwhile. A request that fails leaves the queue, or the session could get the lock later, when nobody
-// expects it. A place that another request of the session has made stays in the queue.
+// session alive meanwhile. A request that fails leaves the queue; otherwise the session could get the lock later, when
+// nobody expects it. A queue entry that another request of the same session created stays in the queue.
 #pragma once
 
 #include <memory>
@@ -32,7 +32,7 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
  private:
   void keep_alive_later();
   void enter();
-  void look();
+  void read_queue();
   void give_up(const Error& why);
   void decide(const client::Candidates& queue);
   void leave(const kv::KeyValue& holder, Response refusal);
@@ -41,7 +41,7 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   void end(Response response);
 
   const CallPtr call_;
-  net::Requesters requesters_ = call_->requesters();  // empty after a refusal
+  net::Requesters requesters_ = call_->requesters();  // cleared after a denial, so the node acts in its own name
   const HttpSession session_;
   node::Loop& loop_;
   const Instant deadline_;
@@ -52,8 +52,8 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   client::WatchNumber watch_;
   node::TimerId timer_;
   bool is_waiting_ = false;
-  bool has_expired_ = false;  // the session
-  bool has_changed_ = false;  // the queue has changed since look()
+  bool has_expired_ = false;  // the session has expired
+  bool has_changed_ = false;  // the queue has changed since read_queue()
 };
 
 }  // namespace zraft::http

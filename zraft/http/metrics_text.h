@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The content type of a page with metrics, and their writer.
+// The content type of a metrics page, and the types that write such a page.
 #pragma once
 
 #include "zraft/monitoring/metrics_text.h"

@@ -16,7 +16,8 @@ namespace {
 
 constexpr Duration monitor_timeout = Duration::seconds(2);
 constexpr Duration cluster_age_max = Duration::milliseconds(500);
-constexpr Duration cluster_age_for_each = Duration::microseconds(500);  // member, because each costs its node time
+// The cluster status is cached at least this long per member, because each member's status costs its node time.
+constexpr Duration cluster_age_for_each = Duration::microseconds(500);
 
 }  // namespace
 
@@ -77,7 +78,7 @@ void NodeMonitor::gather() {
 }
 
 void NodeMonitor::metrics(MoveOnlyFunction<void(std::string)> then) {
-  // The load has no deadline of its own, so the first of the answer and the timer counts.
+  // read_host_load() has no deadline, so a timer races with its answer. Only the first call of `end` has an effect.
   const auto end = [once = std::make_shared<decltype(then)>(std::move(then))](std::string text) {
     if (*once != nullptr) std::exchange(*once, nullptr)(std::move(text));
   };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Collects what a port shows of its node: the data of the dashboard, and the metrics of zraft. The admin port has one,
-// and so has the etcd port of a node without an admin port. All methods run on the loop of that port.
+// Collects what a port shows of its node: the data of the dashboard, and zraft's metrics. The admin port has a
+// NodeMonitor, and so does the etcd port of a node without an admin port. All methods run on the loop of that port.
 #pragma once
 
 #include <memory>
@@ -16,29 +16,30 @@
 
 namespace zraft::http {
 
-// Blocks for a moment. Directories that cannot be read are left out.
+// Returns the free and total disk space of the directories, except for unreadable ones. Blocks briefly.
 [[nodiscard]] std::vector<DiskSpace> space_of(const std::vector<std::string>& directories);
-[[nodiscard]] std::int64_t now_ms();  // since 1970
+[[nodiscard]] std::int64_t now_ms();  // Unix time in milliseconds
 
 class NodeMonitor {
  public:
   struct Options {
     std::vector<std::string> directories = {};  // the metrics show their free space
-    const RecentLog* log = nullptr;             // for the number of its lines; may be null
+    const RecentLog* log = nullptr;             // the metrics count its lines; may be null
     health::EtcdNotes notes = {};
     bool is_read_only = false;  // the port has no routes for keys, for the log and for changes of members
   };
 
-  // `client`: reaches this node at its first host, and the others over the network. Requires: the references outlive
-  // this object, and the loop does not run while it is destroyed.
+  // `client`: its first host must be this node; it reaches the other nodes over the network. Requires: the references
+  // outlive this object, and the loop does not run while this object is destroyed.
   NodeMonitor(node::Loop& loop, client::AsyncClient& client, host::EmbeddedAccess& access, Options options);
 
-  // Returns JSON (overview.h). It takes long with many groups, and may run on any thread.
+  // Builds the overview as JSON (overview.h). With many groups this is slow, so the function may run on any thread.
   using MakeOverview = MoveOnlyFunction<std::string()>;
-  // Calls `then` within seconds, with the number of members in the cluster. Callers share one round of requests.
+  // Calls `then` within seconds, with the number of members in the cluster and a function that builds the overview.
+  // Concurrent callers share one round of status requests.
   void overview(OverviewScope scope, MoveOnlyFunction<void(std::size_t members, MakeOverview make)> then);
-  // Calls `then` within seconds with the text of add_node(), without the metrics of the memory and without
-  // addresses. It is empty if the node does not answer.
+  // Calls `then` within seconds with the metrics that add_node() writes, without memory metrics and addresses. The text
+  // is empty if the node does not answer.
   void metrics(MoveOnlyFunction<void(std::string)> then);
 
  private:
@@ -54,7 +55,7 @@ class NodeMonitor {
   std::shared_ptr<const client::ClusterStatus> cluster_;
   std::int64_t gathered_ms_ = 0;
   Instant fresh_until_;
-  std::vector<node::Task> waiting_;  // for the gathering in progress
+  std::vector<node::Task> waiting_;  // callers that wait for the gather() in progress
   Activity activity_;
   node::Lifetime lifetime_;
 };

@@ -51,7 +51,7 @@ Json state_json(const std::vector<Problem>& problems, const RowsByGroup& groups)
           {"why", stops == Stops::nothing ? "" : worst->text}};
 }
 
-// A node that fails is a problem of each of its groups, and is listed once.
+// Merges problems of the same kind. A failed node is a problem for each of its groups, but is listed only once.
 Json problems_json(const std::vector<Problem>& problems) {
   std::vector<std::pair<const Problem*, std::size_t>> kinds;
   std::map<std::tuple<health::Advice::Action, std::string, node::Obstacle, std::string>, std::size_t> places;
@@ -91,7 +91,8 @@ Json resources_json(const std::vector<MemberStatus>& rows) {
   return list;
 }
 
-// Only a leader knows the lag of a member. A member whose node does not answer gets a row too.
+// Adds one row for each member of the group, including members whose node does not answer. The lag comes from the
+// leader's status, because only the leader knows it.
 void add_group_rows(const std::string& name, const std::vector<const MemberStatus*>& present,
                     const std::map<std::string, const MemberStatus*>& failed, Json& to) {
   std::map<std::pair<std::string, raft::NodeId>, Json> rows;

@@ -30,7 +30,7 @@ struct PortOptions {
   std::shared_ptr<net::TlsContext> tls = {};  // null: no TLS. Among URLs, only https and unixs use TLS
   bool has_http2 = false;                     // offer HTTP/2 to clients with TLS
   LogSink log = {};                           // for problems of the port; may be null
-  bool has_roles = false;  // true: roles also limit a client without a certificate, as a nameless client
+  bool has_roles = false;  // true: a client without a certificate is checked against the roles too, as anonymous
 };
 
 // Returns the URLs that PortOptions::listen stands for. `has_tls` applies to the form "HOST:PORT". Errors: bad_request.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// HTTP/2 and HTTP/1.1 below their sockets: a Protocol turns the bytes of one client into calls, and their answers into
-// bytes. It has no socket, so tests and fuzzers can use it alone.
+// The interface between a socket and HTTP/2 or HTTP/1.1: a Protocol turns the bytes of one client into calls, and their
+// answers into bytes. A Protocol has no socket, so tests and fuzzers can use it alone.
 #pragma once
 
 #include <cstddef>
@@ -21,10 +21,10 @@ namespace zraft::http {
          path.starts_with("/grpc.health.v1.Health/");
 }
 
-// True if a spare connection answers the request.
+// True if a spare connection, which is one above the port's connection limit, answers a request for this path.
 [[nodiscard]] inline bool is_for_spares(std::string_view path) { return is_probe(path) || path == "/metrics"; }
 
-// Why a spare connection refuses a request.
+// The error text with which a spare connection refuses all other requests.
 constexpr const char* too_many_connections = "this node has too many connections: ask another node, or try again later";
 
 // What a protocol needs of its connection.
@@ -33,7 +33,7 @@ class ConnectionControl {
   virtual ~ConnectionControl() = default;
   // Schedules Protocol::produce() in a task of its own. Several calls in one turn of the loop cause only one flush.
   virtual void want_flush() = 0;
-  virtual void pause(bool /*is_paused*/) {}                         // while paused, little more input arrives
+  virtual void pause(bool /*is_paused*/) {}  // pauses or resumes reading; a little input may still arrive
   [[nodiscard]] virtual const node::Principal* client() const = 0;  // null: unknown
   [[nodiscard]] virtual std::string client_address() const = 0;
   // The value of the header Date. Empty: there is no clock.
@@ -57,11 +57,11 @@ class Protocol {
   [[nodiscard]] virtual bool end_input() { return false; }
   // True if the connection must end once the remaining output is sent.
   [[nodiscard]] virtual bool is_over() const = 0;
-  // Returns the bytes of incomplete requests without an admission, plus unread_bytes().
+  // Returns the bytes of incomplete requests that have no Admission::Ticket, plus unread_bytes().
   [[nodiscard]] virtual std::size_t memory() const = 0;
   // Returns the bytes of answers that produce() has not output yet, not counting shared pieces.
   [[nodiscard]] virtual std::size_t unread_bytes() const = 0;
-  // Returns how long the connection has been idle; nothing if it is busy, or if the protocol allows idle connections.
+  // Returns how long the connection has been idle; nullopt if it is busy, or if the protocol allows idle connections.
   [[nodiscard]] virtual std::optional<Duration> silence() const { return std::nullopt; }
   // Called once in each check interval to end calls that time out. Returns false if the whole connection must close.
   [[nodiscard]] virtual bool check(Instant now) = 0;

@@ -14,7 +14,8 @@
 
 namespace zraft::http {
 
-// Accepts any parameter, for pages that ignore parameters. Health checks and browsers may add their own.
+// In Route::parameters, accepts any parameter. Meant for pages that ignore parameters, because health checks and
+// browsers may add their own.
 constexpr std::string_view any_parameter = "*";
 
 struct Route {
