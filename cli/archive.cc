@@ -25,9 +25,10 @@ using archive::Date;
 using client::Json;
 
 constexpr Duration verification_notice_pause = Duration::seconds(5);
-constexpr std::uint64_t revision_bump_min = 1'000'000'000;  // what etcd advises
+constexpr std::uint64_t revision_bump_min = 1'000'000'000;  // the --bump-revision that etcd recommends
 
-// A range of moments that can be restored, or a gap. Each date that it shows in whole seconds lies within a range.
+// A time range to which a group can be restored, or a gap between such ranges. The table rounds the dates to whole
+// seconds, in the direction that keeps them inside a restorable range.
 struct Range {
   bool is_gap = false;
   Date from;
@@ -37,7 +38,8 @@ struct Range {
   std::size_t fulls = 0;
 };
 
-// Entries before the first full backup are no gap: nothing before it was ever promised.
+// Returns the restorable ranges and the gaps of a history. The entries before the first full backup do not count as a
+// gap, because they were never restorable.
 std::vector<Range> ranges_in(const archive::History& history) {
   std::vector<Range> ranges;
   const auto add_gap = [&ranges](Date to, raft::Index last) {
@@ -83,10 +85,10 @@ Json json_of(const archive::History& history) {
 Result<archive::Catalog> read_all_objects(archive::ObjectStore& store, archive::Catalog catalog, std::uint64_t& read) {
   std::uint64_t log_objects = 0;
   for (const archive::Volume& volume : catalog.volumes) log_objects += volume.objects;
-  return archive::verify(store, std::move(catalog), [&, told = present_date()]() mutable {
+  return archive::verify(store, std::move(catalog), [&, printed_at = present_date()]() mutable {
     ++read;
-    if (present_date() - told < verification_notice_pause || ::isatty(STDERR_FILENO) != 1) return;
-    told = present_date();
+    if (present_date() - printed_at < verification_notice_pause || ::isatty(STDERR_FILENO) != 1) return;
+    printed_at = present_date();
     print_problem(std::format("zraft: has verified {} of about {} objects; --quick reads only the indexes\n", read,
                               std::max(read, log_objects)));
   });
@@ -107,7 +109,8 @@ Result<archive::Moment> moment_of(const Command& command, const Restore& restore
   return *date;
 }
 
-// The same command may find another moment when it is repeated, because the archive grows and time passes.
+// Returns the digest by which a repeated restore recognizes the group that it has already created. Hashes the request
+// and not the restored state, because the same request can select a newer state when it is repeated.
 std::uint32_t digest_of(const Restore& restore, const std::string& place) {
   std::uint64_t hash = 0;
   for (const std::string& text : {place, restore.from, restore.at}) hash = mix(hash, text);
@@ -126,8 +129,8 @@ Result<std::int64_t> write_store(const Object& file, const Restore& restore, con
   return output ? write_file_of_etcd(store.machine(), **output) : fail(output);
 }
 
-// `highest`: no revision that the archive has seen is above it.
-Outcome tell_of_snapshot(const Command& command, const Restore& restore, const Result<std::int64_t>& revision,
+// Returns the output of a restore into an etcd snapshot. `highest`: an upper bound for all revisions in the archive.
+Outcome snapshot_outcome(const Command& command, const Restore& restore, const Result<std::int64_t>& revision,
                          std::uint64_t highest) {
   if (!revision) return failed(command, revision.error());
   const std::uint64_t bump = highest - std::min(highest, kv::number_of(kv::Revision{*revision})) + revision_bump_min;
@@ -249,7 +252,7 @@ Outcome write_etcd_snapshot(const Command& command, const Restore& restore, bool
     const auto moment = ArchivedMoment::extract(command, restore);
     if (!moment) return failed_to_read(command, moment.error());
     const archive::Extracted& it = (*moment)->extracted();
-    Outcome outcome = tell_of_snapshot(command, restore, write_store(*file, restore, *it.store), it.highest_revision);
+    Outcome outcome = snapshot_outcome(command, restore, write_store(*file, restore, *it.store), it.highest_revision);
     if (outcome.status == Exit::done) (*moment)->describe_in(outcome, command.format);
     return outcome;
   }
@@ -259,7 +262,7 @@ Outcome write_etcd_snapshot(const Command& command, const Restore& restore, bool
   const auto backup = source ? backup::open_backup(*source->folder.files, source->name) : fail(source);
   const auto store = backup ? archive::LocalStore::open(**backup, *scratch->files) : fail(backup);
   if (!store) return failed_to_read(command, store.error());
-  return tell_of_snapshot(command, restore, write_store(*file, restore, **store), 0);
+  return snapshot_outcome(command, restore, write_store(*file, restore, **store), 0);
 }
 
 }  // namespace zraft::cli

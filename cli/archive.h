@@ -13,30 +13,32 @@
 
 namespace zraft::cli {
 
-// One row for each range of moments that can be restored, and one for each gap.
+// Returns a table with one row for each restorable time range of a group, and one for each gap between them.
 [[nodiscard]] std::string archive_table(const std::vector<archive::History>& histories);
 [[nodiscard]] Outcome inspect_archive(const Command& command, const std::string& place, bool is_quick);
 
-// The moment that a restore asks for, in temporary files.
+// The state of a group at the point in time that a restore requests, extracted from an archive into temporary files.
 class ArchivedMoment {
  public:
-  // Prints to stderr how it has understood the request. Errors: those of archive::extract().
+  // Extracts the state. Prints to stderr how it has interpreted --at, and any warnings. Errors: those of
+  // archive::extract().
   [[nodiscard]] static Result<std::unique_ptr<ArchivedMoment>> extract(const Command& command, const Restore& restore);
 
   [[nodiscard]] const archive::Extracted& extracted() const { return extracted_; }
   // Errors: those of backup::restore_backup().
   [[nodiscard]] Result<backup::Restoration> restore(backup::RestoreOptions options) const;
-  // Adds what the moment is to the output of the command.
+  // Adds the group, the log index and the dates of the extracted state to the output of the command.
   void describe_in(Outcome& outcome, Format format) const;
 
  private:
   TemporaryDirectory directory_;
   Folder scratch_;
   archive::Extracted extracted_;
-  std::uint32_t digest_ = 0;  // see backup::Restoration::has_made()
+  std::uint32_t digest_ = 0;  // of the request; lets a repeated restore recognize its group
 };
 
-// Writes the store of a backup, or of a moment of an archive, as a file for `etcdutl snapshot restore`.
+// Writes the key-value store of a backup, or of a point in time in an archive, as a file for `etcdutl snapshot
+// restore`.
 [[nodiscard]] Outcome write_etcd_snapshot(const Command& command, const Restore& restore, bool is_from_archive);
 
 }  // namespace zraft::cli

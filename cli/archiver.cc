@@ -32,7 +32,7 @@ namespace {
 constexpr std::chrono::milliseconds start_pause(200);
 constexpr Duration complaint_pause = Duration::seconds(10);
 constexpr Duration report_pause = Duration::milliseconds(250);
-constexpr unsigned stop_seconds_max = 8;  // containers are killed after ten
+constexpr unsigned stop_seconds_max = 8;  // container runtimes send SIGKILL 10 s after SIGTERM
 
 void log_line(LogLevel level, std::string_view text) {
   print_problem(std::format("{} {} {}\n", iso_text_of(present_date()), name_of(level), text));
@@ -40,7 +40,8 @@ void log_line(LogLevel level, std::string_view text) {
 
 double in_seconds(Duration duration) { return static_cast<double>(duration.ns) / 1e9; }
 
-// The last report, for the thread of the metrics. Its lags keep growing if the archiver hangs.
+// Passes the archiver's latest report to the thread that serves the metrics. metrics() adds the age of the report to
+// each lag, so the lags keep growing if the archiver hangs.
 class SharedReport {
  public:
   void set(archive::ArchiverReport report) {
@@ -63,7 +64,7 @@ class SharedReport {
   archive::Date set_at_ = present_date();
 };
 
-// Repeats `attempt` while it fails with `passing`, because a server may start later than this process.
+// Repeats `attempt` while it fails with the code `passing`, because a server may start later than this process.
 template <class Attempt>
 auto until_reachable(Code passing, const Attempt& attempt) {
   for (archive::Date complained;; std::this_thread::sleep_for(start_pause)) {
@@ -75,11 +76,14 @@ auto until_reachable(Code passing, const Attempt& attempt) {
   }
 }
 
-// In etcd's place, the port for zraft serves only nodes. The archiver then has a member's certificate, and acts as one.
+// Checks that a node answers, and returns the origin that the archiver must state when it connects. Nodes that run with
+// etcd's flags serve only other nodes on their zraft port, so there the archiver acts as a node, with a member's
+// certificate.
 Result<net::Origin> probe_nodes(Command& command) {
   auto loaded = load_certificates(command);
   if (!loaded) {
-    // Only nodes with etcd's flags accept such certificates, and these may be down.
+    // Certificates that load only with TlsIdentity::address are for nodes with etcd's flags. These nodes may be down
+    // right now, so return all_failed, which makes the caller retry.
     Command by_address = command;
     by_address.tls_identity = TlsIdentity::address;
     return fail(load_certificates(by_address) ? Code::all_failed : loaded.error().code, loaded.error().text);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// `zraft backup ARCHIVE --continuous`: connects an Archiver to the real seams, its log to stderr, and its report to
-// Prometheus.
+// `zraft backup ARCHIVE --continuous`: runs an Archiver with the real network, clock and storage. Writes its log to
+// stderr, and serves its report as Prometheus metrics.
 #pragma once
 
 #include <string>

@@ -17,8 +17,8 @@
 namespace zraft::cli {
 namespace {
 
-constexpr std::size_t part_bytes_min = std::size_t{8} << 20;  // S3 demands 5 MiB of each part but the last
-constexpr std::uint64_t parts_planned_max = 9'000;            // and allows 10,000
+constexpr std::size_t part_bytes_min = std::size_t{8} << 20;  // S3 requires 5 MiB in each part but the last
+constexpr std::uint64_t parts_planned_max = 9'000;            // S3 allows 10,000 parts
 constexpr std::size_t requests_at_once = 16;
 
 std::string xml_escaped(BytesView text) {
@@ -27,7 +27,8 @@ std::string xml_escaped(BytesView text) {
   return out;
 }
 
-// All parts but the last have the same size, which some servers demand. A small object needs only one request.
+// Writes one object as a multipart upload, or with a single PUT if it fits into one part. All parts but the last have
+// the same size, because some servers require that.
 class Upload final : public backup::Output {
  public:
   Upload(S3Client& client, std::string key, std::uint64_t size)
@@ -62,7 +63,9 @@ class Upload final : public backup::Output {
                                                    .query = {{"uploadId", id_}},
                                                    .body = list,
                                                    .result_tag = "CompleteMultipartUploadResult"}));
-    if (!joined && joined.error().code == Code::not_found) {  // an attempt whose answer was lost may have joined them
+    // An earlier attempt may have completed the upload although its response was lost. Then the object has the full
+    // size.
+    if (!joined && joined.error().code == Code::not_found) {
       const auto end = client_.send({.key = key_, .offset = size_ - 1, .length = 2});
       if (end && end->body.size() == 1) joined = {};
     }
@@ -98,7 +101,7 @@ class Upload final : public backup::Output {
   S3Client& client_;
   const std::string key_;
   const std::size_t part_bytes_;
-  std::string id_;  // empty: no upload in parts is open
+  std::string id_;  // of the multipart upload; empty if none is open
   Bytes part_;
   std::size_t parts_ = 0;
   std::string listed_parts_;
@@ -154,7 +157,7 @@ class Bucket final : public archive::ObjectStore {
 
   Result<> remove(const std::string& name) override { return send_deletion({.key = prefix_ + name}); }
 
-  // Only a backup is large enough for an upload in parts.
+  // Only full backups are large enough for a multipart upload, so the other folders have nothing to clean up.
   Result<> remove_unfinished(const std::string& folder, const Chooser& is_abandoned) override {
     if (folder != archive::full_folder) return {};
     const std::string start = start_of(folder);
@@ -193,8 +196,8 @@ class Bucket final : public archive::ObjectStore {
     return !sent && sent.error().code == Code::not_found ? Result<>() : sent;
   }
 
-  // `markers`: each parameter that continues the list, and the element of a page that has its value. A page may be
-  // empty although more follow.
+  // Calls `take` with each page of a listing. `markers` maps each continuation parameter of the request to the XML
+  // element that holds its next value. A page may be empty although more pages follow.
   Result<> read_pages(S3Request request, const std::map<std::string, std::string>& markers,
                       const std::function<void(BytesView)>& take) {
     for (;;) {
@@ -225,7 +228,7 @@ Result<std::unique_ptr<archive::ObjectStore>> open_bucket(const std::string& url
   while (path.ends_with('/')) path.pop_back();
   path += '/';
   const std::string bucket = path.substr(0, path.find('/'));
-  // The URL is not repeated, because it may have a secret before an @.
+  // The error does not quote the URL, because a URL may contain a secret before an @.
   if (!is_s3_name(bucket) || path.contains("//") || path.contains("/./") || path.contains("/../")) {
     return fail(Code::bad_request,
                 "write a bucket as s3://BUCKET/PATH; for a server other than AWS, set AWS_ENDPOINT_URL");

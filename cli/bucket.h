@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A bucket of S3, or of a server that speaks its protocol, as an ObjectStore. A build without libcurl has
-// no_bucket.cc instead of bucket.cc.
+// An ObjectStore in a bucket of S3, or of an S3-compatible server. A build without libcurl has no_bucket.cc instead of
+// bucket.cc.
 #pragma once
 
 #include <memory>
@@ -18,8 +18,8 @@ namespace zraft::cli {
   return end != std::string::npos && end != 0 && place.find('/') == end + 1;
 }
 
-// `url` is s3://BUCKET or s3://BUCKET/PREFIX. Sends no request. A request that fails for a passing reason is repeated
-// for `retry_time`. Errors: bad_request, denied (there are no credentials), unsupported.
+// `url` is s3://BUCKET or s3://BUCKET/PREFIX. Opening sends no request. The store retries a request for `retry_time`
+// after a transient error. Errors: bad_request, denied (there are no credentials), unsupported.
 [[nodiscard]] Result<std::unique_ptr<archive::ObjectStore>> open_bucket(const std::string& url, Duration retry_time,
                                                                         const LogSink& log);
 

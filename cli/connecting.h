@@ -14,11 +14,12 @@ namespace zraft::cli {
 // Requires: Command::loaded_tls is set, if the command has certificates.
 [[nodiscard]] client::Settings settings_of(const Command& command, std::string group);
 
-// Returns null without TLS. Errors: bad_request.
+// Loads the TLS context of a command. Returns null without TLS. Errors: bad_request.
 //
-// Members in etcd's place know each other by their addresses, and their certificates need not name them. So if the
-// nodes fail the usual check, a command that such members serve checks them as they check each other. It keeps to that
-// only if the nodes say that they serve no other clients. None of these commands sends or receives keys.
+// Nodes that run with etcd's flags identify each other by address, so their certificates need not contain a node name.
+// If the usual check by name fails, and the command is one that such nodes serve, this function tries the check by
+// address. It returns that context only if all answering nodes report `serves_only_peers`. None of these commands sends
+// or receives keys.
 [[nodiscard]] Result<std::shared_ptr<net::TlsContext>> load_certificates(const Command& command);
 
 }  // namespace zraft::cli

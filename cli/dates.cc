@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See dates.h. The parser takes each known part out of the text. What remains must be a zone.
+// See dates.h. The parser removes each part that it recognizes from the text. What remains must be a time zone.
 #include "cli/dates.h"
 
 #include <algorithm>
@@ -29,7 +29,7 @@ constexpr int year_max = 2200;
 constexpr const char* month_pattern = "(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\\.?";
 
 struct Offset {
-  chrono::seconds ahead{};  // of UTC
+  chrono::seconds ahead{};  // offset from UTC
   std::string abbreviation;
 };
 using Zone = std::function<Offset(chrono::sys_seconds)>;
@@ -59,7 +59,7 @@ std::string in_lower_case(std::string text) {
   return text;
 }
 
-// Takes the first match out of the text, and returns its groups. Empty: there is none.
+// Removes the first match from the text, and returns its capture groups. Returns an empty list if nothing matches.
 Parts take_match(std::string& text, const std::string& pattern) {
   std::smatch match;
   if (!std::regex_search(text, match, std::regex(pattern, std::regex::icase))) return {};
@@ -89,7 +89,7 @@ std::optional<Date> parse_relative(std::string text, Date now) {
   return is_blank(text) ? date : std::nullopt;
 }
 
-// A missing year is 0.
+// Removes a calendar date from the text, and returns it. The year is 0 if the text names none.
 std::optional<chrono::year_month_day> take_day(std::string& text) {
   const auto day_of = [](const std::string& year, unsigned month, const std::string& day) {
     return chrono::year(number_of(year)) / chrono::month(month) / chrono::day(static_cast<unsigned>(number_of(day)));
@@ -134,7 +134,8 @@ std::optional<chrono::nanoseconds> take_time_of_day(std::string& text, bool& is_
          chrono::nanoseconds(number_of(p[4]));
 }
 
-// An abbreviation such as CST has several meanings, so it counts only if the local zone uses it.
+// Removes a time zone from the text, and returns it; the default is the local zone. An abbreviation such as CST is
+// ambiguous, so it is only stored in `abbreviation`, and the caller accepts it only if the local zone uses it.
 std::optional<Zone> take_zone(std::string& text, std::string& abbreviation) {
   if (const Parts p = take_match(text, R"((?:utc|gmt)?\s*([+-])(\d\d?)(?::?(\d\d))?(?!\d)(?:\s+[a-z]{2,5}\b)?)");
       !p.empty()) {
@@ -158,7 +159,8 @@ std::optional<Zone> take_zone(std::string& text, std::string& abbreviation) {
   return local_offset;
 }
 
-// Returns the dates at which the clocks of the zone have shown this time.
+// Returns the dates at which the local time in `zone` equals `shown`: usually one, but none or two when daylight saving
+// time begins or ends.
 std::map<Date, Offset> dates_showing(chrono::sys_time<chrono::nanoseconds> shown, const Zone& zone) {
   std::map<Date, Offset> dates;
   for (const int days : {-1, 1}) {

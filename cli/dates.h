@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Dates as people type and read them. A date without a zone is in that of this process, which TZ can set.
+// Parses and prints dates for users. A date without a time zone is in the zone of this process, which TZ can set.
 #pragma once
 
 #include <string>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What `zraft COMMAND --help` says beyond one line for each option: the meaning of the output, and what to do after a
-// failure. The man page and docs/commands.md are made of that help.
+// The long texts of `zraft COMMAND --help`: what the output means, and what to do after a failure. The man page and
+// docs/commands.md are generated from that help.
 #pragma once
 
 #include <span>

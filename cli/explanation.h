@@ -20,7 +20,7 @@ namespace zraft::cli {
 // Says which members answer and which do not. Returns an empty text if a member knows a leader, or if none answers.
 [[nodiscard]] std::string no_leader(const std::vector<client::MemberStatus>& rows);
 
-// A line for each of these peers that the leader does not list, because it may be a typing error.
+// Returns a warning line for each of `peers` that is not in the leader's membership, because it may be a typing error.
 [[nodiscard]] std::string strangers_among(const std::vector<std::string>& peers,
                                           const std::vector<client::MemberStatus>& rows);
 

@@ -12,7 +12,7 @@ namespace zraft::cli {
 
 [[nodiscard]] std::string health_text(const std::vector<health::Problem>& problems,
                                       const std::vector<health::Spare>& spares = {});
-// `options`: for each command of zraft, such as the certificates.
+// `options`: arguments, such as the TLS flags, to insert into each `zraft` command that the report recommends.
 [[nodiscard]] std::string health_json(const std::vector<health::Problem>& problems,
                                       const std::vector<std::string>& options = {},
                                       const std::vector<health::Spare>& spares = {});

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The text of --help, for zraft and zraftd. Each version of CLI11 has another layout, but the man pages and the
-// completions are made of this text (tools/help_pages.py). So CLI11 only supplies the facts.
+// Formats the text of --help for zraft and zraftd. The layout of CLI11 differs between its versions, but the man pages
+// and the shell completions are generated from this text (tools/help_pages.py). So CLI11 supplies only the names and
+// descriptions, and this file does the layout.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -31,7 +32,8 @@ inline std::string help_list(const std::string& label, const auto& options) {
   return list;
 }
 
-// What follows the name of an option: its value, and its relations.
+// Returns the text after an option's name in the help: its type, default and variable, and the options that it needs or
+// excludes.
 inline std::string help_details(const CLI::Option& option) {
   if (!option.get_option_text().empty()) return ' ' + option.get_option_text();
   std::string details;
@@ -51,7 +53,7 @@ struct Task {
   std::vector<std::string> commands;
 };
 
-// Lists the subcommands by task if `tasks` has them all, and otherwise in one block.
+// Lists the subcommands grouped by task if `tasks` covers all of them, and otherwise in one block.
 inline std::string help_commands(const CLI::App& app, const std::vector<Task>& tasks) {
   const std::vector<const CLI::App*> all = app.get_subcommands({});
   std::string rows;

@@ -19,16 +19,16 @@ void LineSplitter::add(std::string_view part) {
     if (line_.size() + text.size() > line_max_) is_too_long_ = true;
     if (!is_too_long_) line_ += text;
     if (end == std::string_view::npos) return;
-    tell();
+    emit_line();
     part.remove_prefix(end + 1);
   }
 }
 
 void LineSplitter::end() {
-  if (!line_.empty() || is_too_long_) tell();
+  if (!line_.empty() || is_too_long_) emit_line();
 }
 
-void LineSplitter::tell() {
+void LineSplitter::emit_line() {
   std::string line = std::exchange(line_, {});
   const bool is_first = std::exchange(is_first_, false);
   if (std::exchange(is_too_long_, false)) {

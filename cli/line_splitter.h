@@ -20,10 +20,10 @@ class LineSplitter {
       : line_max_(line_max), on_line_(std::move(on_line)) {}
 
   void add(std::string_view part);
-  void end();  // the last line may lack a line feed
+  void end();  // call at the end of the text; delivers a last line that has no line feed
 
  private:
-  void tell();
+  void emit_line();
 
   const std::size_t line_max_;
   const std::function<void(Result<std::string>)> on_line_;

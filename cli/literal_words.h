@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// CLI11 reads "[a,b]" as the two arguments a and b, also after `--`, and "++" as the end of a command. For zraft they
-// are text: a value in JSON, or a script that begins and ends with a test.
+// CLI11 reads "[a,b]" as the two arguments a and b, even after `--`, and "++" as the end of a command. zraft must keep
+// such arguments as plain text, because they can be a JSON value, or a shell script such as "[ -f a ] && [ -f b ]".
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -10,7 +10,7 @@
 
 namespace zraft::cli {
 
-// Like CLI::App::parse, with the arguments in their usual order, and with its exceptions.
+// Like CLI::App::parse(), and throws the same exceptions, but takes the arguments literally and in their usual order.
 void parse_literally(CLI::App& app, const std::vector<std::string>& arguments);
 
 }  // namespace zraft::cli

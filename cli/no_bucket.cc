@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// bucket.h for a build without libcurl.
+// Implements bucket.h for a build without libcurl: opening a bucket always fails.
 #include "cli/bucket.h"
 
 namespace zraft::cli {

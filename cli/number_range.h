@@ -33,7 +33,7 @@ namespace zraft::cli {
       ""};
 }
 
-// For transform(). CLI11 reads a number with a leading zero as octal.
+// Strips leading zeros, because CLI11 would read the number as octal. Pass the result to CLI::Option::transform().
 [[nodiscard]] inline CLI::Validator decimal() {
   return {[](std::string& word) {
             word.erase(0, std::min(word.find_first_not_of('0'), word.size() - 1));

@@ -50,7 +50,7 @@ Result<> Object::check_absent() const {
               store().place_of(name) + " exists already; choose another name, or remove it first");
 }
 
-// The right to read a single backup need not include that to list its folder.
+// The credentials may allow reading a single backup but not listing a folder, so a denied listing is not an error yet.
 Result<bool> is_archive(const Command& command, const std::string& place) {
   if (std::error_code error; !is_url(place)) return place != "-" && std::filesystem::is_directory(place, error);
   const auto folder = open_folder(command, place);

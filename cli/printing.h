@@ -12,7 +12,7 @@ namespace zraft::cli {
 // Prints to stdout and flushes it. Returns false if stdout is closed or full.
 [[nodiscard]] bool print(std::string_view text);
 
-// Prints to stderr. Names and values in the text can contain any character.
+// Prints to stderr. Escapes control characters, because names and values in the text can contain any byte.
 void print_problem(std::string_view text);
 
 // The outcome of a command that ends because print() has failed. It has no message if the reader has closed its pipe,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See s3_client.h. Old releases of libcurl sign the query as it is, so it is sorted and encoded here.
+// See s3_client.h. Old releases of libcurl sign the query string unchanged, so this file sorts and encodes it.
 #include "cli/s3_client.h"
 
 #include <curl/curl.h>
@@ -24,7 +24,7 @@ constexpr std::size_t document_bytes_max = std::size_t{16} << 20;
 constexpr std::size_t message_bytes_max = 300;
 constexpr long connect_seconds = 5;
 constexpr long silence_seconds = 15;
-constexpr long joining_silence_seconds = 300;  // a server may join the parts of an upload before it answers
+constexpr long joining_silence_seconds = 300;  // a server may assemble a multipart upload before it answers
 constexpr std::time_t clock_error_seconds_max = 5;
 constexpr std::chrono::milliseconds retry_pause_min(50);
 constexpr std::chrono::milliseconds retry_pause_max(2000);
@@ -61,7 +61,8 @@ std::vector<unsigned char> hash_of(BytesView bytes, const EVP_MD* kind) {
   return hash;
 }
 
-// The server refuses a body that was changed on its way. A bucket with object lock demands the MD5.
+// Returns the request's headers. With the checksums, the server rejects a body that was corrupted in transit. A bucket
+// with Object Lock requires Content-MD5.
 std::vector<std::string> headers_of(const S3Request& request, const S3Settings& settings) {
   std::vector<std::string> headers{"x-amz-content-sha256: "};
   for (const unsigned char byte : hash_of(request.body.value_or(""), EVP_sha256()))
@@ -96,7 +97,8 @@ struct Download {
   bool is_full = false;
 };
 
-// A server may ignore the range, and send the whole object.
+// The write callback for libcurl. A server may ignore the Range header and send the whole object, so this function
+// drops the bytes outside the range.
 std::size_t take_bytes(char* data, std::size_t /*one*/, std::size_t size, void* context) {
   Download& download = *static_cast<Download*>(context);
   const long status = status_of(download.curl);
@@ -107,10 +109,10 @@ std::size_t take_bytes(char* data, std::size_t /*one*/, std::size_t size, void* 
     download.skipped += unwanted;
     bytes.remove_prefix(unwanted);
   }
-  const std::size_t room = (is_object ? download.request.length : document_bytes_max) - download.body.size();
-  download.body += bytes.substr(0, room);
-  download.is_full = is_object && bytes.size() > room;
-  return bytes.size() > room ? 0 : size;
+  const std::size_t free_bytes = (is_object ? download.request.length : document_bytes_max) - download.body.size();
+  download.body += bytes.substr(0, free_bytes);
+  download.is_full = is_object && bytes.size() > free_bytes;
+  return bytes.size() > free_bytes ? 0 : size;
 }
 
 std::string without_secrets(std::string text, const S3Settings& settings) {
@@ -154,7 +156,7 @@ std::string xml_text(BytesView xml, const std::string& tag) {
 
 struct S3Client::Attempt {
   Result<Response> result;
-  bool may_pass = false;
+  bool is_retryable = false;
   std::string region = {};      // of the bucket, if the server has named it
   std::time_t clock_error = 0;  // seconds by which the clock of this machine is ahead of the server's
 };
@@ -172,13 +174,15 @@ Result<S3Settings> S3Client::settings() {
   const std::scoped_lock lock(mutex_);
   if (!settings) return settings;
   if (!region_.empty()) settings->region = region_;
-  // A file that is being rewritten names no endpoint, and that must not send the data to AWS.
+  // Keep the first endpoint. A configuration file that is being rewritten may name none, and the data must not then go
+  // to AWS.
   if (!endpoint_) endpoint_ = settings->endpoint;
   settings->endpoint = *endpoint_;
   return settings;
 }
 
-// The certificates of AWS cover no bucket with a dot in its name, and other servers rarely have a name for each bucket.
+// Puts the bucket into the host name only for AWS and a plain bucket name, and otherwise into the path. AWS's
+// certificates cover no bucket with a dot in its name, and other servers rarely have a host name for each bucket.
 std::string S3Client::url_of(const S3Request& request, const S3Settings& settings) const {
   const std::string aws =
       std::format("s3.{}.amazonaws.com{}", settings.region, settings.region.starts_with("cn-") ? ".cn" : "");
@@ -198,13 +202,13 @@ Result<S3Client::Response> S3Client::send(const S3Request& request) {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::nanoseconds(retry_time_.ns);
   std::chrono::milliseconds pause = retry_pause_min;
   for (int attempts = 1;; ++attempts, pause = std::min(pause * 2, retry_pause_max)) {
-    // Another program may be writing the file of the credentials just now.
+    // A failure to read the settings is retried too, because another program may be rewriting the credentials file.
     const Result<S3Settings> now = settings();
-    Attempt last = now ? attempt(request, *now) : Attempt{.result = fail(now), .may_pass = true};
+    Attempt last = now ? attempt(request, *now) : Attempt{.result = fail(now), .is_retryable = true};
     if (now) learn_from(last, *now);
     const bool is_late = attempts >= attempts_min && deadline <= std::chrono::steady_clock::now() + pause;
     if (last.result) return std::move(last.result);
-    if (!last.may_pass || is_late) {
+    if (!last.is_retryable || is_late) {
       const Error& why = last.result.error();
       return fail(why.code, std::format("{} s3://{}/{}: {}", request.method, bucket_, request.key, why.text));
     }
@@ -216,7 +220,7 @@ void S3Client::learn_from(Attempt& attempt, const S3Settings& settings) {
   const std::scoped_lock lock(mutex_);
   if (!attempt.result && is_s3_name(attempt.region) && attempt.region != settings.region) {
     region_ = attempt.region;
-    attempt.may_pass = true;
+    attempt.is_retryable = true;
   }
   if (std::abs(attempt.clock_error) <= clock_error_seconds_max) return;
   const std::string text =
@@ -277,7 +281,7 @@ S3Client::Attempt S3Client::attempt(const S3Request& request, const S3Settings& 
     const std::string why = problem[0] == '\0' ? curl_easy_strerror(code) : problem.data();
     done = {.result = fail(is_of_certificate ? Code::denied : Code::io,
                            why + (is_of_certificate ? "; name the CA of the server in AWS_CA_BUNDLE" : "")),
-            .may_pass = !is_of_certificate};
+            .is_retryable = !is_of_certificate};
   }
   curl_easy_reset(curl);
   lock.lock();
@@ -285,7 +289,8 @@ S3Client::Attempt S3Client::attempt(const S3Request& request, const S3Settings& 
   return done;
 }
 
-// A server may send the status 200 before it knows the result, and then an error as the body.
+// Turns a response into a result, and decides whether a retry may help. Also checks the body, because a server may send
+// the status 200 before it knows the result, and then an error as the body.
 S3Client::Attempt S3Client::judge(const S3Request& request, const S3Settings& settings, long status,
                                   Response response) {
   if (status == range_not_satisfiable && request.length != 0) return {.result = Response{}};
@@ -305,8 +310,8 @@ S3Client::Attempt S3Client::judge(const S3Request& request, const S3Settings& se
   const bool was_disturbed = name == "RequestTimeout" || name == "BadDigest" || name == "XAmzContentSHA256Mismatch" ||
                              name == "IncompleteBody" || name == "OperationAborted";
   return {.result = fail(code, std::format("status {}, {}", status, text)),
-          .may_pass = is_good || (status >= server_error && status != not_implemented) || status == too_many_requests ||
-                      status == request_timeout || is_renewable || was_disturbed,
+          .is_retryable = is_good || (status >= server_error && status != not_implemented) ||
+                          status == too_many_requests || status == request_timeout || is_renewable || was_disturbed,
           .region = xml_text(response.body, "Region")};
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Sends requests to one bucket of S3. libcurl signs them. A request that fails for a passing reason is repeated, so
-// each must be safe to repeat. Follows no redirect, but learns the region of the bucket from one. Thread-safe.
+// Sends requests to one S3 bucket; libcurl signs them. Retries a request after a transient error, so each request must
+// be idempotent. Follows no redirect, but reads the bucket's region from a redirect response. Thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -21,17 +21,17 @@ namespace zraft::cli {
 
 struct S3Request {
   const char* method = "GET";
-  std::string key = {};  // empty: the bucket
+  std::string key = {};  // empty for a request to the bucket itself
   std::map<std::string, std::string> query = {};
   std::optional<BytesView> body = {};
-  const char* result_tag = nullptr;  // the answer is XML, and is complete only with the end of this element
-  std::uint64_t offset = 0;          // with `length`
-  std::size_t length = 0;            // of the wanted part of an object; 0: the request is for none
+  const char* result_tag = nullptr;  // if set, the response is complete only if it has this closing XML tag
+  std::uint64_t offset = 0;          // start of the byte range to read
+  std::size_t length = 0;            // length of the byte range to read; 0 if the request reads no object
 };
 
-// The contents of the elements with this name, which must not be nested.
+// Returns the contents of all elements named `tag`. Requires: these elements are not nested.
 [[nodiscard]] std::vector<BytesView> xml_elements(BytesView xml, const std::string& tag);
-// The text of the first one; empty if there is none.
+// Returns the unescaped text of the first element named `tag`, or "" if there is none.
 [[nodiscard]] std::string xml_text(BytesView xml, const std::string& tag);
 
 class S3Client {
@@ -44,12 +44,12 @@ class S3Client {
   S3Client(std::string bucket, Duration retry_time, LogSink log);
 
   [[nodiscard]] Result<S3Settings> settings();
-  // Errors: not_found (the key or the upload), bad_request (the bucket), denied, io.
+  // Errors: not_found (no such key or upload), bad_request (no such bucket), denied, io.
   [[nodiscard]] Result<Response> send(const S3Request& request);
 
  private:
   struct Attempt;
-  using Handle = std::shared_ptr<void>;  // of libcurl, with its open connection
+  using Handle = std::shared_ptr<void>;  // a libcurl handle, which keeps its connection open
 
   [[nodiscard]] std::string url_of(const S3Request& request, const S3Settings& settings) const;
   [[nodiscard]] Attempt attempt(const S3Request& request, const S3Settings& settings);
@@ -60,10 +60,10 @@ class S3Client {
   const std::string bucket_;
   const Duration retry_time_;
   const LogSink log_;
-  std::mutex mutex_;  // for the rest
+  std::mutex mutex_;  // guards the members below
   std::vector<Handle> idle_;
-  std::string region_;                   // that the server has named; empty: none
-  std::optional<std::string> endpoint_;  // as it was first read
+  std::string region_;                   // the bucket's region, if the server has reported it; otherwise empty
+  std::optional<std::string> endpoint_;  // from the first successful read of the settings
   bool has_warned_of_clock_ = false;
 };
 

@@ -21,7 +21,8 @@ std::string without_blanks(std::string_view text) {
   return begin == std::string::npos ? "" : std::string(text.substr(begin, text.find_last_not_of(blanks) + 1 - begin));
 }
 
-// Editors add byte order marks, and people add quotes and comments. A nested key is named like `s3.endpoint_url`.
+// Reads the section [NAME] or [KIND NAME] of an AWS configuration file. Tolerates byte order marks, quoted values and
+// trailing comments. A nested key gets a name such as `s3.endpoint_url`.
 Profile read_profile(const std::string& path, const std::string& name, const std::string& kind = "profile ") {
   constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
   std::ifstream file(path);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reads the credentials and the server of a bucket from the variables and files that the tools of AWS use. Asks no
-// service for them. No error contains a secret.
+// Reads the S3 credentials and endpoint from the environment variables and files that the AWS tools use. Contacts no
+// metadata or token service. No error text contains a secret.
 #pragma once
 
 #include <functional>
@@ -14,15 +14,15 @@ namespace zraft::cli {
 struct S3Settings {
   std::string key_id;
   std::string secret;
-  std::string token;  // empty: none
+  std::string token;  // session token; may be empty
   std::string region;
-  std::string endpoint;  // a URL without a slash at its end; empty: AWS
-  std::string ca_file;   // empty: those of the system
+  std::string endpoint;  // a URL without a trailing slash; empty for AWS
+  std::string ca_file;   // empty to use the system's CAs
 };
 
-using Environment = std::function<std::string(const char* name)>;  // empty: the variable is not set
+using Environment = std::function<std::string(const char* name)>;  // returns "" for a variable that is not set
 
-// Reads the files at each call, so it sees new credentials. Errors: denied (there are none), bad_request.
+// Reads the files at each call, so it sees renewed credentials. Errors: denied (no credentials), bad_request.
 [[nodiscard]] Result<S3Settings> read_s3_settings(const Environment& environment);
 
 // Whether the name of a bucket or a region can stand in a URL as it is.

@@ -20,7 +20,7 @@ class ScanPrinter {
   // Returns false if stdout is closed or full.
   [[nodiscard]] bool add(const kv::Page& page);
   [[nodiscard]] bool is_complete() const { return limit_ != 0 && count_ >= limit_; }
-  // The number of keys that may follow; 0: no limit.
+  // The number of keys that may still be printed. Returns 0 if there is no limit.
   [[nodiscard]] std::uint64_t left() const { return limit_ == 0 ? 0 : limit_ - count_; }
 
   [[nodiscard]] Outcome end();

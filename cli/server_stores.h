@@ -21,9 +21,11 @@ namespace zraft::cli {
 // Restores a backup of zraft, or a snapshot of etcd. Errors: those of backup::restore_backup().
 [[nodiscard]] Result<backup::Restoration> restore_file(const backup::RestoreOptions& options, const LogSink& tell);
 
-// See etcd::write_snapshot_file(). Errors: also unsupported.
+// Writes the store as an etcd snapshot file, and returns its revision. Errors: those of etcd::write_snapshot_file();
+// unsupported in the package for Python.
 [[nodiscard]] Result<std::int64_t> write_file_of_etcd(const node::StateMachine& store, backup::Output& output);
-// Serves GET /metrics on a thread of its own, as long as the result exists. Errors: unsupported, bad_request, io.
+// Serves GET /metrics on a separate thread, until the returned object is destroyed. Errors: unsupported, bad_request,
+// io.
 [[nodiscard]] Result<std::shared_ptr<void>> serve_metrics(const std::string& listen,
                                                           const std::function<std::string()>& metrics);
 

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The supervisor reads three kinds of orders from a pipe: a signal number, to send to all its descendants;
-// `start_order` and the environment variables, each ending in a zero byte, then one more zero byte; `end_order` and the
-// time at which to kill all descendants. The end of the pipe means that the parent has exited or has called kill().
+// The supervisor reads three kinds of orders from a pipe:
+// - a signal number: send this signal to all descendants;
+// - `start_order`, the environment variables with a zero byte after each, and one more zero byte: start the command;
+// - `end_order` and a time: kill all descendants at that time.
+// End of file on the pipe means that the parent has exited or has called kill().
 #include "cli/supervised_command.h"
 
 #include <dirent.h>
@@ -32,8 +34,8 @@ namespace {
 
 constexpr char start_order = 's';
 constexpr char end_order = 'e';
-constexpr int look_interval_ms = 100;  // polling interval for the command's remaining descendants
-constexpr int looks_max = 50;          // polls between SIGTERM and SIGKILL
+constexpr int poll_interval_ms = 100;  // polling interval for the command's remaining descendants
+constexpr int polls_max = 50;          // polls between SIGTERM and SIGKILL
 
 struct Process {
   char state = 0;  // Z: a zombie
@@ -97,7 +99,8 @@ void end_all() {
   }
 }
 
-// `killall -9 zraft` and `pkill -9 -f "zraft lock"` must not end the supervisor too: nobody would end the command.
+// Renames this process. Otherwise `killall -9 zraft` or `pkill -9 -f "zraft lock"` would kill the supervisor too, and
+// the command would keep running.
 void take_another_name() {
   constexpr std::string_view name = "lock-supervisor";
   ::prctl(PR_SET_NAME, name.data());
@@ -128,15 +131,15 @@ class Supervisor {
       pollfd ready[] = {{.fd = orders_, .events = POLLIN, .revents = 0},
                         {.fd = changes, .events = POLLIN, .revents = 0},
                         {.fd = end_timer_, .events = POLLIN, .revents = 0}};
-      const int count = ::poll(ready, 3, command_ended_ ? look_interval_ms : -1);
-      if (count == 0 && ++looks_ >= looks_max) signal_descendants(SIGKILL, spares_detached_);
+      const int count = ::poll(ready, 3, command_ended_ ? poll_interval_ms : -1);
+      if (count == 0 && ++polls_ >= polls_max) signal_descendants(SIGKILL, spares_detached_);
       if (ready[0].revents != 0) take_orders();
       // is_late() reads the timer again, because an order that has just arrived may have postponed the deadline.
       if (ready[2].revents != 0 && is_late()) end();
       signalfd_siginfo change;
       while (::read(changes, &change, sizeof change) > 0) {
       }
-      look();
+      exit_if_done();
     }
   }
 
@@ -198,7 +201,7 @@ class Supervisor {
   }
 
   // Exits the supervisor when the command and all processes that the command has started have ended.
-  void look() {
+  void exit_if_done() {
     if (command_ == 0) return;
     int status = -1;
     const bool has_children = reap(command_, status);
@@ -220,7 +223,7 @@ class Supervisor {
   std::string text_;  // buffers incomplete orders
   pid_t command_ = 0;
   bool command_ended_ = false;
-  int looks_ = 0;  // polls since the command ended
+  int polls_ = 0;  // polls since the command ended
   bool spares_detached_ = true;
   int status_ = 0;
 };

@@ -6,8 +6,9 @@
 //
 //   this process --- pipe ---> supervisor ---> command ---> ...
 //
-// When the command has ended, the supervisor ends the remaining descendants. Only processes that have begun their own
-// session (setsid), as daemons do, may continue, unless the command was told to end.
+// When the command has ended, the supervisor ends the remaining descendants. Processes that have begun their own
+// session (setsid), as daemons do, may continue, unless send() or kill() was called, or the time of kill_at() has
+// passed.
 #pragma once
 
 #include <sys/types.h>
@@ -30,7 +31,7 @@ class SupervisedCommand {
   SupervisedCommand(const SupervisedCommand&) = delete;
   SupervisedCommand& operator=(const SupervisedCommand&) = delete;
 
-  // Adds these variables to the environment of the command: "NAME=VALUE".
+  // Starts the command, with `variables` ("NAME=VALUE") added to its environment.
   void start(const std::vector<std::string>& variables);
   // Sends the signal to the command and to everything that it has started.
   void send(int signal);

@@ -14,7 +14,7 @@ namespace zraft::cli {
 // The path prefix of this process's temporary directories. No other process has the same prefix.
 const std::string& temporary_prefix();
 
-// A new directory for temporary files, which is removed at the end.
+// A new directory for temporary files. The destructor removes it with its contents.
 class TemporaryDirectory {
  public:
   TemporaryDirectory();
@@ -23,7 +23,7 @@ class TemporaryDirectory {
   TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
   TemporaryDirectory(TemporaryDirectory&&) = delete;
   TemporaryDirectory& operator=(TemporaryDirectory&&) = delete;
-  [[nodiscard]] const std::string& path() const { return path_; }  // empty: it could not be created
+  [[nodiscard]] const std::string& path() const { return path_; }  // empty if the directory could not be created
 
  private:
   std::string path_;
