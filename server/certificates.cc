@@ -29,7 +29,8 @@ std::vector<std::string> hosts_in(const std::vector<std::string>& urls) {
   return hosts;
 }
 
-// Makes a self-signed certificate unless a valid one exists. The host relies on RealFiles to sync the new directories.
+// Generates a self-signed certificate unless a valid one exists. Creates the directories through RealFiles, which syncs
+// them: the host later assumes that they are durable.
 Result<> make_automatic(const Settings& settings, const std::string& name, const std::vector<std::string>& urls,
                         net::TlsFiles& files) {
   const std::string directory = settings.host.data_dir + "/certs";
@@ -64,7 +65,8 @@ bool is_automatic(const net::TlsFiles& files, const net::TlsRules& rules) {
   return files.cert == "auto" && rules.identity != net::TlsRules::Identity::node;
 }
 
-// Versions and ciphers are the same on all ports.
+// A setting without an `etcd_` counterpart, such as tls_versions or tls_ciphers, applies to all ports and stays as it
+// is.
 std::string for_etcd_port(std::string_view text) {
   return with_words_replaced(text, [](std::string_view word) {
     const std::string own = "etcd_" + std::string(word);

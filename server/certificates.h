@@ -17,7 +17,7 @@ namespace zraft::server {
 
 [[nodiscard]] bool is_automatic(const net::TlsFiles& files, const net::TlsRules& rules);
 
-// The texts of TlsContext name the `tls_` settings. Returns the text with those of the etcd port.
+// Replaces each `tls_` setting in a message of TlsContext with the matching `etcd_tls_` setting of the etcd port.
 [[nodiscard]] std::string for_etcd_port(std::string_view text);
 
 }  // namespace zraft::server

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See client_warnings.h. Late releases of 3.4 to 3.6 have some of the checks of 3.7, so the texts say "may".
+// See client_warnings.h. Late patch releases of etcd 3.4 to 3.6 have some of the checks of 3.7, so the texts say "may".
 #include "server/client_warnings.h"
 
 namespace zraft::server {

@@ -31,7 +31,8 @@ namespace {
 constexpr const char* etcd_group = "kv";
 constexpr const char* origin_file = "etcd_origin";
 constexpr std::size_t origin_bytes_max = 4096;
-constexpr Duration wait_before_rehearsal = Duration::seconds(3);  // in a quick swap, it would only take time
+// In a quick migration, a dry run would only cost time.
+constexpr Duration wait_before_rehearsal = Duration::seconds(3);
 
 std::string places_of_zraft(const host::EmbedOptions& host) {
   std::string places = host.data_dir;
@@ -41,7 +42,7 @@ std::string places_of_zraft(const host::EmbedOptions& host) {
   return places;
 }
 
-// What to move away so that the node has no data.
+// Returns the directories that an operator must move away to reset this node, for messages.
 std::string places_of(const Settings& settings) {
   return settings.is_from_etcd_flags ? etcd_directory_of(settings.cluster).places() : places_of_zraft(settings.host);
 }
@@ -83,7 +84,8 @@ Result<> with_files(const std::string& directory, const std::function<Result<>(s
   return files ? use(**files) : fail(files);
 }
 
-// Fails if the files of etcd have writes that the member of this node lacks.
+// Fails if etcd has run since this node read its files, or if they were restored. etcd then has writes that zraft does
+// not have.
 Result<> check_origin(const Settings& settings, bool is_beside_etcd = false) {
   return with_files(settings.host.data_dir, [&](storage::Files& files) -> Result<> {
     const auto saved = storage::read_file(files, origin_file, origin_bytes_max);
@@ -102,7 +104,8 @@ Result<> check_origin(const Settings& settings, bool is_beside_etcd = false) {
   });
 }
 
-// The fingerprint goes too: if the same files appear again, an operator has restored them.
+// Moves etcd's old files aside, and removes their saved fingerprint. If the same files appear again, an operator has
+// restored them, and check_origin() must notice that.
 void set_files_of_etcd_aside(const Settings& settings, const LogSink& log) {
   const etcd::DataDirectory directory = etcd_directory_of(settings.cluster);
   const Result<bool> has_moved = etcd::set_old_files_aside(directory);
@@ -122,7 +125,7 @@ Result<etcd::Candidacy> candidacy_with_data(const Settings& settings, const LogS
   log(LogLevel::info, "zraftd reads the data of etcd in " + directory.member);
   const auto found = etcd::survey(directory, log);
   if (!found) return fail(found);
-  if (const Result<> fits = check_room_for(found->store_memory, settings); !fits) return fail(fits);
+  if (const Result<> fits = check_memory_for(found->store_memory, settings); !fits) return fail(fits);
   const auto self = std::ranges::find(found->members, found->member_id, &etcd::Member::id);
   if (self == found->members.end()) return std::unexpected(etcd::removal_of(places_of(settings)));
   const auto initial = etcd::candidacy_of(settings.cluster, settings.host.host.name);
@@ -147,8 +150,9 @@ Result<etcd::Candidacy> candidacy_in_directories(const Settings& settings, const
     Result<> good = cluster.etcd_data.empty() ? Result<>() : check_origin(settings);
     if (good && cluster.is_forced_alone) good = force_alone(settings, etcd_group, log);
     if (!good) return fail(good);
-    // The member may still give way. Then the node founds an empty group only if it has no data of etcd. The initial
-    // cluster may be outdated or invalid by now.
+    // This node has a member, but deletes it if its group can never elect a first leader. The node then starts over,
+    // and may found an empty group only if it has no etcd data. initial_cluster may be outdated or invalid by now, so
+    // its errors are ignored.
     const auto first = etcd::parse_initial_cluster(cluster.initial_cluster, cluster.initial_token);
     etcd::Candidacy own = etcd::candidacy_of(cluster, settings.host.host.name)
                               .value_or(etcd::Candidacy{.node = settings.host.host.name,
@@ -179,25 +183,27 @@ Result<etcd::Candidacy> candidacy_in_directories(const Settings& settings, const
   return saved ? own : fail(saved);
 }
 
-// With a chosen quota, the retention is off by default: as in etcd, the history counts until a client compacts it.
+// Returns the quota and retention for the store. If a quota is set, the retention is off by default: as in etcd, the
+// history counts against the quota until a client compacts it.
 etcd::MemberReconciler::StoreSettings store_settings_of(const Settings& settings, const LogSink& log) {
-  const std::uint64_t room = settings.host.host.quota_bytes;
+  const std::uint64_t store_memory_max = settings.host.host.quota_bytes;
   const std::uint64_t chosen = settings.cluster.quota_bytes;
   kv::Configure wanted{.retention = settings.cluster.retention, .is_of_etcd = true};
   if (chosen != 0 || settings.cluster.is_quota_off) wanted.chosen_quota = chosen;
   if (chosen != 0 && !wanted.retention) wanted.retention = {.by = kv::Retention::By::off};
-  // Earlier groups have one quota, for the memory, and nothing turns their settings off.
+  // A group before version 11 has a single quota, which limits its memory. Unless the settings choose a quota, `off`
+  // leaves the quota and the retention of such a group unchanged.
   kv::Configure earlier{.retention = wanted.retention};
-  if (chosen != 0) earlier.chosen_quota = room == 0 ? chosen : std::min(chosen, room);
+  if (chosen != 0) earlier.chosen_quota = store_memory_max == 0 ? chosen : std::min(chosen, store_memory_max);
   if (chosen == 0 && wanted.retention && wanted.retention->by == kv::Retention::By::off) earlier.retention.reset();
-  if (room != 0 && chosen > room) {
+  if (store_memory_max != 0 && chosen > store_memory_max) {
     log(LogLevel::info, "whatever the quota, the store is full when " + what_stays_in_memory() + " take " +
-                            mebibytes_of(room) + " of memory. Before group version 11, all values count");
+                            mebibytes_of(store_memory_max) + " of memory. Before group version 11, all values count");
   }
   return {.now = wanted, .before_etcd_rules = earlier};
 }
 
-// The text without its advice.
+// Returns the error's text without the advice, which begins at "Nothing was changed".
 std::string cause_of(const Error& error) { return error.text.substr(0, error.text.find(". Nothing was changed")); }
 
 }  // namespace
@@ -210,12 +216,12 @@ std::string what_stays_in_memory() {
   return "keys, history and values of up to " + std::to_string(machines::small_value_bytes) + " bytes";
 }
 
-Result<> check_room_for(std::uint64_t store_memory, const Settings& settings) {
-  const std::uint64_t room = settings.host.host.quota_bytes;
-  if (room == 0 || store_memory <= room) return {};
+Result<> check_memory_for(std::uint64_t store_memory, const Settings& settings) {
+  const std::uint64_t store_memory_max = settings.host.host.quota_bytes;
+  if (store_memory_max == 0 || store_memory <= store_memory_max) return {};
   return fail(Code::no_space, "the data of etcd needs " + mebibytes_of(memory_for_store(store_memory)) +
                                   " of memory in zraft, for " + what_stays_in_memory() + ", and this process may use " +
-                                  mebibytes_of(memory_for_store(room)) +
+                                  mebibytes_of(memory_for_store(store_memory_max)) +
                                   ". Nothing was changed. Give it more, or make the data smaller while etcd runs: "
                                   "etcdctl compact");
 }
@@ -324,7 +330,8 @@ Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& sett
     if (!it.is_stopped_) it.ending_ = std::unexpected(why);
     host.post([&host](host::Host& /*running*/) { host.stop(); });
   };
-  // etcd ends here, and its supervisors expect that. But the other groups of a node must go on.
+  // etcd exits when its member is removed, and process supervisors expect that. So a node with etcd's flags exits too,
+  // unless it still has members of other groups.
   options.on_removed = [&host, ends = settings.is_from_etcd_flags, on_end = options.on_end](const Error& why) {
     if (!ends) return;
     const net::Reply all = host.call(net::GetStatus{}, Duration::seconds(10));

@@ -3,8 +3,9 @@
 // The start of a node with the setting initial_cluster: the checks before the node opens its directories, and the
 // thread on which the node then finds its cluster (etcd/cluster/member_reconciler.h).
 //
-// If the node has data of etcd, the file `etcd_origin` in the data directory holds the fingerprint of etcd's files from
-// the time when this node read them. Both go when the cluster has formed (etcd/files/old_files.h).
+// If the node has etcd data, the file `etcd_origin` in the data directory holds the fingerprint that etcd's files had
+// when this node read them. When the cluster has formed, etcd's files are moved aside (etcd/files/old_files.h), and
+// `etcd_origin` is removed.
 #pragma once
 
 #include <atomic>
@@ -26,27 +27,28 @@ namespace zraft::server {
 
 [[nodiscard]] etcd::DataDirectory etcd_directory_of(const etcd::ClusterSettings& cluster);
 
-// Fails if DirectorySurvey::store_memory does not fit into the memory. Errors: no_space.
-[[nodiscard]] Result<> check_room_for(std::uint64_t store_memory, const Settings& settings);
-// Names what counts for `store_memory`, for messages.
+// Fails if the data to import needs more memory than this node allows for stores. `store_memory`: from DirectorySurvey.
+// Errors: no_space.
+[[nodiscard]] Result<> check_memory_for(std::uint64_t store_memory, const Settings& settings);
+// Returns a phrase for messages that names the parts of a store that stay in memory.
 [[nodiscard]] std::string what_stays_in_memory();
 
-// Fails if what an earlier zraft has left in the directories would end the start. Only reads, and etcd may run.
+// Fails if files from an earlier run of zraft would prevent the start. Only reads, so etcd may still be running.
 [[nodiscard]] Result<> check_remains(const Settings& settings);
 
-// Returns the text of an error with which a node cannot start. If the node's own files are damaged and it finds its
-// cluster by itself, the text names the steps for such a node.
+// Returns the message for an error that prevents the start. If the node's own files are damaged and initial_cluster is
+// set, the message explains how to get the data back from the other members or from a snapshot.
 [[nodiscard]] std::string with_advice(const Error& why, const Settings& settings);
 
-// Looks at the directories of zraft and etcd, and does what force_new_cluster asks for. Blocks. After an error, the
-// node must not start. Without initial_cluster, the result is empty. Requires: the settings are those in force, and fit
-// into the memory.
+// Inspects the directories of zraft and etcd, and applies force_new_cluster. Returns what this node knows of the
+// cluster to found or join; the result is empty without initial_cluster. Blocks. After an error, the node must not
+// start. Requires: the settings have passed through in_force() and fit_into_memory().
 [[nodiscard]] Result<etcd::Candidacy> prepare_cluster(const Settings& settings, const LogSink& log);
 
 // Makes client requests wait until the node has its member, and lets the port for peers list the members. Call this
 // before the client ports open.
 void announce_candidacy(const etcd::Candidacy& own, host::EmbeddedHost& host);
-[[nodiscard]] std::vector<std::string> other_nodes_of(const etcd::Candidacy& own);  // their addresses
+[[nodiscard]] std::vector<std::string> other_nodes_of(const etcd::Candidacy& own);  // returns addresses
 
 class ClusterThread {
  public:
@@ -61,7 +63,7 @@ class ClusterThread {
   ClusterThread(const ClusterThread&) = delete;
   ClusterThread& operator=(const ClusterThread&) = delete;
 
-  // Returns why the node had to stop, if it had to. not_found: its member was removed.
+  // Stops the thread. Returns the error that has forced the node to stop, if any: not_found if its member was removed.
   [[nodiscard]] Result<> stop();
 
  private:
@@ -73,7 +75,7 @@ class ClusterThread {
   std::optional<etcd::MemberReconciler> reconciler_;
   std::atomic<bool> is_stopped_ = false;
   Result<> ending_;
-  std::jthread rehearsal_;  // is asked to stop when the node has its member, or imports
+  std::jthread rehearsal_;  // the dry run; stopped when the node gets its member or begins the import
   std::optional<net::LoopThread> thread_;
 };
 

@@ -19,9 +19,11 @@
 namespace zraft::server {
 namespace {
 
-// True if the node of another member has a group that continues this one. Nodes that do not answer count as lost.
+// Returns true if another member's node reports a recovered group that has replaced this member's group. Nodes that do
+// not answer count as lost.
 bool was_left_behind(Settings settings, const directories::GroupCopy& copy, net::EventLoop& loop) {
-  if (!prepare_certificates(settings, [](LogLevel, std::string_view) {})) return false;  // the start fails later
+  // The start reports this error later.
+  if (!prepare_certificates(settings, [](LogLevel, std::string_view) {})) return false;
   const host::EmbedOptions& host = settings.host;
   const auto tls = net::TlsContext::load(host.tls, host.host.name, nullptr, host.tls_rules);
   std::set<std::string> addresses;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the setting force_new_cluster does to a member that this node has already: `zraft recover` at the start. The
-// setting often stays in a unit by mistake. So it never brings back a member that its cluster has left behind.
+// Implements the setting force_new_cluster for a node that already has a member: it does the work of `zraft recover` at
+// the start. The setting often stays in a systemd unit by mistake, so it never revives a member whose cluster has
+// continued without it.
 #pragma once
 
 #include <string>
@@ -10,8 +11,9 @@
 
 namespace zraft::server {
 
-// Makes the member of this group its only one. Does nothing if the member was removed, or if another member answers
-// that the cluster goes on without this one: the node then stops after its start. Blocks. Errors: those of the files.
+// Makes this node's member the only member of `group`. Does nothing if the member was removed, or if another member
+// reports that the cluster has continued without it; the node then stops after its start. Blocks. Errors: those of
+// reading and writing the node's files.
 [[nodiscard]] Result<> force_alone(const Settings& settings, const std::string& group, const LogSink& log);
 
 }  // namespace zraft::server

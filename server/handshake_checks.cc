@@ -33,7 +33,8 @@ Result<> check_peer_certificate(const host::EmbedOptions& host, bool has_peers) 
   return net::check_as_peer(host.tls, host.tls_rules, advertised ? std::optional(advertised->host) : std::nullopt);
 }
 
-// zraft answers the hello of a client with its own. etcd reads up to the end of the line, and answers Bad Request.
+// Returns a hello frame to which both kinds of peer respond. zraft responds with its own hello. etcd reads the frame as
+// an HTTP request up to the line break in the name, and responds with Bad Request.
 Bytes question_for_any_peer() {
   net::Hello hello;
   hello.name = "a check of the certificates\r\n";
@@ -52,13 +53,15 @@ net::PeerProbe probe_of(const host::EmbedOptions& host, const net::Url& url, Byt
   return probe;
 }
 
-// With HTTP/1.0, the answer has no chunks. With a whole URL, a node of zraft does not take the request for one of etcd.
+// Returns a GET request. HTTP/1.0 prevents a chunked response. The absolute URL keeps a zraft node from mistaking the
+// request for one from an etcd member.
 Bytes get_request(const std::string& path, const std::string& body) {
   return "GET http://peer" + path + " HTTP/1.0\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
 }
 
-// `answer`: to question_for_any_peer(). Most proxies have a refusal of their own. Those that are written in Go have
-// etcd's, but they sort the headers that they pass on, while Go adds the length to those of etcd after the date.
+// Tells zraft, etcd and an HTTP proxy apart by their response to question_for_any_peer(). Most proxies have their own
+// error response, but a proxy written in Go sends the same one as etcd. The response to GET /version then decides: etcd
+// sends Date before Content-Length, while a Go proxy sorts the headers.
 PeerKind kind_of_answer(const host::EmbedOptions& host, const net::Url& url, BytesView answer) {
   constexpr BytesView refusal_of_go =
       "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n";

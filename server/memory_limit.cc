@@ -26,7 +26,7 @@ std::string contents_of_file(const std::string& path) {
   return text.str();
 }
 
-// Returns the word after `name`, in a file such as memory.stat. Empty: there is none.
+// Returns the word after `name` in the text of a file such as memory.stat, or "" if there is none.
 std::string word_after(const std::string& text, std::string_view name) {
   std::istringstream words(text);
   for (std::string word; words >> word;) {
@@ -63,8 +63,8 @@ void visit_cgroups(const ReadFile& read, const std::function<void(const std::str
   }
 }
 
-// UINT64_MAX: none. A cgroup above the root of a container cannot be read, but version 1 tells its limit in
-// memory.stat.
+// Returns the memory limit of one cgroup, or UINT64_MAX if it has none. A container cannot read the cgroups above its
+// root, but with version 1 their limit appears in memory.stat.
 std::uint64_t limit_in(const ReadFile& read, const std::string& folder, bool is_old) {
   const std::string first = read(folder + (is_old ? "/memory.limit_in_bytes" : "/memory.max"));
   const std::string second =
@@ -72,7 +72,7 @@ std::uint64_t limit_in(const ReadFile& read, const std::string& folder, bool is_
   return std::min(number_in(first).value_or(UINT64_MAX), number_in(second).value_or(UINT64_MAX));
 }
 
-// Leaves out the page cache that no process has mapped.
+// Returns the memory that one cgroup uses, without the page cache that no process has mapped.
 std::uint64_t use_in(const ReadFile& read, const std::string& folder, bool is_old) {
   const std::string stat = read(folder + "/memory.stat");
   const auto count = [&](const char* name, const char* old_name) {
@@ -88,7 +88,7 @@ std::uint64_t use_in(const ReadFile& read, const std::string& folder, bool is_ol
 
 }  // namespace
 
-// LXC tells the limit of a container in /proc/meminfo.
+// Also reads /proc/meminfo, because LXC reports a container's limit there as MemTotal.
 std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read) {
   std::uint64_t least = bytes_in_meminfo(read, "MemTotal:").value_or(UINT64_MAX);
   visit_cgroups(

@@ -11,18 +11,20 @@
 
 namespace zraft::server {
 
-// Returns the contents of a file, or nothing if it cannot be read.
+// Returns the contents of a file, or "" if it cannot be read.
 using ReadFile = std::function<std::string(const std::string& path)>;
 
-// The least limit of the cgroups of this process and their parents, in version 1 or 2. `memory.high` counts too,
-// because the kernel stalls a process above it, and so does the memory that the machine seems to have. Empty: none.
+// Returns the smallest memory limit of this process's cgroups and their parents (version 1 or 2), or nullopt if there
+// is none. `memory.high` counts as a limit, because the kernel throttles a process above it. MemTotal counts too.
 [[nodiscard]] std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read);
-// Of the process with this id; 0: of this one.
+// Returns the memory that the process `pid` may use. 0 means this process.
 [[nodiscard]] std::uint64_t usable_memory(int pid = 0);
-// The same for this process. Empty: it has no free descriptor, so that a limit could be missed.
+// Like usable_memory() for this process, but returns nullopt if a file could not be read for lack of descriptors or
+// memory, because a limit could then be missed.
 [[nodiscard]] std::optional<std::uint64_t> usable_memory_if_readable();
-// What this process could still take without harm to others: the least of what the machine has available, and of what
-// is left in each of its cgroups. A tenth of a cgroup stays free for its other processes, and so do mapped files.
+// Returns how much more memory this process can take without harming others: the minimum of the machine's available
+// memory and of what is left in each of its cgroups. A tenth of each cgroup's limit is reserved for its other
+// processes, and mapped files count as used.
 [[nodiscard]] std::uint64_t spare_memory(const ReadFile& read);
 [[nodiscard]] std::uint64_t spare_memory();
 

@@ -23,15 +23,19 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds usual_interval{1'000};
-constexpr std::chrono::milliseconds short_interval{100};  // with little memory, which a burst can fragment in a second
-constexpr std::int64_t busy_measurements = 10;            // in an interval, while the account changes
-constexpr std::chrono::seconds period{2};  // each snapshot frees a piece of the log, which a quiet node refills slowly
+// The interval below `little_memory`, where a burst of requests can fragment the heap within a second.
+constexpr std::chrono::milliseconds short_interval{100};
+constexpr std::int64_t busy_measurements = 10;  // measurements per interval while the MemoryAccount changes
+// How long heap memory may stay unused before it is returned to the system. Each snapshot frees a part of the log,
+// which a quiet node refills only slowly.
+constexpr std::chrono::seconds period{2};
 constexpr std::chrono::seconds limit_interval{2};
-constexpr std::chrono::milliseconds lasting_time{400};  // see MemoryAccount::end_period()
+constexpr std::chrono::milliseconds lasting_time{400};  // memory held this long counts as lasting in the account
 constexpr std::int64_t little_memory = std::int64_t{2} << 30;
-constexpr std::int64_t free_share = 16;  // this part of the memory may be free for a short time
+constexpr std::int64_t free_share = 16;  // 1/16 of the memory may stay unused in the heap for a short time
 
-// The memory that the kernel cannot take back. 0: unknown.
+// Returns the process's resident anonymous memory, which the kernel cannot reclaim, or 0 if unknown. `sizes`: a
+// descriptor of /proc/self/statm.
 std::uint64_t anonymous_bytes(int sizes) {
   std::array<char, 128> text{};
   if (::pread(sizes, text.data(), text.size() - 1, 0) <= 0) return 0;
@@ -44,7 +48,7 @@ std::uint64_t anonymous_bytes(int sizes) {
 
 }  // namespace
 
-// The thread takes no signals, because the host may begin to catch them later.
+// The thread starts with all signals blocked, because the host may begin to handle them only later.
 MemoryMonitor::MemoryMonitor(std::shared_ptr<node::MemoryAccount> account, Options options)
     : account_(std::move(account)),
       options_(std::move(options)),
@@ -106,7 +110,8 @@ bool MemoryMonitor::run_with_limit(std::int64_t limit) {
   return false;
 }
 
-// The allocator's free memory counts as free, so it must go as soon as others may need its place.
+// Reports the process's memory to the account. Unused heap counts as free there, so it is returned to the system as
+// soon as the process holds more than three quarters of the limit.
 void MemoryMonitor::measure() {
   const std::uint64_t held = anonymous_bytes(sizes_);
   const std::size_t unused = free_heap_bytes();

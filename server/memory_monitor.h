@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A thread that keeps the account of the node true (node/memory_account.h). It measures what the process holds, follows
-// a limit that changes, and returns free memory to the system (heap_trimmer.h).
+// A thread that keeps the node's MemoryAccount (node/memory_account.h) accurate. It measures the memory that the
+// process holds, tracks changes of the memory limit, and returns free memory to the system (heap_trimmer.h).
 #pragma once
 
 #include <condition_variable>
@@ -19,8 +19,8 @@ namespace zraft::server {
 class MemoryMonitor {
  public:
   struct Options {
-    bool follows_limit = true;               // false: the operator has set it
-    std::function<void()> give_way = [] {};  // frees caches; called on the thread of this object
+    bool follows_limit = true;               // false if the operator has set a fixed limit
+    std::function<void()> give_way = [] {};  // shrinks caches when memory is low; runs on the monitor's thread
     LogSink log = {};
   };
 
@@ -37,7 +37,7 @@ class MemoryMonitor {
 
   const std::shared_ptr<node::MemoryAccount> account_;
   const Options options_;
-  const int sizes_;  // a descriptor, so that measuring needs no free one
+  const int sizes_;  // /proc/self/statm; kept open, so that measuring works when descriptors run out
   std::mutex mutex_;
   std::condition_variable ends_;
   bool is_ending_ = false;

@@ -16,16 +16,16 @@ namespace {
 
 constexpr std::uint64_t mebibyte = std::uint64_t{1} << 20;
 constexpr std::uint64_t memory_min = 16 * mebibyte;
-constexpr std::uint64_t small_memory = 256 * mebibyte;  // a node with less keeps the limits of its requests
+constexpr std::uint64_t small_memory = 256 * mebibyte;  // less memory does not lower the queue limits further
 constexpr std::uint64_t plenty_of_memory = 4'096 * mebibyte;
 constexpr std::uint64_t quota_share = 3;
-constexpr std::uint64_t native_operation_bytes = 512;  // while its transaction is applied
+constexpr std::uint64_t native_operation_bytes = 512;  // memory for one operation while its transaction is applied
 
 class Fitting {
  public:
   Fitting(std::uint64_t memory, std::vector<std::string>& notes) : memory_(memory), notes_(notes) {}
 
-  // Lowers a value above `most`, and says so unless it is the default.
+  // Lowers `value` to `most` if it is larger. Adds a note about that, unless the value was the default.
   template <class Number>
   void limit(std::string_view name, Number& value, Number by_default, std::uint64_t most) const {
     if (std::cmp_less_equal(value, most)) return;
@@ -36,7 +36,7 @@ class Fitting {
     value = static_cast<Number>(most);
   }
 
-  // The same, but a default is lowered to `usual`, and a chosen value may be twice as large.
+  // Like limit(), but caps a default value at `usual`, and a value that the operator has set at twice `usual`.
   template <class Number>
   void lower(std::string_view name, Number& value, Number by_default, std::uint64_t usual) const {
     limit(name, value, by_default, value == by_default ? usual : 2 * usual);
@@ -47,7 +47,8 @@ class Fitting {
   std::vector<std::string>& notes_;
 };
 
-// Half of the log may pass between two snapshots. The rest is for what arrives while one is written.
+// Fits the limits of the log into `log_bytes`. Half of that may be appended between two snapshots. The rest is for the
+// entries that arrive while a snapshot is written.
 void fit_log(host::Options& options, std::uint64_t log_bytes, const Fitting& fit) {
   const host::Options usual;
   const std::uint64_t command = options.command_bytes_max;
@@ -58,7 +59,8 @@ void fit_log(host::Options& options, std::uint64_t log_bytes, const Fitting& fit
             std::max(std::min(4 * command, 16 * mebibyte), log_bytes / 2));
   const std::uint64_t needed =
       options.snapshots.bytes / 2 * 3 + options.uncommitted_bytes_max + options.log_bytes_retained;
-  // If the log's size triggers no snapshots, the account does, when the logs have a quarter of what is free.
+  // With snapshots.bytes == 0, the log's size triggers no snapshot. The memory account triggers one instead, when the
+  // logs take a quarter of the free memory, so the log gets a higher limit.
   fit.lower("log_bytes_max", options.log_bytes_max, usual.log_bytes_max,
             options.snapshots.bytes == 0 ? 4 * log_bytes : std::max(needed, log_bytes));
 }
@@ -74,8 +76,9 @@ void fit_links(host::Options& options, std::uint64_t memory, const Fitting& fit)
   if (memory < plenty_of_memory) options.query_queue_bytes_max = 2 * part;
 }
 
-// Only what a node admits may depend on its memory. It must take all that a leader has admitted, and pass it on.
-void leave_room_for_peers(host::EmbedOptions& fitted, const host::EmbedOptions& configured) {
+// Raises the internal limits to fit the configured command size. Little memory may limit only the commands that this
+// node admits itself: it must still accept and replicate every command that another leader has admitted.
+void raise_limits_for_peers(host::EmbedOptions& fitted, const host::EmbedOptions& configured) {
   host::Options& own = fitted.host;
   const std::size_t command = std::min(configured.host.command_bytes_max, net::frame_body_max);
   if (command <= own.command_bytes_max) return;
@@ -89,7 +92,7 @@ void leave_room_for_peers(host::EmbedOptions& fitted, const host::EmbedOptions& 
 
 std::uint64_t memory_for_store(std::uint64_t bytes) { return bytes * quota_share; }
 
-// At a start, each shard reads one file of its log at a time.
+// max_segment_size is limited too, because at the start each shard reads one whole log segment at a time into memory.
 Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory, std::vector<std::string>& notes) {
   if (memory < memory_min) {
     return fail(Code::bad_request, "this node may use " + mebibytes_of(memory) + " of memory, and needs at least " +
@@ -115,7 +118,7 @@ Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory, std::v
   fit_log(host, memory / 8, fit);
   fit_links(host, memory, fit);
   host.memory = host::host_memory_of(std::make_shared<node::MemoryAccount>(memory, quota_share));
-  leave_room_for_peers(settings.host, configured.host);
+  raise_limits_for_peers(settings.host, configured.host);
   return settings;
 }
 

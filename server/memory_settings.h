@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Fits the settings to the memory of the node. Its account (node/memory_account.h) limits what all groups and clients
-// hold together. The settings limit single ones, and none of these may need most of the memory.
+// Lowers the settings to fit the node's memory. The MemoryAccount (node/memory_account.h) limits what all groups and
+// clients hold together. The settings limit a single group, connection or request, so that none takes most of the
+// memory.
 #pragma once
 
 #include <cstdint>
@@ -15,13 +16,14 @@
 
 namespace zraft::server {
 
-// Returns the settings with room for the requests of etcd's clients, the default quota, and an account. Adds a line to
-// `notes` for each chosen value that it lowers. Errors: bad_request (no node can run in this memory).
+// Returns the settings fitted to `memory`, with limits that allow the requests of etcd clients, a default quota, and a
+// MemoryAccount. Adds a line to `notes` for each value that the operator has set and that is lowered. Errors:
+// bad_request (`memory` is too small for any node).
 [[nodiscard]] Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory,
                                                std::vector<std::string>& notes);
 [[nodiscard]] http::AdminLimits admin_limits_of(const std::shared_ptr<node::MemoryAccount>& account);
 
-// Returns the memory with which the default quota allows a store of `bytes`.
+// Returns the memory that a node needs so that its default quota allows a store of `bytes`.
 [[nodiscard]] std::uint64_t memory_for_store(std::uint64_t bytes);
 
 }  // namespace zraft::server

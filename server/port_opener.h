@@ -22,7 +22,7 @@ class PortOpener {
     bool is_required = true;  // false: no setting asks for the port, so the node is healthy without it
     std::function<Result<>()> open = {};
   };
-  // Gets the reason why required ports are not open, or an empty text, after each attempt.
+  // Called after each attempt with the reason why required ports are not open, or with "" if all of them are open.
   using Report = std::function<void(const std::string& problem)>;
 
   // Makes the first attempt before it returns. Retries run on a separate thread, until this object is destroyed.

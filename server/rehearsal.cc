@@ -30,11 +30,13 @@ namespace {
 using Kind = Finding::Kind;
 
 constexpr int reading_attempts = 4;  // a compaction of the running etcd may replace pages while they are read
-constexpr std::uint64_t log_room_bytes = std::uint64_t{128} << 20;
-constexpr std::uint64_t snapshots_on_disk = 3;  // see docs/capacity.md
+constexpr std::uint64_t log_space_bytes = std::uint64_t{128} << 20;
+// Disk space needed, as a multiple of the store's size (docs/capacity.md).
+constexpr std::uint64_t snapshots_on_disk = 3;
 
-// After every member has read its files, all import them and write a snapshot. The first member verifies and loads its
-// own, and then the others do. The factors are measured with bench/swap_pause.py, with three members on one disk.
+// Estimates how long the migration stops writes. Every member surveys its etcd files, imports them and writes a
+// snapshot. Then the first member verifies and loads its snapshot, and after it the others do. The factors are measured
+// with bench/swap_pause.py, with three members on one disk.
 Duration expected_pause(Duration survey, Duration import, std::uint64_t bytes, Duration election_timeout) {
   constexpr std::uint64_t verified_per_millisecond = 250'000;
   const auto verifying = Duration::milliseconds(static_cast<std::int64_t>(bytes / verified_per_millisecond));
@@ -46,7 +48,8 @@ std::string seconds_of(Duration time) {
   return seconds == 1 ? "a second" : std::to_string(seconds) + " seconds";
 }
 
-// Kubernetes ends all processes of a container that runs out of memory, so the kernel must never have to choose.
+// Fails unless `needed` more bytes of memory are available. The dry run must never trigger the OOM killer, because
+// Kubernetes then kills all processes of the container, including etcd.
 Result<> check_spare_memory(std::uint64_t needed) {
   constexpr std::uint64_t margin_bytes = std::uint64_t{16} << 20;  // for what grows between two checks
   if (needed + margin_bytes > spare_memory()) return_free_memory(free_heap_bytes());
@@ -92,7 +95,8 @@ class Rehearsal {
   }
 
  private:
-  // Another member may be restarting with zraft too.
+  // Retries the failed handshakes until all succeed, because another member may just be restarting with zraft too.
+  // Returns false if the dry run is stopped first.
   bool await_peers() {
     while (!refusing_urls_.empty()) {
       if (!options_.wait_for_peers()) return false;
@@ -107,7 +111,8 @@ class Rehearsal {
 
   [[nodiscard]] bool is_stopped() const { return options_.is_stopped && options_.is_stopped(); }
 
-  // What is read may stay in memory, and etcd grows too. So the memory is measured again and again.
+  // Called before `bytes` of etcd's files are read; fails if the memory is short. Measures the memory again after every
+  // 2 MiB, because the data that is read may stay in memory, and the running etcd may grow too.
   Result<> may_read(std::size_t bytes) {
     constexpr std::size_t checked_every_bytes = std::size_t{2} << 20;
     if (bytes < unchecked_bytes_) {
@@ -125,7 +130,7 @@ class Rehearsal {
     tell_({kind, in_terms_of(settings_, text)});
   }
 
-  void tell_all(const std::vector<std::string>& problems, const std::string& otherwise) {
+  void report_all(const std::vector<std::string>& problems, const std::string& otherwise) {
     for (const std::string& problem : problems) say(Kind::problem, problem);
     if (problems.empty()) say(Kind::good, otherwise);
   }
@@ -135,7 +140,7 @@ class Rehearsal {
     std::ranges::move(check_listeners(settings_), std::back_inserter(problems));
     std::ranges::move(check_log_files(settings_), std::back_inserter(problems));
     if (const auto jwt = etcd::Credentials::load_jwt(settings_.auth); !jwt) problems.push_back(jwt.error().text);
-    tell_all(problems, "the settings and certificates of this member work");
+    report_all(problems, "the settings and certificates of this member work");
   }
 
   std::optional<etcd::DirectorySurvey> read_files() {
@@ -213,7 +218,7 @@ class Rehearsal {
       if (member.id != found.member_id) {
         urls_.push_back(url);
         const std::vector<std::string> problems = check_handshake_with(settings_, url);
-        tell_all(problems, "this member and " + url + " accept each other");
+        report_all(problems, "this member and " + url + " accept each other");
         problems_with_peers_ += static_cast<int>(problems.size());
         if (!problems.empty()) refusing_urls_.push_back(url);
       } else if (options_.is_beside_etcd) {
@@ -231,13 +236,13 @@ class Rehearsal {
     std::error_code error;
     const std::uint64_t free = std::filesystem::space(directory_.member, error).available;
     const std::uint64_t free_for_log = std::filesystem::space(directory_.wal_folder(), error).available;
-    const std::uint64_t wanted = store_bytes * snapshots_on_disk + log_room_bytes;
+    const std::uint64_t wanted = store_bytes * snapshots_on_disk + log_space_bytes;
     const std::string has = "the disk of " + directory_.member + " has " + mebibytes_of(free) + " free";
-    if (free_for_log < log_room_bytes) {
-      say(Kind::problem, "zraft needs " + mebibytes_of(log_room_bytes) + " for its log in " + directory_.wal_folder() +
+    if (free_for_log < log_space_bytes) {
+      say(Kind::problem, "zraft needs " + mebibytes_of(log_space_bytes) + " for its log in " + directory_.wal_folder() +
                              ", and there are " + mebibytes_of(free_for_log) + ". Free space there");
     } else if (free < wanted) {
-      say(free < store_bytes + log_room_bytes ? Kind::problem : Kind::warning,
+      say(free < store_bytes + log_space_bytes ? Kind::problem : Kind::warning,
           has + ", and zraft needs up to " + mebibytes_of(wanted) + " besides the files of etcd. Free space there");
     } else {
       say(Kind::good, has + "; zraft needs up to " + mebibytes_of(wanted));
@@ -246,14 +251,14 @@ class Rehearsal {
 
   // Returns true if the import can be tried.
   bool check_memory(std::uint64_t store_memory) {
-    if (const Result<> fits = check_room_for(store_memory, settings_); !fits) {
+    if (const Result<> fits = check_memory_for(store_memory, settings_); !fits) {
       say(Kind::problem, fits.error().text);
       return false;
     }
-    const std::uint64_t room = settings_.host.host.quota_bytes;
+    const std::uint64_t store_memory_max = settings_.host.host.quota_bytes;
     const std::string text = what_stays_in_memory() + " take " + mebibytes_of(store_memory) + " of the " +
-                             mebibytes_of(room) + " that the memory allows";
-    if (store_memory > room / 5 * 4) {
+                             mebibytes_of(store_memory_max) + " that the memory allows";
+    if (store_memory > store_memory_max / 5 * 4) {
       say(Kind::warning,
           text + ". There zraft refuses writes, whatever the quota: give it more memory if they may grow so far");
     } else {
@@ -264,7 +269,8 @@ class Rehearsal {
     return fits.has_value();
   }
 
-  // Asks at most once, because the operator has agreed to one pause.
+  // Requests etcd's hash at `revision` from each member, and returns the responses by URL. Does so only in the first
+  // call, because hashing pauses etcd's writes, and the operator has agreed to one pause.
   [[nodiscard]] std::map<std::string, std::string> ask_for_hashes(std::int64_t revision) {
     if (!options_.asks_for_hashes || std::exchange(has_asked_for_hashes_, true)) return {};
     const std::string question = R"({"revision":)" + std::to_string(revision) + "}";
@@ -291,8 +297,9 @@ class Rehearsal {
     say(Kind::good, "expect about " + seconds_of(pause) + " without writes, from the end of etcd on a majority");
   }
 
-  // All members are compared, because the swap gives all the data of one, and so would spread a silent corruption. etcd
-  // hashes faster than this process imports.
+  // Reports how the imported data compares with the hash of each etcd member. The migration copies one member's data to
+  // all, so it would spread a silent corruption. The import time serves as an upper bound for etcd's pause, because
+  // etcd hashes faster than this process imports.
   void check_hashes(const etcd::TrialImport& trial) {
     std::string same;
     std::string different;
@@ -333,7 +340,7 @@ class Rehearsal {
   etcd::DataDirectory directory_;
   std::vector<std::string> urls_;  // the first peer URL of each member
   Duration survey_time_;
-  std::size_t unchecked_bytes_ = 0;  // that may be read before the memory is measured again
+  std::size_t unchecked_bytes_ = 0;  // bytes that may still be read before the memory is measured again
   bool has_asked_for_hashes_ = false;
   int problems_ = 0;
   int problems_with_peers_ = 0;

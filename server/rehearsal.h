@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Finds out whether this member of etcd will serve after the swap. etcd may run, and nothing is written or locked. The
-// rehearsal shakes hands as zraft would, and imports the keys into its own memory, as long as the machine and its
-// cgroups can spare that. It needs only the settings of the member, and no login.
+// The rehearsal, a dry run of the migration: checks whether this etcd member will serve after zraft has replaced etcd.
+// etcd may keep running, and nothing is written or locked. The rehearsal makes the TLS handshakes that zraft would
+// make, and imports the keys into memory if the machine and its cgroups have enough. It needs only the member's
+// settings, and no login.
 #pragma once
 
 #include <cstdint>
@@ -16,21 +17,21 @@ namespace zraft::server {
 struct Finding {
   enum class Kind : std::uint8_t { good, warning, problem };  // with a problem, the member will not serve
   Kind kind = Kind::good;
-  std::string text = {};  // unless it is good, it says what to do
+  std::string text = {};  // for a warning or a problem, also says what to do
 };
 
 struct RehearsalOptions {
-  bool is_beside_etcd = true;  // false: this process is the swapped node
-  // Compares the imported store with the hash that each etcd gives its peers. An etcd takes no writes while it hashes.
+  bool is_beside_etcd = true;  // false if this process is the node that has replaced etcd
+  // Compares the imported store with the hash from each etcd member's peer port. etcd pauses writes while it hashes.
   bool asks_for_hashes = false;
-  std::function<bool()> is_stopped = nullptr;  // ends the rehearsal without a verdict
-  // If set, and the only problems are those with other members: waits a moment, after which these members are tried
-  // again, until the verdict is good. Returns false to give up.
+  std::function<bool()> is_stopped = nullptr;  // if it returns true, the rehearsal ends without a verdict
+  // Optional. Called if the only problems are failed handshakes with other members, before each retry of them. It
+  // should wait a moment, and return true to retry or false to give up.
   std::function<bool()> wait_for_peers = nullptr;
 };
 
 // Calls `tell` for each finding, and last for the verdict. Returns true if there was no problem. Blocks. Requires: the
-// settings are those in force, and fit into the memory.
+// settings have passed through in_force() and fit_into_memory().
 bool rehearse(const Settings& settings, const std::function<void(const Finding&)>& tell,
               const RehearsalOptions& options);
 

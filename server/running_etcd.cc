@@ -34,7 +34,7 @@ std::vector<std::string> texts_in(const std::string& path) {
   return texts;
 }
 
-// Returns the numbers in this line of /proc/PID/status.
+// Returns the numbers in the line of /proc/PID/status that begins with `label`.
 std::vector<unsigned> ids_in(const std::string& process, const std::string& label) {
   std::ifstream status(process + "/status");
   for (std::string line; std::getline(status, line);) {
@@ -91,8 +91,10 @@ int stat_at(int folder, const std::string& path, std::uint64_t resolve, struct s
   return error;
 }
 
-// A relative path begins in the working directory of etcd, and so is among its mounts. But a link to an absolute path
-// leads each process to its own root. Kernels before 5.6 cannot follow it as etcd would.
+// Returns true if `path` names the same file for etcd and for this process. A relative path without symbolic links
+// does, because this process has entered etcd's working directory and so sees its mounts. But each process resolves a
+// link to an absolute path from its own root. Kernels before 5.6 have no openat2(), and cannot resolve it as etcd
+// would.
 bool is_same_file(const RunningEtcd& etcd, const std::string& path) {
   struct stat ours{};
   struct stat theirs{};
@@ -156,7 +158,8 @@ Result<> check_same_files(const RunningEtcd& etcd, const Settings& settings) {
   return {};
 }
 
-// Nearly every container has its own, and most clusters do not depend on them. So this is no reason to refuse.
+// This is only a warning, because nearly every container has its own copies of these files, and most clusters do not
+// depend on them.
 std::optional<std::string> warning_of_system_files(const RunningEtcd& etcd) {
   for (const std::string path : {"/etc/hosts", "/etc/resolv.conf", "/etc/ssl/certs"}) {
     if (is_same_file(etcd, path)) continue;

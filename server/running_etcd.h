@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// For `zraftd rehearse PID`: takes the settings from a running etcd, so that nobody has to collect them from a unit, a
-// manifest and their files. Call these functions before any thread starts.
+// For `zraftd rehearse PID`: takes the settings from a running etcd, so that the operator need not collect them from a
+// systemd unit, a pod manifest or their files. Call these functions before any thread starts.
 #pragma once
 
 #include <cstdint>
@@ -16,19 +16,20 @@ namespace zraft::server {
 
 struct RunningEtcd {
   std::vector<std::string> flags = {};
-  std::uint64_t memory = 0;    // that it may use
-  int root = -1;               // a descriptor of its root directory, which stays open
-  std::string directory = {};  // its working directory, as a path from that root
+  std::uint64_t memory = 0;    // bytes of memory that etcd may use
+  int root = -1;               // a descriptor of etcd's root directory; never closed
+  std::string directory = {};  // etcd's working directory, as a path from `root`
 };
 
-// Gives this process the variables, the working directory, the network and the user of the other one. The
-// variables that begin with ZRAFT_ stay, because only zraft will get them. Errors: bad_request, with advice.
+// Gives this process the environment, the working directory, the network namespace and the user of the etcd process
+// `pid`. Keeps this process's ZRAFT_* variables, because zraft will get them although etcd does not have them. Errors:
+// bad_request, with advice.
 [[nodiscard]] Result<RunningEtcd> imitate_process(const std::string& pid);
 
-// Fails if a path in the flags or settings leads etcd to another file than this process. Errors: bad_request.
+// Fails if a path in the flags or settings names different files for etcd and for this process. Errors: bad_request.
 [[nodiscard]] Result<> check_same_files(const RunningEtcd& etcd, const Settings& settings);
 
-// Warns if etcd finds host names or the machine's CAs in other files than this process.
+// Returns a warning if etcd and this process see different files for name resolution or for the system's CAs.
 [[nodiscard]] std::optional<std::string> warning_of_system_files(const RunningEtcd& etcd);
 
 // Makes this process the first that the kernel kills when the memory runs out, so that etcd survives.

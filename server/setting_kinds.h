@@ -33,11 +33,12 @@ struct Choice {
   T value;
 };
 
-// A basic string of TOML, with the necessary escapes.
+// Returns the text as a quoted TOML string, with the necessary escapes.
 [[nodiscard]] std::string toml_string(std::string_view text);
 [[nodiscard]] std::string show_bytes(std::size_t size);
 [[nodiscard]] Result<std::int64_t> parse_number(std::string_view text, std::int64_t least, std::int64_t most);
-// A number of `unit_ms`, or a time with a unit of its own, as in 500ms or 7d.
+// Parses a plain number, or a time with a unit such as 500ms or 7d. A plain number, `least`, `most` and the result all
+// count units of `unit_ms` milliseconds.
 [[nodiscard]] Result<std::int64_t> parse_time(std::string_view text, std::int64_t unit_ms, std::int64_t least,
                                               std::int64_t most);
 [[nodiscard]] Setting setting(const Words& words, Setting::Kind kind);
@@ -175,7 +176,7 @@ Setting choice(const Words& words, const Choice<T> (&choices)[n], Place at) {
   return made;
 }
 
-// The parts of the table that have files of their own.
+// The parts of the settings table that are defined in settings_for_tls.cc and settings_for_etcd.cc.
 [[nodiscard]] std::vector<Setting> settings_for_tls();
 [[nodiscard]] std::vector<Setting> settings_for_etcd();
 

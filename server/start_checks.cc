@@ -22,7 +22,8 @@ struct PlannedListener {
   net::Address address;
 };
 
-// One socket serves the same address with and without TLS.
+// Returns the TCP addresses that the node will bind. An address with both an http and an https URL counts once, because
+// one socket serves both.
 std::vector<PlannedListener> planned_listeners(const Settings& settings) {
   std::vector<PlannedListener> all;
   const auto add = [&all](const std::string& setting, const std::string& text) {
@@ -49,10 +50,10 @@ bool covers(const net::Address& wide, const net::Address& other) {
   return has_host && wide.port == other.port && wide.port != 0;
 }
 
-// Returns errno, or 0.
+// Binds a socket to `host` with any free port, as a test. Returns errno, or 0 on success.
 int error_of_binding(const std::string& host) {
   const auto endpoint = net::numeric_endpoint({.host = host});
-  if (!endpoint) return 0;  // a name, which etcd does not allow
+  if (!endpoint) return 0;  // a host name; etcd allows only IP addresses here
   const int socket = ::socket(endpoint->family(), SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (socket < 0) return errno;
   const int error = ::bind(socket, endpoint->address(), endpoint->size) == 0 ? 0 : errno;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Finds what would end the start of a node although its settings are valid, for the rehearsal. etcd holds the ports and
-// writes the log meanwhile, so the checks open neither. They return one sentence for each problem, which says what to
-// do. Requires: the settings are those in force.
+// Checks for the dry run of a migration (rehearsal.h): they find what would prevent a node's start although its
+// settings are valid. The running etcd holds the ports and writes the log files, so the checks open neither. They
+// return one sentence with advice for each problem. Requires: the settings have passed through in_force().
 #pragma once
 
 #include <optional>
@@ -13,17 +13,18 @@
 
 namespace zraft::server {
 
-// Each address must be one of this machine, and no two may claim the same port. With --socket-reuse-port, etcd allows
-// that.
+// Checks that each listen address belongs to this machine, and that no two overlap on one port. etcd allows such an
+// overlap with --socket-reuse-port, but zraft does not.
 [[nodiscard]] std::vector<std::string> check_listeners(const Settings& settings);
 
 [[nodiscard]] std::vector<std::string> check_log_files(const Settings& settings);
 
-// No directory of zraft may be a dead link, and this user must be able to change what an earlier zraft has left in
-// them. Returns only the first problem.
+// Checks that no directory of zraft is a dangling link, and that this user can read and write all files that an earlier
+// run of zraft has left there. Returns only the first problem.
 [[nodiscard]] std::optional<std::string> check_directories(const Settings& settings);
 
-// Leaves out /dev/null, and the outputs that name descriptors: the node will get those from whoever starts it.
+// Returns the log outputs that are files. Omits /dev/null, and outputs such as stderr that name a descriptor, because
+// the node inherits those from its parent.
 [[nodiscard]] std::vector<std::string> log_files_of(const Settings& settings);
 
 }  // namespace zraft::server

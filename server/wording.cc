@@ -12,7 +12,7 @@
 namespace zraft::server {
 namespace {
 
-// Advice that needs other words, and not only other names.
+// Phrases that need a rewrite for users of etcd's flags, because replacing the names of the settings is not enough.
 constexpr std::array<std::pair<std::string_view, std::string_view>, 6> phrases_for_etcd{{
     {"set tls_identity to server_address", "set --peer-skip-client-san-verification"},
     {"TLS is off here; set tls_cert, tls_key and tls_ca", "TLS is off here; use one scheme in all peer URLs"},
@@ -37,7 +37,7 @@ std::string with_words_replaced(std::string_view text,
   return result;
 }
 
-// A setting without a flag is described, so that nobody looks for it.
+// A setting without an etcd flag is described in words, so that the operator does not search for such a flag.
 std::string name_of_setting(const Settings& settings, std::string_view setting) {
   if (!settings.is_from_etcd_flags) return std::string(setting);
   const std::string_view flag = etcd_flags::flag_of_setting(setting);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Messages name the settings of zraftd, such as tls_cert. Whoever has started zraftd with the flags of etcd does not
-// have these settings. So each message is reworded on its way out, and the code that wrote it need not know the reader.
+// Messages name the settings of zraftd, such as tls_cert, which an operator who uses etcd's flags does not know. These
+// functions translate a message just before it is printed, so the code that creates it need not know how zraftd was
+// started.
 #pragma once
 
 #include <functional>
@@ -12,14 +13,15 @@
 
 namespace zraft::server {
 
-// Returns the text with the flags of etcd in place of the settings, if the settings came from such flags. Only names
-// with an underscore are replaced, because `data` or `listen` are also words. A reworded text stays as it is.
+// Replaces the names of settings in the text with etcd's flags, if the settings came from such flags. Replaces only
+// names with an underscore, because `data` and `listen` are also ordinary words. A second call changes nothing.
 [[nodiscard]] std::string in_terms_of(const Settings& settings, std::string_view text);
 
 // Returns the name by which the operator knows this setting.
 [[nodiscard]] std::string name_of_setting(const Settings& settings, std::string_view setting);
 
-// Replaces each word that could be a setting. Parts of paths, and words in double quotes, are not such words.
+// Replaces each word of the text with `replacement(word)`. A word excludes an opening parenthesis and trailing
+// punctuation. It includes slashes and double quotes, so a path or a quoted word never equals the name of a setting.
 [[nodiscard]] std::string with_words_replaced(std::string_view text,
                                               const std::function<std::string(std::string_view)>& replacement);
 

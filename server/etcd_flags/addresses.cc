@@ -62,7 +62,8 @@ void translate_peer_urls(Translator& to) {
   to.set("unix_sockets", first.is_unix ? "true" : "false");
 }
 
-// The default URL has no TLS, also for a member that listens with it. Such a URL is no address for others.
+// Sets advertise_peer_urls, unless a URL differs from --listen-peer-urls in its use of TLS: peers could not connect to
+// it. That is an error, except for a member with data, and for the default URL, which never has TLS.
 void translate_own_urls(Translator& to, const std::vector<std::string>& own) {
   constexpr std::string_view flag = "initial-advertise-peer-urls";
   const bool has_tls = to.urls("listen-peer-urls").front().has_tls;

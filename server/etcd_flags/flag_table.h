@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Every flag of etcd 3.4 to 3.7, and what becomes of it. The parser, the translation, --help and
-// docs/etcd_flags.md all use this table.
+// Every flag of etcd 3.4 to 3.7, and how zraftd treats it. The parser, the translation, --help and docs/etcd_flags.md
+// all use this table.
 #pragma once
 
 #include <cstdint>
@@ -16,33 +16,33 @@ enum class Type : std::uint8_t { text, boolean, count, integer, duration };  // 
 
 enum class Fate : std::uint8_t {
   honoured,  // becomes a setting of zraftd
-  needless,  // has no meaning here, and is named in the log
+  needless,  // has no effect in zraftd; the log says so
   refused,   // is an error unless the flag has its default value
 };
 
 struct Flag {
   std::string_view name = {};
   Type type = Type::text;
-  std::string_view by_default = {};  // empty: nothing, false or 0
+  std::string_view by_default = {};  // the default value; empty stands for "", false or 0
   bool was_experimental = false;     // also has the name experimental-NAME
 };
 
-// Flags that share a fate.
+// Flags that zraftd treats in the same way.
 struct FlagGroup {
   Fate fate = Fate::honoured;
-  // For honoured flags, the settings that they become, in the order of the flags; further settings belong to the first
-  // flag. Otherwise the reason.
+  // For honoured flags: the names of the settings that they become, in the order of the flags; extra settings belong to
+  // the first flag. For other flags: the reason why they are ignored or refused.
   std::string_view text = {};
   std::vector<Flag> flags = {};
   bool is_for_first_start = false;  // refused only for a member without data
 };
 
 [[nodiscard]] std::span<const FlagGroup> flag_groups();
-// Null: etcd has no such flag.
+// Returns null if etcd has no such flag.
 [[nodiscard]] const Flag* find_flag(std::string_view name);
-// The flag from which this setting of zraftd gets its value. Empty: none.
+// Returns the etcd flag from which this setting of zraftd gets its value, or "" if there is none.
 [[nodiscard]] std::string_view flag_of_setting(std::string_view setting);
-// True if --feature-gates accepts this name. No gate has an effect in zraftd.
+// True if --feature-gates accepts this name. Only LeaseCheckpoint has an effect in zraftd; AllAlpha turns it on too.
 [[nodiscard]] bool is_feature_gate(std::string_view name);
 
 [[nodiscard]] std::string help_text();

@@ -116,7 +116,7 @@ Result<> GivenFlags::set(const Flag& flag, std::string value) {
   if (flag.type == Type::integer && !number) advice = "use a whole number";
   if (flag.type == Type::duration && !parse_duration(value)) advice = "use a time with a unit, such as 500ms or 10m";
   if (advice != nullptr) return fail(Code::bad_request, "invalid value \"" + printable(value) + "\": " + advice);
-  // As in etcd, an empty list of URLs leaves the previous ones, and counts as given.
+  // As in etcd, an empty list of URLs keeps the previous value, but the flag still counts as given.
   if (value.empty() && flag.name.ends_with("-urls")) value = text(flag.name);
   values_.insert_or_assign(flag.name, std::move(value));
   return {};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The flags of etcd that an operator has given, from the three places where etcd looks for them. A YAML file replaces
-// all flags and variables. A flag and its variable must not both be set.
+// Collects the etcd flags that an operator has given: on the command line, in ETCD_* variables, or in a YAML file. A
+// YAML file replaces all flags and variables. A flag and its variable must not both be set.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,8 @@ class GivenFlags {
   [[nodiscard]] Result<> set(const Flag& flag, std::string value);
 
   [[nodiscard]] bool has(std::string_view name) const { return values_.contains(name); }
-  // Each returns the flag's value, or its default. Requires: the table has this name, with this type.
+  // Each getter returns the flag's value, or its default. Requires: the flag table has this name, with the getter's
+  // type.
   [[nodiscard]] std::string text(std::string_view name) const;
   [[nodiscard]] bool is_on(std::string_view name) const;
   [[nodiscard]] std::int64_t number(std::string_view name) const;
@@ -30,10 +31,10 @@ class GivenFlags {
   bool is_from_file = false;
 
  private:
-  std::map<std::string_view, std::string> values_;  // by the names in the table
+  std::map<std::string_view, std::string> values_;  // by the flag's name in the flag table
 };
 
-// `environment`: each as NAME=VALUE. Sets the action, the problems and the notes of `asked`.
+// Each element of `environment` is NAME=VALUE. Stores the requested action, and any problems and notes, in `asked`.
 [[nodiscard]] GivenFlags gather_flags(const std::vector<std::string>& arguments,
                                       const std::vector<std::string>& environment, CommandLine& asked);
 

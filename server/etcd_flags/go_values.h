@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Values as programs in Go read them from flags. Each function returns nothing for a text that Go refuses.
+// Parses flag values with the syntax of Go. Each parser returns nullopt for a text that Go rejects.
 #pragma once
 
 #include <cstdint>

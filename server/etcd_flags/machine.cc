@@ -65,7 +65,7 @@ bool has_wal(const std::string& directory) {
   return false;
 }
 
-// Ignores a damaged file, which the host reports later.
+// Returns "" for a damaged identity file too. The host reports the damage later.
 std::string owner_of(const std::string& directory) {
   std::ostringstream text;
   text << std::ifstream(directory + "/zraft.id").rdbuf();

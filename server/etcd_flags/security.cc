@@ -14,7 +14,9 @@ namespace {
 struct TlsSide {
   std::string flag;     // the prefix of this side's flag names
   std::string setting;  // the prefix of this side's setting names
-  std::string crl;      // `crl` is a whole flag name and `allowed` a prefix; neither follows from `flag`
+  // `crl` is the full name of the CRL flag, and `allowed` the prefix of the flags for allowed names. etcd does not
+  // derive these names from `flag`.
+  std::string crl;
   std::string allowed;
   std::string urls;  // "clients" or "peers", for messages
 };
@@ -64,7 +66,8 @@ void translate_side(Translator& to, const TlsSide& side) {
   to.set(side.setting + "cert", path_of(cert));
   to.set(side.setting + "key", key);
   to.set(side.setting + "ca", ca.empty() && given.is_on(side.flag + "client-cert-auth") ? "system" : path_of(ca));
-  // Without a CA, a caller sends no certificate. etcd applies the allowed names to the peers that it calls, though.
+  // Without a CA, a connecting client sends no certificate, so the restrictions have no effect on it. But etcd still
+  // checks the allowed names of the peers to which it connects.
   const bool has_no_ca = ca.empty() && !given.is_on(side.flag + "client-cert-auth");
   const bool checks_servers =
       !(given.text(side.allowed + "cn") + given.text(side.allowed + "hostname")).empty() && side.urls == "peers";

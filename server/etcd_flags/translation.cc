@@ -45,7 +45,8 @@ void translate_directories(Translator& to) {
   if (!given.text("wal-dir").empty()) to.set("log_dir", given.text("wal-dir") + "/zraft");
 }
 
-// A plain number counts hours or revisions. As in etcd, a duration in the mode `revision` counts as its nanoseconds.
+// A plain number means hours, or revisions in the mode `revision`. As in etcd, that mode reads a duration as a number
+// of revisions: one for each nanosecond.
 void translate_retention(Translator& to) {
   constexpr std::int64_t amount_max = 1'000'000'000'000;
   constexpr std::int64_t hours_max = 1'000'000;
@@ -127,7 +128,8 @@ void translate_limits(Translator& to) {
   to.set("etcd_calls_max", std::to_string(std::max(streams, usual)));
 }
 
-// An output that is no absolute path is a URL, with the scheme `file` or without one.
+// Converts an element of --log-outputs to a value for log_output. An element that is not an absolute path is a URL,
+// with the scheme `file` or without a scheme.
 std::string path_of_output(Translator& to, const std::string& output) {
   if (output == "default" || output == "systemd/journal") return "stderr";  // the journal gets stderr
   if (output.starts_with('/')) return output;
@@ -172,7 +174,8 @@ void translate_log(Translator& to) {
   if (!outputs.empty()) to.set("log_output", net::join_list(outputs));
 }
 
-// zraft has none of the other variants of etcd.
+// Only the gate LeaseCheckpoint has an effect in zraft, and AllAlpha turns it on by default. Other gates are only
+// validated.
 void translate_feature_gates(Translator& to) {
   std::map<std::string, bool> gates;
   for (const std::string& gate : net::split_list(to.given().text("feature-gates"))) {
@@ -194,7 +197,7 @@ bool has_default(const GivenFlags& given, const Flag& flag) {
   return given.text(flag.name).empty() || given.text(flag.name) == flag.by_default;
 }
 
-// The notes name only the flags, because some values are secrets.
+// Reports the given flags that zraft ignores or refuses. The messages omit the values, because some are secrets.
 void name_other_flags(Translator& to) {
   for (const FlagGroup& group : flag_groups()) {
     std::string names;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Translates the settings of etcd into those of zraftd. The translation sets them by name, as a settings file does, so
-// plain zraftd can do everything that zraftd can do under the name etcd. See docs/etcd_flags.md.
+// Translates etcd's settings into those of zraftd. It sets them by name, as a settings file does, so a settings file
+// can express every configuration that etcd's flags can. See docs/etcd_flags.md.
 #pragma once
 
 #include <string>
@@ -11,7 +11,7 @@
 
 namespace zraft::server::etcd_flags {
 
-// `arguments`: after the name of the program. `environment`: each as NAME=VALUE. Changes no file.
+// `arguments` excludes the program name. Each element of `environment` is NAME=VALUE. Changes no file.
 [[nodiscard]] CommandLine translate(const std::vector<std::string>& arguments,
                                     const std::vector<std::string>& environment);
 

@@ -28,8 +28,9 @@ class Translator {
   void copy(std::string_view flag, std::string_view setting);
   void refuse(std::string problem) { asked_.problems.push_back(std::move(problem)); }
   void note(std::string text) { asked_.notes.push_back(std::move(text)); }
-  // For flags that say where the cluster is, but cannot be used. Without them, the node must not found a cluster.
-  // Requires: has_data, and the setting initial_cluster_state is not set afterwards.
+  // Notes that `flags`, which say where to find the cluster, are ignored. Sets initial_cluster_state to `existing`,
+  // because without them the node must not found a cluster.
+  // Requires: has_data, and initial_cluster_state is not set again afterwards.
   void ignore_for_member(const std::string& flags);
 
   bool has_data = false;  // the member has run before, so the flags for its first start may be stale

@@ -49,7 +49,8 @@ constexpr std::string_view peer_section = "peer-transport-security";
 constexpr std::string_view socket_section = "socket-options";
 
 constexpr std::string_view discovery_section = "discovery-config";
-// Two fields of etcd's settings that have no key, but can be reached by their names. Only their CRLFile has an effect.
+// Two fields of etcd's Config struct have no YAML key, but etcd accepts their Go names as sections. Only the key
+// CRLFile has an effect in them.
 constexpr std::string_view client_fields = "clienttlsinfo";
 constexpr std::string_view peer_fields = "peertlsinfo";
 
@@ -88,7 +89,8 @@ bool is_null(const yaml_node_t& node) {
   return text.empty() || text == "~" || lowered(text) == "null";
 }
 
-// etcd reads the file as JSON, in which 8.5e+09 and 100.0 are whole numbers. Returns other texts as they are.
+// Converts a number such as 8.5e+09 or 100.0 to an integer, because etcd converts the file to JSON and accepts these as
+// integers. Returns any other text unchanged.
 std::string as_whole_number(const std::string& text) {
   constexpr double number_max = 9e18;  // larger numbers mean "no limit"
   std::string digits = text.substr(text.starts_with('+') ? 1 : 0);
@@ -155,7 +157,8 @@ class YamlReader {
     return entries;
   }
 
-  // As in etcd, the last value of a key counts, also if it comes from a merge.
+  // Adds the entries of a mapping to `values`. As in etcd, the last value of a key wins, even if it comes from a merge
+  // (<<).
   void add_entries(const yaml_node_t& mapping, std::map<std::string, const yaml_node_t*>& values) {
     for (const yaml_node_pair_t& pair : std::span(mapping.data.mapping.pairs.start, mapping.data.mapping.pairs.top)) {
       const std::string key = lowered(scalar_of(node_at(pair.key)));
@@ -172,13 +175,13 @@ class YamlReader {
   }
 
   void merge(const yaml_node_t& node, std::map<std::string, const yaml_node_t*>& values) {
-    constexpr int merges_max = 200;  // ends a mapping that merges itself
+    constexpr int merges_max = 200;  // stops the recursion if a mapping merges itself
     if (node.type != YAML_MAPPING_NODE) return complain(node, "<<: merge a mapping, or a list of mappings");
     if (++merges_ == merges_max) complain(node, "<<: too many merges; check that no mapping merges itself");
     if (merges_ < merges_max) add_entries(node, values);
   }
 
-  // Returns a scalar, or a list joined with commas. Returns nothing for deeper structures.
+  // Returns a scalar, or a list joined with commas. Returns nullopt for a mapping or a nested list.
   [[nodiscard]] std::optional<std::string> value_of(const yaml_node_t& node) const {
     if (node.type == YAML_SCALAR_NODE) return scalar_of(node);
     if (node.type != YAML_SEQUENCE_NODE) return std::nullopt;
@@ -202,7 +205,7 @@ class YamlReader {
     }
     const auto value = value_of(*entry.value);
     if (!value) return complain(*entry.value, entry.key + ": use a single value, or a list of them");
-    // Only for these two does "" differ from the default.
+    // An empty value selects the default, except for these two flags, where "" has its own meaning.
     if (value->empty() && flag->name != "initial-cluster-token" && flag->name != "auth-token") return;
     const Result<> taken = flags_.set(*flag, as_flag(*flag, *value));
     if (!taken) complain(*entry.value, entry.key + ": " + taken.error().text);

@@ -10,7 +10,7 @@
 
 namespace zraft::server::etcd_flags {
 
-// Adds problems to `asked`, and a note for the keys that etcd does not know either.
+// Returns the flags in the file. Adds any problems to `asked`, and a note for keys that are unknown to etcd too.
 [[nodiscard]] GivenFlags read_yaml_file(const std::string& path, CommandLine& asked);
 
 }  // namespace zraft::server::etcd_flags
