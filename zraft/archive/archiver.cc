@@ -18,13 +18,13 @@ constexpr Duration retry_pause_min = Duration::milliseconds(500);
 constexpr Duration retry_pause_max = Duration::seconds(30);
 constexpr Duration pruning_pause_max = Duration::seconds(600);
 constexpr Duration abandoned_after_max = Duration::seconds(21'600);
-constexpr std::ptrdiff_t past_volumes_max = 1000;  // so that the start stays quick
+constexpr std::ptrdiff_t past_volumes_max = 1000;  // volumes that read_past() reads; keeps the start quick
 constexpr Duration stop_time_max = Duration::seconds(2);
-constexpr Duration lag_max = Duration::seconds(10);  // beyond the interval
+constexpr Duration lag_max = Duration::seconds(10);  // a lag above the interval plus this is logged as an error
 constexpr Duration progress_pause = Duration::seconds(60);
 constexpr Duration warning_pause = Duration::seconds(10);
 
-// Returns a part of the time for which moments are kept, at most `limit`.
+// Returns keep_for / divisor, but at most `limit`. Returns `limit` if the archive is kept for ever.
 Duration share_of_kept_time(const ArchiverSettings& settings, std::int64_t divisor, Duration limit) {
   return settings.keep_for == Duration{} ? limit : std::min(settings.keep_for / divisor, limit);
 }
@@ -63,7 +63,7 @@ Archiver::Archiver(Seams seams, ArchiverSettings settings, const Volume& past, R
               {.interval = settings_.interval, .volume_time = share_of_kept_time(settings_, 4, volume_time_max)}, past,
               random_.fork(),
               {.on_room = [this] { follower_.read_more(); },
-               .on_failed = [this](const Error& why) { tell_failure("cannot write to the archive", why.text); }}),
+               .on_failed = [this](const Error& why) { log_failure("cannot write to the archive", why.text); }}),
       follower_(seams_,
                 {.hosts = settings_.hosts,
                  .poll_pause = std::min(settings_.interval / 4, poll_pause_max),
@@ -74,21 +74,21 @@ Archiver::Archiver(Seams seams, ArchiverSettings settings, const Volume& past, R
 
 // NOLINTBEGIN(misc-no-recursion): through later tasks
 void Archiver::tick() {
-  look_at_archive();
+  update_backups();
   back_up_if_due(true);
   back_up_if_due(false);
-  if (next_pruning_ <= seams_.loop.now() && follower_.heard_at()) look_for_losses();
-  tell_progress();
+  if (next_pruning_ <= seams_.loop.now() && follower_.heard_at()) check_for_losses();
+  log_progress();
   run_after(seams_, lifetime_, tick_pause, [this] { tick(); });
 }
 
-void Archiver::look_at_archive() {
+void Archiver::update_backups() {
   const auto& groups = follower_.groups();
   for (auto& [id, backups] : backups_) {
     const raft::NodeId awaited = backups.job == nullptr ? raft::NodeId{} : backups.job->awaited();
     const auto group = groups.find(id);
     if (awaited == raft::NodeId{} || (group != groups.end() && group->second.members.contains(awaited))) continue;
-    backups.job.reset();  // its member has fallen silent
+    backups.job.reset();  // the member that the job waits for no longer answers
   }
   std::erase_if(backups_, [&](const auto& one) { return !groups.contains(one.first) && one.second.job == nullptr; });
   for (const auto& [id, group] : groups) {
@@ -101,7 +101,8 @@ void Archiver::look_at_archive() {
     backups.newest.reset();
   }
   const Volume ends = writer_.volume().ends_of_groups();
-  // A volume that began while a log was read again from its start lacks the backup.
+  // Add each group's newest backup to the current volume if it is missing there. That happens if the volume began while
+  // the group's log was being read again from its start.
   for (const auto& [id, backups] : backups_) {
     if (!backups.newest || std::ranges::binary_search(ends.fulls, id, {}, &Full::id)) continue;
     if (groups.contains(id) && !writer_.has(*backups.newest)) writer_.add(*backups.newest);
@@ -148,7 +149,8 @@ bool Archiver::is_due(const FollowedGroup& group, const Backups& backups) const 
   return newest.index < group.span.last && (is_old || has_long_log);
 }
 
-// A state machine without snapshots keeps its whole log. That begins with an empty state, or with that of a restore.
+// Starts a full backup. A state machine without snapshots keeps its whole log, so the log is read again from its start
+// instead. The base is then the empty state, or the snapshot from which the group was restored.
 void Archiver::back_up(const FollowedGroup& group, Backups& backups) {
   const raft::GroupId id = group.span.id;
   raft::Index base;
@@ -200,7 +202,7 @@ void Archiver::on_backed_up(raft::GroupId id, Full full, const Result<backup::Ba
   const auto group = follower_.groups().find(id);
   const std::string name = group == follower_.groups().end() ? "" : group->second.span.group;
   const bool lacked_snapshots = std::exchange(backups.lacks_snapshots, false);
-  if (name.empty()) return;  // its history has ended, and the backup may be of the next one
+  if (name.empty()) return;  // the history has ended, and the backup may belong to the next history
   if (taken) {
     full.bytes = taken->bytes;
     full_bytes_written_ += full.bytes;
@@ -214,19 +216,21 @@ void Archiver::on_backed_up(raft::GroupId id, Full full, const Result<backup::Ba
   }
   if (taken.error().code == Code::unsupported && !lacked_snapshots) {
     backups.lacks_snapshots = !backups.newest;
-    if (backups.newest) backups.next_attempt = seams_.loop.now() + settings_.full_every;  // its program may gain them
+    // Try again later, because a new release of the state machine may support snapshots.
+    if (backups.newest) backups.next_attempt = seams_.loop.now() + settings_.full_every;
     return;
   }
   backups.retry_pause = std::clamp(backups.retry_pause * 2, retry_pause_min, retry_pause_max);
   backups.next_attempt = seams_.loop.now() + backups.retry_pause;
-  tell_failure(std::format("group {}: its full backup has failed", name), taken.error().text);
+  log_failure(std::format("group {}: its full backup has failed", name), taken.error().text);
 }
 
 // --- losses and pruning ---
 
-// A group that needs older entries is due for another backup anyway. If it cannot make one, only the first look covers
-// all its entries.
-void Archiver::look_for_losses() {
+// Checks off the loop that the newest backups and the recent log objects still exist. Older log objects are skipped,
+// because a group that needs them is due for another backup anyway. If such a group cannot make a backup, only the
+// first check after the start covers all its entries.
+void Archiver::check_for_losses() {
   next_pruning_ = Instant::never();
   std::vector<Full> fulls;
   std::set<raft::GroupId> running;
@@ -237,22 +241,22 @@ void Archiver::look_for_losses() {
     if (!backups.newest || !follower_.groups().contains(id)) continue;
     fulls.push_back(*backups.newest);
     const bool has_changed = backups.newest->index < follower_.groups().at(id).span.last;
-    if (has_changed && !has_looked_) logs_since = std::min(logs_since, backups.newest->date);
+    if (has_changed && !has_checked_losses_) logs_since = std::min(logs_since, backups.newest->date);
   }
   auto look = [&store = seams_.store, fulls = std::move(fulls), running = std::move(running),
                abandoned = now - share_of_kept_time(settings_, 1, abandoned_after_max), logs_since,
-               read_before = has_looked_ ? Date{} : started_] {
-    // A bucket may allow writing, and deny this.
+               read_before = has_checked_losses_ ? Date{} : started_] {
+    // Errors are ignored, because a bucket may allow writes but deny this cleanup.
     static_cast<void>(remove_abandoned_backups(store, abandoned, running));
     return find_losses(store, fulls, logs_since, read_before);
   };
   run_off_loop(seams_, lifetime_, std::move(look), [this](const Result<std::vector<Loss>>& losses) {
-    losses ? on_looked(*losses) : end_pruning(fail(losses));
+    losses ? on_losses_checked(*losses) : end_pruning(fail(losses));
   });
 }
 
-void Archiver::on_looked(const std::vector<Loss>& losses) {
-  has_looked_ = true;
+void Archiver::on_losses_checked(const std::vector<Loss>& losses) {
+  has_checked_losses_ = true;
   std::erase_if(lost_fulls_, [this](const std::string& name) {
     return std::ranges::count(writer_.volume().fulls, name, &Full::name) == 0;
   });
@@ -263,14 +267,14 @@ void Archiver::on_looked(const std::vector<Loss>& losses) {
       case Loss::Kind::backup: lost_fulls_.insert(loss.full.name); break;
       case Loss::Kind::entries:
         if (!follower_.note_loss(loss.full.id, loss.last)) continue;
-        writer_.end_volume();  // or its next entries would count as lost too
+        writer_.end_volume();  // otherwise the volume's later entries would count as lost too
         break;
       case Loss::Kind::replaced:
         backups->second.newest = loss.full;
         writer_.add(loss.full);
         continue;
     }
-    tell_failure("a new full backup must make up for a loss", loss.text);
+    log_failure("a new full backup must make up for a loss", loss.text);
   }
   if (settings_.keep_for == Duration{}) return end_pruning({});
   auto plan = [&store = seams_.store, now = seams_.calendar(), keep_for = settings_.keep_for, notes = pruning_notes_] {
@@ -285,11 +289,12 @@ void Archiver::on_planned(PruningPlan plan) {
   pruning_notes_ = std::exchange(plan.notes, {});
   for (const Damage& damage : plan.damage) {
     lost_fulls_.insert(damage.path.substr(damage.path.find('/') + 1));
-    tell_failure("nothing is pruned until a later full backup is old enough", damage.text);
+    log_failure("nothing is pruned until a later full backup is old enough", damage.text);
   }
   const Date cutoff = plan.cutoff;
   if (plan.is_empty()) {
-    if (plan.damage.empty()) writer_.keep_from(cutoff, nullptr);  // an earlier pruning may have lacked the space for it
+    // Record the cutoff anyway, because an earlier pruning may have had no disk space to write it.
+    if (plan.damage.empty()) writer_.keep_from(cutoff, nullptr);
     return end_pruning({});
   }
   writer_.keep_from(cutoff, [this, plan = std::move(plan)]() mutable {
@@ -300,7 +305,7 @@ void Archiver::on_planned(PruningPlan plan) {
 }
 
 void Archiver::end_pruning(const Result<>& how) {
-  if (!how) tell_failure("cannot check or prune the archive", how.error().text);
+  if (!how) log_failure("cannot check or prune the archive", how.error().text);
   next_pruning_ = seams_.loop.now() + share_of_kept_time(settings_, 8, pruning_pause_max);
 }
 
@@ -343,15 +348,15 @@ std::string Archiver::why_behind(const FollowedGroup& group, const Backups& back
                                         : "no majority of its members confirms that there are no newer entries";
 }
 
-void Archiver::tell_progress() {
+void Archiver::log_progress() {
   const Instant now = seams_.loop.now();
-  if (now - told_at_ < warning_pause) return;
+  if (now - progress_logged_at_ < warning_pause) return;
   const ArchiverReport all = report();
   const bool is_behind = all.lag > settings_.interval + lag_max;
-  const bool is_news =
-      std::exchange(was_behind_, is_behind) || std::exchange(told_silent_, all.silent_nodes) != all.silent_nodes;
-  if (!is_news && !is_behind && now - told_at_ < progress_pause) return;
-  told_at_ = now;
+  const bool is_news = std::exchange(was_behind_, is_behind) ||
+                       std::exchange(logged_silent_nodes_, all.silent_nodes) != all.silent_nodes;
+  if (!is_news && !is_behind && now - progress_logged_at_ < progress_pause) return;
+  progress_logged_at_ = now;
   Date last_write;
   for (const ArchiverReport::Group& group : all.groups) last_write = std::max(last_write, group.last_write);
   std::string text = std::format("the archive is {} behind the cluster", seconds_of(all.lag));
@@ -365,11 +370,11 @@ void Archiver::tell_progress() {
   seams_.log(is_behind ? LogLevel::error : level, text);
 }
 
-void Archiver::tell_failure(const std::string& subject, const std::string& text) {
+void Archiver::log_failure(const std::string& subject, const std::string& text) {
   ++failures_;
   const Instant now = seams_.loop.now();
-  std::erase_if(failure_told_at_, [now](const auto& told) { return now - told.second >= warning_pause; });
-  if (failure_told_at_.try_emplace(subject, now).second) seams_.log(LogLevel::error, subject + ": " + text);
+  std::erase_if(failure_logged_at_, [now](const auto& told) { return now - told.second >= warning_pause; });
+  if (failure_logged_at_.try_emplace(subject, now).second) seams_.log(LogLevel::error, subject + ": " + text);
 }
 
 void Archiver::stop(node::Task done) {

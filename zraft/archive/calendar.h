@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Dates. The log has only cluster time, so the archiver notes how that relates to its own calendar clock.
+// Calendar dates for the archive. Log entries carry only cluster time, so the archiver records how cluster time maps to
+// its own wall clock.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +25,8 @@ struct Date {
 
 using Calendar = std::function<Date()>;  // returns the present date; thread-safe
 
-// The date at which the cluster time of one term would have been 0. It is known only as a range.
+// Maps the cluster time of one term to dates: the epoch is the date at which that cluster time would have been 0. Only
+// a lower and an upper bound are known.
 struct Epoch {
   Date earliest;
   Date latest;
@@ -34,7 +36,7 @@ struct Epoch {
   static void list(auto& self, auto& fields) { fields(self.earliest, self.latest); }
 };
 
-// "20270105T140300.000Z", which sorts by date.
+// A stamp is a date in the form "20270105T140300.000Z". Stamps sort in date order.
 constexpr std::size_t stamp_size = 20;
 [[nodiscard]] std::string stamp_of(Date date);
 [[nodiscard]] std::optional<Date> parse_stamp(std::string_view stamp);

@@ -21,7 +21,7 @@ constexpr int reading_attempts = 3;
 
 bool is_damage(const Error& error) { return error.code == Code::corrupt || error.code == Code::not_found; }
 
-// Turns a missing object into a corrupt one, and names the object.
+// Returns the error with the object's location in its text. Turns not_found into corrupt.
 Error about(const ObjectStore& store, const std::string& path, const Error& why) {
   if (why.code == Code::not_found) return {Code::corrupt, store.place_of(path) + " is missing"};
   if (why.code == Code::corrupt) return {Code::corrupt, store.place_of(path) + " is damaged: " + why.text};
@@ -58,7 +58,8 @@ Date kept_from(const Catalog& catalog) {
   return date;
 }
 
-// An index is written before its objects, and removed after them.
+// Lists the volumes that have an index or log objects. An index is written before its log objects and removed after
+// them, so log objects without an index mean that the index is lost.
 Result<std::vector<std::string>> list_all_volumes(ObjectStore& store) {
   const auto folders = store.list(log_folder);
   auto names = folders ? list_volumes(store) : fail(folders);
@@ -85,7 +86,8 @@ Result<Catalog> read_kept_volumes(ObjectStore& store, const std::vector<std::str
                                .text = about(store, path, {.code = Code::not_found}).text,
                                .hides_until = start + volume_time_max});
   }
-  // The writer of the next volume has read the logs on from there.
+  // A lost index hides no entries after the start of the next volume, because that volume's writer continued to read
+  // the logs from there.
   for (Damage& damage : catalog->damage) {
     for (const Volume& next : catalog->volumes) {
       if (damage.path != index_path(next.previous)) continue;
@@ -161,7 +163,8 @@ std::vector<History> Catalog::histories() const {
     if (!by_id.contains(full.id)) continue;
     std::vector<Chain>& chains = by_id[full.id].chains;
     auto chain = std::ranges::lower_bound(chains, full.index, {}, [](const Chain& one) { return one.span.last; });
-    if (chain == chains.end() || full.index < chain->span.after) {  // the log has not reached it
+    // If no span of the archived log reaches this backup, the backup forms a chain of its own.
+    if (chain == chains.end() || full.index < chain->span.after) {
       Span alone{.id = full.id,
                  .group_id = full.group_id,
                  .group = chains.back().span.group,
@@ -227,7 +230,7 @@ Result<> visit_volumes(ObjectStore& store, const std::vector<std::string>& names
   return {};
 }
 
-// What seems missing may have been pruned meanwhile.
+// Reads again if it finds damage, because an object that seems missing may have been pruned during the read.
 Result<Catalog> read_catalog(ObjectStore& store) {
   std::vector<std::string> texts_before;
   for (int attempt = 1;; ++attempt) {
@@ -275,7 +278,8 @@ Result<> verify_full(ObjectStore& store, const Full& full) {
   return check_full(store, full, backup.transform([](const auto& reader) { return reader.header(); }));
 }
 
-// A verification takes long. So damage counts only if the archive still needs the object afterwards.
+// An archiver may prune objects during the long verification. So a damaged or missing object is reported only if the
+// archive still needs it afterwards.
 Result<Catalog> verify(ObjectStore& store, Catalog catalog, const std::function<void()>& on_read) {
   Result<Catalog> verified = verify_once(store, std::move(catalog), on_read);
   if (!verified || verified->damage.empty()) return verified;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What an archive has, from its indexes. Committed entries are the same facts whoever has written them, so the volumes
-// of all archivers add up. All functions block.
+// Reads the indexes of an archive into a catalog of its contents. Committed entries are identical no matter which
+// archiver has stored them, so the volumes of all archivers can be merged. All functions block.
 #pragma once
 
 #include <algorithm>
@@ -14,23 +14,24 @@
 
 namespace zraft::archive {
 
-// An object that is missing, cut or altered.
+// An object that is missing, truncated or altered.
 struct Damage {
   std::string path;
-  std::string text;       // names the object
-  Date hides_until = {};  // it may have entries up to this date of which nothing else tells
+  std::string text;       // a message that names the object
+  Date hides_until = {};  // up to this date, the object may have held entries that nothing else mentions
 };
 
-// Entries without a gap. Each moment from the first backup on can be restored.
+// A gapless range of a group's entries, with the full backups in it. Each state from the first backup on can be
+// restored.
 struct Chain {
   Span span;
   std::vector<Full> fulls;  // sorted
 
-  // The first index that can be restored. The empty state at index 0 is none. Requires: it has a backup.
+  // The first index that can be restored; never 0, the empty state. Requires: `fulls` is not empty.
   [[nodiscard]] raft::Index first() const { return std::max(fulls.front().index, raft::Index{1}); }
 };
 
-// All spans with one id.
+// All archived entries and backups that have the same Span::id.
 struct History {
   std::vector<Chain> chains;  // sorted; not empty
 
@@ -45,12 +46,14 @@ struct Catalog {
   [[nodiscard]] std::vector<History> histories() const;
 };
 
-// Errors, here and below: unsupported (a newer format), and those of the store.
+// All functions below can fail with unsupported (a newer format), and with the errors of the ObjectStore.
 
-[[nodiscard]] Result<std::vector<std::string>> list_volumes(ObjectStore& store);  // that have an index; sorted
-// Reads the indexes of these volumes, and the log objects that have followed an index.
+// Returns the sorted names of the volumes that have an index.
+[[nodiscard]] Result<std::vector<std::string>> list_volumes(ObjectStore& store);
+// Reads the indexes of these volumes. For an open volume, also reads the log objects that its index does not count yet.
 [[nodiscard]] Result<Catalog> read_volumes(ObjectStore& store, const std::vector<std::string>& names);
-// The same for many volumes, of which only some are in memory at a time. Stops at the first error of `visit`.
+// Like read_volumes(), but passes each volume to `visit`, and holds only a few in memory at a time. Stops at the first
+// error of `visit`.
 [[nodiscard]] Result<> visit_volumes(ObjectStore& store, const std::vector<std::string>& names,
                                      const std::function<Result<>(const Volume&)>& visit);
 // Reads all volumes, and leaves out what pruning may remove. Errors: not_found (there is no archive).
@@ -61,9 +64,9 @@ struct Catalog {
 using TakeObject = std::function<bool(const std::string& path, Result<LogObject>)>;
 [[nodiscard]] Result<> read_objects(ObjectStore& store, const std::string& volume, std::uint32_t first,
                                     std::uint32_t last, const TakeObject& take);
-// Checks that a backup is the one that the index names. Errors: also corrupt, which names the object.
+// Checks that `header` belongs to the backup that `full` describes. Errors: also corrupt, with the object's name.
 [[nodiscard]] Result<> check_full(ObjectStore& store, const Full& full, const Result<backup::BackupHeader>& header);
-// The same, after reading all of it.
+// Like check_full(), but reads and verifies the whole backup.
 [[nodiscard]] Result<> verify_full(ObjectStore& store, const Full& full);
 
 // Reads every object of the catalog, and returns the catalog of those that are intact. Calls `on_read` after each.

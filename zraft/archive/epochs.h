@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Dates the entries of one group. Each answer of a leader gives a range for the epoch of its term (calendar.h).
+// Maps the cluster times of one group's entries to dates. Each response of a leader gives bounds for the Epoch of its
+// term (calendar.h).
 #pragma once
 
 #include <map>
@@ -12,15 +13,15 @@ namespace zraft::archive {
 
 class Epochs {
  public:
-  // A range that differs from the earlier ones shows that a clock has drifted or paused, at an unknown time. So this
-  // only widens the epoch.
+  // Records the bounds from one response of the leader. If they do not overlap the known bounds, a clock has drifted or
+  // paused at an unknown time, so the epoch is widened. This function never narrows it.
   void add(raft::Term term, Epoch seen);
-  // The same range again, when all entries up to its answer are dated.
+  // Narrows the epoch to the bounds that add() got. Call it once all entries up to that response have their dates.
   void narrow(raft::Term term, Epoch seen);
 
-  // For records of one term that follow `span`, and have arrived at `received`.
+  // Returns the epoch for `records`, which are of one term, follow `span`, and arrived at the date `received`.
   [[nodiscard]] Epoch of(std::span<const raft::Record> records, const Span& span, Date received) const;
-  // Stores in `span` what its next entries need, and forgets the terms before.
+  // Stores in `span` the term and epoch that are needed to date its next entries, and forgets all earlier terms.
   void pass_to(Span& span);
 
  private:

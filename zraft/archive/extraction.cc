@@ -18,7 +18,7 @@ constexpr const char* base_file = "base";
 constexpr const char* entries_file = "entries";
 constexpr Duration date_error_max = Duration::seconds(1);
 
-// Writes the file of a snapshot that has the entries (session/replay.h).
+// Writes the snapshot file that holds the log entries to replay on top of the full backup (session/replay.h).
 class EntriesFile {
  public:
   explicit EntriesFile(std::unique_ptr<storage::File> file) : file_(std::move(file)) {}
@@ -99,7 +99,8 @@ class Extraction {
     return {};
   }
 
-  // A store that counts its revisions skips as many as the log skips indexes.
+  // Computes Extracted::highest. When a restored group's log skips indexes, a store that counts its revisions skips the
+  // same number of revisions. So the index must be high enough to skip all archived revisions too.
   Result<> find_highest_index() {
     const std::uint64_t last = result_.last.index.value;
     const auto revision = found_.chain.backend == counted_store ? revision_of(store_, result_.base) : last;
@@ -116,7 +117,8 @@ class Extraction {
     return is_past_date_ || found_.chain.last <= result_.last.index;
   }
 
-  // The volumes of several archivers overlap. Each is read once, when the next entry is within one of its spans.
+  // Reads the entries from the base up to the requested moment. The volumes of several archivers may overlap, so each
+  // step picks a volume that has the next entry.
   Result<> read_entries(const Catalog& catalog) {
     std::vector<const Volume*> unread;
     for (const Volume& volume : catalog.volumes) unread.push_back(&volume);
@@ -132,7 +134,8 @@ class Extraction {
       if (Result<> read = read_volume(**volume); !read) return read;
       const Volume* const done = *volume;
       unread.erase(volume);
-      // It may have the entries after its damage, which another volume bridges.
+      // The volume may have more entries behind a damaged object. Read it again after another volume has filled the
+      // gap.
       if (result_.last.index != before && has_next(done)) unread.push_back(done);
       if (result_.last.index != before) std::ranges::copy(std::exchange(stuck_, {}), std::back_inserter(unread));
       if (result_.last.index == before) stuck_.push_back(done);
@@ -157,7 +160,8 @@ class Extraction {
           if (!object) return true;
           for (Piece& piece : object->pieces) {
             if (piece.span.id != found_.chain.id || has_arrived()) continue;
-            if (piece.span.after <= result_.last.index) damage_.clear();  // it had nothing that is needed
+            // The damaged object before this piece held no needed entry.
+            if (piece.span.after <= result_.last.index) damage_.clear();
             if (result_.last.index < piece.span.after || piece.span.last <= result_.last.index) continue;
             taken = take(std::move(piece), path);
             if (!taken) return false;
@@ -195,7 +199,7 @@ class Extraction {
     return {};
   }
 
-  // Returns how many of the next entries are certainly not after the moment.
+  // Returns how many of the next entries are certain to lie at or before the requested moment.
   Result<std::uint64_t> entries_wanted(const raft::Record& record, const Epoch& epoch) {
     if (const auto* index = std::get_if<raft::Index>(&found_.end)) return *index - result_.last.index;
     if (const auto* revision = std::get_if<Revision>(&found_.end)) {
@@ -239,8 +243,8 @@ class Extraction {
   Extracted result_;
   std::optional<EntriesFile> entries_;
   bool is_past_date_ = false;
-  std::vector<const Volume*> stuck_;  // they lack the next entry
-  std::string damage_;                // the first since the last entry
+  std::vector<const Volume*> stuck_;  // volumes that failed to supply the next entry
+  std::string damage_;                // error of the first damaged object since the last entry that was read
 };
 
 }  // namespace
@@ -260,7 +264,8 @@ Result<Extracted> extract(ObjectStore& store, const Wanted& wanted, Purpose purp
       return extracted;
     }
     if (!first_error) first_error = extracted.error();
-    // An earlier backup needs the same entries, and more.
+    // Try an earlier backup only if this backup is damaged. If log entries are damaged, an earlier backup needs them
+    // too.
     if (extracted.error().code != Code::corrupt || !extracted.error().text.contains(full_path(base.name))) break;
     notes.push_back(extracted.error().text + "; an earlier backup and the log give the same state");
   }

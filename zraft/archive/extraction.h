@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Takes one moment of a group out of an archive: a full backup, and the entries from there to the moment. Both are
-// verified and copied into temporary files, before any node hears of them. A damaged object is passed only if other
-// objects have all that the moment needs of it. Blocks.
+// Extracts the state of a group at one moment from an archive: a full backup, and the entries from there up to the
+// moment. Both are verified and copied into temporary files before any node is contacted. A damaged object is skipped
+// only if other objects contain everything that is needed from it. Blocks.
 #pragma once
 
 #include <memory>
@@ -16,16 +16,16 @@
 namespace zraft::archive {
 
 struct Extracted {
-  Span group;  // the chain that has the moment
+  Span group;  // the span of the chain that contains the moment
   Full base;
-  raft::Position last;                 // the last entry of the state
-  Date written;                        // when that entry was written; 0: unknown, because the full backup has it
-  Date current_until;                  // for the newest state: the archive has all writes before this date
-  raft::Index highest;                 // a new group that begins above it repeats no index and no revision
-  std::uint64_t highest_revision = 0;  // see Found
+  raft::Position last;  // the last entry of the state
+  Date written;         // when the entry `last` was written; 0 (unknown) if it is part of the full backup
+  Date current_until;   // set only for the newest state: the archive has all writes before this date
+  raft::Index highest;  // a new group that begins above this index repeats no index and no revision
+  std::uint64_t highest_revision = 0;  // upper bound for the archived revisions of all groups with this name
   std::vector<std::string> notes;
-  backup::RestoreSource source;       // with Purpose::new_group; its log still begins at `last`
-  std::unique_ptr<LocalStore> store;  // with Purpose::local_store
+  backup::RestoreSource source;       // set for Purpose::new_group; source_of() raises its index, which is still `last`
+  std::unique_ptr<LocalStore> store;  // set for Purpose::local_store
 };
 
 enum class Purpose : std::uint8_t { new_group, local_store };

@@ -80,7 +80,8 @@ Span joined(Span a, Span b) {
   if (std::tie(b.last, b.until, b.ended) < std::tie(a.last, a.until, a.ended)) std::swap(a, b);
   b.after = std::min(a.after, b.after);
   b.unbroken_after = std::min(a.unbroken_after, b.unbroken_after);
-  // A log that is said to have ended before entries that existed then is another log.
+  // Keep the `until` of `a` only if it agrees with `b`. If `a` claims that nothing was committed at a date when `b`
+  // already had further entries, then `a` describes another log.
   const bool agrees = a.last == b.last || b.last_write == Date{} || a.until <= b.last_write + clock_error_max;
   if (agrees) b.until = std::max(a.until, b.until);
   b.last_write = std::max(a.last_write, b.last_write);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The objects of an archive and their names (docs/archive_format.md). An archiver writes one *volume* after another: a
-// series of log objects, and an index of what they have. No two archivers use the same name, so none needs a lock.
+// series of log objects, and an index of their contents. Two archivers never use the same name, so they need no lock.
 //
 //   index/<volume>             rewritten while the volume is open
 //   log/<volume>/<number>      entries of all groups; never changed
@@ -27,13 +27,15 @@ namespace zraft::archive {
 constexpr const char* index_folder = "index";
 constexpr const char* log_folder = "log";
 constexpr const char* full_folder = "full";
-constexpr std::size_t object_bytes_max = std::size_t{256} << 20;  // of an index or log object, also unpacked
+// Size limit of an index or log object, also uncompressed.
+constexpr std::size_t object_bytes_max = std::size_t{256} << 20;
 constexpr Duration volume_time_max = Duration::seconds(3600);
 
-// A clock that is set back by less is taken as it is.
+// The archiver tolerates a wall clock that is set back by up to this much. A larger step begins a new history.
 constexpr Duration clock_error_max = Duration::seconds(2);
 
-// Tells an entry from another one with the same group id and index, which a node on an old image can write.
+// Distinguishes two entries with the same group id and index. A node that was started from an old disk image can write
+// such a second entry.
 struct Fingerprint {
   raft::Term term = {};  // 0: unknown
   ClusterTime time = {};
@@ -46,9 +48,10 @@ struct Fingerprint {
   static void list(auto& self, auto& fields) { fields(self.term, self.time); }
 };
 
-// Consecutive entries of one *history*: a series of entries in which indexes and dates only rise. Its id is that of the
-// group, until the group's log or the archiver's clock is set back. Recovered, restored and created groups each have
-// their own id. A span without entries only tells how long the log ended at `last`.
+// Consecutive entries of one *history*: a series of entries whose indexes and dates only increase. A history has the id
+// of its group. If the group's log or the archiver's clock is set back, a new history with a new id begins. Each
+// recovered, restored or newly created group has its own id. A span without entries only records that the log still
+// ended at `last` at the date `until`.
 struct Span {
   raft::GroupId id = {};  // of the history
   raft::GroupId group_id = {};
@@ -56,13 +59,13 @@ struct Span {
   std::string backend = {};
   raft::Index after = {};
   raft::Index last = {};
-  Fingerprint fingerprint = {};     // of `last`
-  Date until = {};                  // `last` covers all that was committed before this date
-  Date last_write = {};             // of the newest entry
-  raft::Index unbroken_after = {};  // the writer knows of no gap from here to `last`
-  raft::Term term = {};             // with a known epoch, best that of `last`; 0: none
+  Fingerprint fingerprint = {};     // of the entry `last`
+  Date until = {};                  // no entry after `last` was committed before this date
+  Date last_write = {};             // date of the newest entry
+  raft::Index unbroken_after = {};  // the archiver knows of no gap between this index and `last`
+  raft::Term term = {};             // the term of `epoch`, preferably that of the entry `last`; 0 if no epoch is known
   Epoch epoch = {};
-  Date ended = {};  // when the writer saw that the history has ended; 0: it has not
+  Date ended = {};  // when the archiver saw the end of the history; 0 if it has not ended
 
   [[nodiscard]] bool has_ended() const { return ended != Date{}; }
   [[nodiscard]] bool has_dates_after(Date date) const { return date + clock_error_max < std::max(until, last_write); }
@@ -78,11 +81,12 @@ struct Full {
   raft::GroupId id = {};  // of the history
   raft::GroupId group_id = {};
   raft::Index index = {};
-  Date date = {};  // the group had reached `index` by then
+  Date date = {};  // the group had reached `index` by this date
   std::uint64_t bytes = 0;
   std::string name = {};  // in the folder `full`
 
-  // Of two backups of a group, the greater one makes the other unnecessary, so all archivers must agree on the order.
+  // Orders the backups of a group. Pruning lets a later backup replace an earlier one, so all archivers must agree
+  // on this order.
   [[nodiscard]] bool is_before(const Full& other) const {
     return index != other.index ? index < other.index : name < other.name;
   }
@@ -103,27 +107,28 @@ struct Piece {
 };
 
 struct LogObject {
-  std::string name = {};  // its own
+  std::string name = {};  // the object's own path, to detect a misplaced copy
   std::vector<Piece> pieces = {};
 
   static void list(auto& self, auto& fields) { fields(self.name, self.pieces); }
 };
 
-// The index of a volume. It begins with the newest span and backup of each group, so it needs no earlier index.
+// The index of a volume. It repeats the newest span and backup of each group, so a reader needs no earlier index.
 struct Volume {
   std::string name = {};
-  std::string previous = {};  // the newest volume that its writer knew; empty: none
-  std::string cluster = {};   // as the nodes' hello abbreviates it; empty: any
-  Duration archived = {};     // for so long, its writer has heard of some group's log
-  Date ends = {};             // it gets nothing that is newer
-  Date kept_from = {};        // what only earlier moments need may have been removed
-  std::uint32_t objects = 0;  // at least these exist. While the volume is open, more may follow
+  std::string previous = {};  // the newest volume that the archiver knew before this one; may be empty
+  std::string cluster = {};   // the cluster's name, abbreviated as in a node's hello; empty matches any cluster
+  Duration archived = {};     // how long the archiver received news of some group's log; counts for `keep_for`
+  Date ends = {};             // the volume gets nothing that is newer than this date
+  Date kept_from = {};        // the pruning cutoff: objects that only earlier moments need may be gone
+  std::uint32_t objects = 0;  // number of log objects; an open volume may have more
   bool is_closed = false;
-  std::vector<Span> spans = {};  // sorted by id and `after`; none touches another
+  std::vector<Span> spans = {};  // sorted by id and `after`; adjacent or overlapping spans are merged
   std::vector<Full> fulls = {};
 
   void add(Span span);
-  // Returns the newest span of each group, without its entries, and the newest backup from which it continues.
+  // Returns the newest span of each history that has not ended, reduced to its end, and the newest backup from which
+  // that span continues without a gap.
   [[nodiscard]] Volume ends_of_groups() const;
 
   static void list(auto& self, auto& fields) {
@@ -141,13 +146,13 @@ struct Volume {
 [[nodiscard]] Result<std::vector<raft::Record>> parse_records(Bytes records, raft::GroupId id, raft::Index after);
 
 [[nodiscard]] std::string new_volume_name(Date now, std::uint32_t random);
-[[nodiscard]] std::optional<Date> start_of_volume(const std::string& name);  // empty: it is no name of a volume
+[[nodiscard]] std::optional<Date> start_of_volume(const std::string& name);  // nullopt if `name` is no volume name
 [[nodiscard]] std::string index_path(const std::string& volume);
 [[nodiscard]] std::string log_path(const std::string& volume);
-[[nodiscard]] std::string log_path(const std::string& volume, std::uint32_t number);  // from 1
+[[nodiscard]] std::string log_path(const std::string& volume, std::uint32_t number);  // numbers start at 1
 [[nodiscard]] std::optional<std::uint32_t> number_of_log_object(const std::string& name);
 [[nodiscard]] std::string full_path(const std::string& name);
 [[nodiscard]] std::string new_full_name(const Full& full, std::uint32_t random, std::string group);
-[[nodiscard]] std::optional<Full> parse_full_name(const std::string& name);  // without size and group id
+[[nodiscard]] std::optional<Full> parse_full_name(const std::string& name);  // leaves `bytes` and `group_id` unset
 
 }  // namespace zraft::archive

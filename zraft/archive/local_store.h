@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The built-in store in this process, restored from a backup, to which entries can be applied. Like a member, it keeps
-// its keys in memory, and its large values in files. All functions block.
+// An instance of the built-in key-value store in this process. It is restored from a backup, and then applies log
+// entries. Like a member, it keeps its keys in memory, and its large values in files. All functions block.
 #pragma once
 
 #include <memory>
@@ -13,7 +13,7 @@
 
 namespace zraft::archive {
 
-constexpr const char* indexed_store = "memory";  // backends
+constexpr const char* indexed_store = "memory";  // backend names of the built-in store
 constexpr const char* counted_store = "memory-counted";
 
 class LocalStore {
@@ -22,9 +22,9 @@ class LocalStore {
   [[nodiscard]] static Result<std::unique_ptr<LocalStore>> open(const backup::BackupReader& backup,
                                                                 storage::Files& scratch);
 
-  // Requires: the record follows the state.
+  // Requires: the record begins directly after the last applied entry.
   [[nodiscard]] Result<> apply(const raft::Record& record);
-  [[nodiscard]] std::uint64_t counted_revision();  // 0: the store does not count its revisions
+  [[nodiscard]] std::uint64_t counted_revision();  // 0 if the store does not count its revisions
   [[nodiscard]] const node::StateMachine& machine() const { return machine_->machine(); }
 
  private:

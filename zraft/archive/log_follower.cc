@@ -18,22 +18,25 @@ namespace {
 
 using enum net::MemberRole;
 
-// A read reserves the size of its answer. So many quiet groups are read at once, and a busy one in large steps.
+// Each read reserves its maximum response size from bytes_in_flight_max. So quiet groups use small reads, of which many
+// run at once, and a busy group uses large reads.
 constexpr std::uint32_t read_bytes_min = 32U << 10U;
 constexpr std::uint32_t read_bytes_max = 4U << 20U;
 constexpr std::size_t bytes_in_flight_max = std::size_t{12} << 20;
 constexpr Duration status_timeout = Duration::seconds(10);
-constexpr Duration read_timeout = Duration::seconds(120);        // the link may be slow
-constexpr Duration read_patience = Duration::milliseconds(500);  // then a better source is asked as well
+constexpr Duration read_timeout = Duration::seconds(120);         // the link may be slow
+constexpr Duration slow_read_time = Duration::milliseconds(500);  // after this, a better source is asked too
 constexpr Duration pause_after_refusals = Duration::milliseconds(250);
-constexpr int rounds_before_gap = 3;  // another member may answer meanwhile
+constexpr int rounds_before_gap = 3;  // failed rounds before a gap is accepted; another member may answer meanwhile
 constexpr Duration pause_for_each_row = Duration::microseconds(500);
 constexpr Duration give_up_after = Duration::seconds(86'400);
 constexpr int histories_max = 10'000;  // of one group
 constexpr Duration inquiry_pause = Duration::seconds(2);
-constexpr Duration witness_silence_max = Duration::seconds(5);  // in a longer time, it may have got another log
+// After a longer silence, the witness may have another log, so its last entry is compared again.
+constexpr Duration witness_silence_max = Duration::seconds(5);
 
-// Two archivers choose the same id.
+// Returns the id of the history that follows the history `id`. It is deterministic, so two archivers choose the same
+// id.
 raft::GroupId history_after(raft::GroupId id) { return {mix(id.value, 1) | 1U}; }
 
 bool knows_log(const FollowedGroup::Member& member) {
@@ -46,7 +49,7 @@ raft::Index highest_commit(const FollowedGroup& group) {
   return commit;
 }
 
-// Returns the latest date at which the logs of a quorum ended before `end`.
+// Returns the latest date at which the logs of a quorum were seen to end before the index `end`.
 Date ended_before(const FollowedGroup& group, raft::Index end) {
   return raft::quorum_value(group.membership, [&](raft::NodeId id) {
     const auto found = group.members.find(id);
@@ -55,7 +58,8 @@ Date ended_before(const FollowedGroup& group, raft::Index end) {
   });
 }
 
-// A leader and its quorum lack a committed entry.
+// Returns true if the group's log was rolled back: a leader and a quorum do not have an entry that was read as
+// committed.
 bool is_set_back(const FollowedGroup& group) {
   const auto leads_without_it = [&group](const FollowedGroup::Member& member) {
     return member.role == leader && member.commit != raft::Index{} && member.last < group.span.last;
@@ -64,7 +68,8 @@ bool is_set_back(const FollowedGroup& group) {
          std::ranges::any_of(group.members | std::views::values, leads_without_it);
 }
 
-// Returns the member to read from, or the end. Only a leader can tell the cluster time.
+// Returns the member to read from, or members.end(). Prefers the leader, because only a leader reports the cluster
+// time.
 auto source_of(const FollowedGroup& group) {
   const raft::Index wanted = group.witness == raft::NodeId{} ? group.span.last : next(group.span.last);
   const auto has_more = [wanted](const auto& member) { return std::max(wanted, {1}) <= member.second.commit; };
@@ -92,7 +97,7 @@ LogFollower::LogFollower(const Seams& seams, Settings settings, const Volume& pa
   }
   for (const Span& span : past.spans) {
     if (!groups_.contains(span.id)) ended_.insert(span.id);
-    // Earlier histories of the group may be pruned.
+    // Mark the group's earlier histories as ended too. `past` may not list them, because they may have been pruned.
     raft::GroupId earlier = span.group_id;
     for (int count = 0; count < histories_max && earlier != span.id; ++count)
       ended_.insert(std::exchange(earlier, history_after(earlier)));
@@ -164,7 +169,7 @@ void LogFollower::on_status(const std::string& address, Date asked, const net::R
     if (!group.members.empty()) {
       advance(group);
     } else if (status != nullptr) {
-      look_for_end(group, address);
+      check_for_end(group, address);
     }
   }
   read_more();
@@ -204,8 +209,9 @@ void LogFollower::take_row(const std::string& address, Date asked, const net::Pe
   if (!group.has_begun && !row.leader.empty() && row.commit != raft::Index{}) begin_at(group, row.commit);
 }
 
-// The nodes of a group without members may only be down, or have lost their disks. Then its archive must not expire.
-void LogFollower::look_for_end(FollowedGroup& group, const std::string& address) {
+// Called for a group of which no node reports a member. Ends its history only if the group was destroyed or replaced.
+// Its nodes may merely be down or have lost their disks, and then its archive must not expire.
+void LogFollower::check_for_end(FollowedGroup& group, const std::string& address) {
   const Date now = seams_.calendar();
   const raft::GroupId id = group.span.id;
   if (!group.has_begun) {
@@ -299,7 +305,7 @@ void LogFollower::advance(FollowedGroup& group) {
   }
   const auto source = source_of(group);
   if (source == group.members.end()) return;
-  const bool is_late = group.asked != raft::NodeId{} && group.asked_at + read_patience < seams_.loop.now();
+  const bool is_late = group.asked != raft::NodeId{} && group.asked_at + slow_read_time < seams_.loop.now();
   if (group.is_busy && (!is_late || source->first == group.asked)) return;
   group.is_busy = true;
   group.asked = {};
@@ -324,7 +330,8 @@ void LogFollower::read(FollowedGroup& group) {
   if (source == group.members.end()) return end_round(group);
   const auto& [self, member] = *source;
   const raft::Index last = group.span.last;
-  // Comparing the last entries of many idle groups would make a node search its old segments for each.
+  // Do not compare the last entry of an idle group if it is only on disk. A node with many idle groups would have to
+  // search its old segments for each.
   const bool is_idle_on_disk = last < member.first && last == member.commit;
   const bool compares = self != group.witness && last != raft::Index{} && !is_idle_on_disk;
   const net::ReadLog wanted{.group = group.span.group,
@@ -369,7 +376,7 @@ void LogFollower::on_read(FollowedGroup& group, raft::NodeId from, const net::Re
   } else if (code == Code::too_large && wanted.bytes_max < read_bytes_max) {
     group.read_bytes = read_bytes_max;
   } else if (code == Code::compacted && wanted.after < group.span.last) {
-    group.witness = from;  // it has nothing to compare
+    group.witness = from;  // the member has compacted the entry to compare, so trust it
   } else {
     group.refusals[from] = code;
     group.problem = taken.error().text;
@@ -425,7 +432,8 @@ Result<> LogFollower::take_entries(FollowedGroup& group, raft::Index after, net:
   return {};
 }
 
-// No member that answers has given the next entry.
+// Called when no reachable member has delivered the next entry. Begins a new history if a member has another log, or a
+// gap if the entry stays compacted. Otherwise retries after a pause.
 void LogFollower::end_round(FollowedGroup& group) {
   const auto codes = std::exchange(group.refusals, {}) | std::views::values;
   const bool is_gone = std::ranges::contains(codes, Code::compacted) && !std::ranges::contains(codes, Code::busy);

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reads the committed entries of all groups from outside, and passes them to a VolumeWriter. It polls the status of
-// each node, which wakes no idle group, and reads a log only when it has grown. The nodes keep nothing for it. If they
-// have dropped an entry that it lacks, it goes on after a gap.
+// Reads the committed entries of all groups as a client, and passes them to a VolumeWriter. It is not a Raft follower.
+// It polls the status of each node, which wakes no idle group, and reads a log only when it has grown. The nodes retain
+// no entries for it: if they have compacted an entry that it has not read, the archive continues after a gap.
 //
-// Span::until rests on a quorum: if the logs of a majority ended at the last entry that was read, or before it, nothing
-// later was committed at that time. So a node that is cut off cannot make the archive seem current.
+// Span::until needs a quorum: if the logs of a majority ended at or before the last entry that was read, nothing later
+// was committed at that time. So a partitioned node cannot make the archive seem up to date.
 //
-// The first read from a member begins one entry early, to compare that entry. If the group's log or the clock turns out
-// to be set back, the history ends, and another one begins. Runs on the loop.
+// The first read from a member begins one entry early, to check that the member has the same log. If the group's log or
+// the clock turns out to be set back, the history (see Span) ends, and a new one begins. Runs on the loop.
 #pragma once
 
 #include <deque>
@@ -26,11 +26,11 @@
 namespace zraft::archive {
 
 struct FollowedGroup {
-  // As of its node's last status.
+  // A member, as its node's last status has reported it.
   struct Member {
     std::string address;
     net::MemberRole role = {};
-    raft::Index first;  // in its memory
+    raft::Index first;  // the oldest entry that the member has in memory
     raft::Index commit;
     raft::Index last;
     raft::Index snapshot;
@@ -38,26 +38,26 @@ struct FollowedGroup {
   };
 
   Span span;               // `last` is the last entry that was read
-  bool has_begun = false;  // false: it waits for a leader, to learn where to begin
-  Date reached = {};       // when it got to `span.last`
+  bool has_begun = false;  // false until a leader is known, and with it the index at which to begin
+  Date reached = {};       // when the reading reached `span.last`
   std::map<raft::NodeId, Member> members = {};
-  raft::NodeId witness = {};  // a member that is known to have the entries that were read; 0: none
+  raft::NodeId witness = {};  // a member that is known to have the entries that were read; 0 if there is none
   raft::Membership membership = {};
   raft::Index membership_index = {};
-  Date seen = {};            // when it last had a member that answered
-  bool is_given_up = false;  // that was long ago
+  Date seen = {};            // when a member of the group last answered
+  bool is_given_up = false;  // no member has answered for a day; the group no longer counts for the lag
   Epochs epochs = {};
   std::uint64_t bytes_read = 0;
   std::uint64_t gaps = 0;
-  std::string problem = {};  // of the last read; empty: none
+  std::string problem = {};  // error of the last read; empty if it succeeded
 
-  bool is_busy = false;     // it waits for its turn, for an answer, or after an error
-  raft::NodeId asked = {};  // the member whose answer it waits for; 0: none
+  bool is_busy = false;     // a read is queued, in flight, or waiting for a retry
+  raft::NodeId asked = {};  // the member to which a read is in flight; 0 if there is none
   Instant asked_at = {};
   std::uint32_t read_bytes = 0;
-  std::map<raft::NodeId, Code> refusals = {};  // in this round of attempts
+  std::map<raft::NodeId, Code> refusals = {};  // the error of each member that has failed in this round of reads
   int rounds_without_entries = 0;
-  Date next_inquiry = {};  // whether it was destroyed
+  Date next_inquiry = {};  // when to ask the nodes again whether the group was destroyed
 };
 
 class LogFollower {
@@ -68,20 +68,23 @@ class LogFollower {
     net::Origin origin = net::Origin::outside;
   };
 
-  // `past`: see read_past() in archiver.h. Requires: the references outlive this object.
+  // `past`: the merged earlier volumes, from read_past(). Requires: the references outlive this object.
   LogFollower(const Seams& seams, Settings settings, const Volume& past, VolumeWriter& writer, Random random);
 
-  void read_more();  // call it when the writer has room again
-  // Reads the log of a group again from after this index. Returns false while that is not possible.
+  void read_more();  // starts queued reads; call it when VolumeWriter::has_room() is true again
+  // Reads the group's log again, beginning after the index `after`. Returns false if the group is unknown or a read is
+  // under way.
   [[nodiscard]] bool rewind(raft::GroupId id, raft::Index after);
-  // The archive lacks some entries up to `last`. Returns false if they are being read again.
+  // Records that the archive has lost some entries up to `last`, so the group needs a new full backup. Returns false if
+  // the group is unknown, or if these entries are being read again anyway.
   [[nodiscard]] bool note_loss(raft::GroupId id, raft::Index last);
 
-  // By the id of their history.
+  // The groups that are being read, by the id of their current history.
   [[nodiscard]] const std::map<raft::GroupId, FollowedGroup>& groups() const { return groups_; }
-  // Why the nodes that do not answer have failed, by address.
+  // Returns the error text for each node whose last poll has failed, by address.
   [[nodiscard]] std::map<std::string, std::string> silent_nodes() const;
-  [[nodiscard]] std::optional<Instant> heard_at() const { return heard_at_; }  // of any node; empty: never
+  // When any node last answered a poll; nullopt if none has yet.
+  [[nodiscard]] std::optional<Instant> heard_at() const { return heard_at_; }
 
  private:
   [[nodiscard]] raft::GroupId history_of(raft::GroupId group_id) const;
@@ -90,7 +93,7 @@ class LogFollower {
   [[nodiscard]] std::string problem_of(const std::string& address, const net::Reply& reply);
   void on_status(const std::string& address, Date asked, const net::Reply& reply);
   void take_row(const std::string& address, Date asked, const net::PeerStatus& row);
-  void look_for_end(FollowedGroup& group, const std::string& address);
+  void check_for_end(FollowedGroup& group, const std::string& address);
   void end(raft::GroupId id, const std::string& why);
   void begin_next_history(raft::GroupId id, raft::Index index, const std::string& why);
   void advance(FollowedGroup& group);
@@ -104,11 +107,11 @@ class LogFollower {
   const Settings settings_;
   VolumeWriter& writer_;
   client::AsyncClient client_;
-  std::map<std::string, std::string> nodes_;  // by address: why the last poll has failed; empty: it has not
+  std::map<std::string, std::string> nodes_;  // the error of each node's last poll, by address; empty on success
   std::optional<Instant> heard_at_;
   std::map<raft::GroupId, FollowedGroup> groups_;
-  std::set<raft::GroupId> ended_;                       // histories. If their group returns, it may have another log
-  std::deque<raft::GroupId> waiting_;                   // for their turn to read
+  std::set<raft::GroupId> ended_;      // ids of ended histories; a group that returns may have another log
+  std::deque<raft::GroupId> waiting_;  // histories whose next read is queued
   std::map<std::string, std::size_t> bytes_in_flight_;  // by address
   node::Lifetime lifetime_;
 };

@@ -40,7 +40,8 @@ Result<> find_lost_fulls(ObjectStore& store, const std::vector<Full>& fulls, Dat
   return {};
 }
 
-// Of a volume that lacks an object, only the ends of the spans count.
+// Adds the volume's spans to `all`. If a log object of the volume is missing, adds only the two ends of each span, so
+// that its entries show as a gap.
 Result<> add_complete_spans(ObjectStore& store, const Volume& volume, Volume& all) {
   const auto listed = volume.objects == 0 ? Listing() : store.list(log_path(volume.name));
   if (!listed) return fail(listed);

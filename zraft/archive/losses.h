@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Looks for objects that an archiver relies on, and that someone has deleted or damaged. Each loss needs a new full
-// backup, or the moments from now on could not be restored either. Only verify() in catalog.h reads every object.
+// Finds deleted or damaged objects that the archiver still relies on. Each loss needs a new full backup; otherwise
+// future states could not be restored either. This check mostly lists objects: only verify() in catalog.h reads all.
 #pragma once
 
 #include <string>
@@ -13,14 +13,14 @@ namespace zraft::archive {
 
 struct Loss {
   enum class Kind : std::uint8_t { backup, entries, replaced };
-  Kind kind = {};         // replaced: another archiver has pruned the backup, because it has a later one
-  Full full;              // the backup, the one that the entries follow, or the later one
-  raft::Index last = {};  // of the lost entries
+  Kind kind = {};         // `replaced`: another archiver has pruned the backup, because it has a later one
+  Full full;              // by `kind`: the lost backup, the backup before the lost entries, or the later backup
+  raft::Index last = {};  // index of the last lost entry
   std::string text = {};
 };
 
-// Lists `fulls`, and the log objects of the volumes since `logs_since`. Reads the backups from before `read_before`.
-// Blocks. Errors: unsupported, and those of the store.
+// Checks that the backups `fulls` exist, and the log objects of the volumes since `logs_since`. Also verifies the
+// contents of the backups that are older than `read_before`. Blocks. Errors: unsupported, and those of the store.
 [[nodiscard]] Result<std::vector<Loss>> find_losses(ObjectStore& store, const std::vector<Full>& fulls, Date logs_since,
                                                     Date read_before);
 

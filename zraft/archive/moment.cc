@@ -18,7 +18,7 @@ namespace {
 constexpr std::size_t listed_max = 12;
 constexpr const char* roles_group_name = "_roles";
 
-// Lists the end of a long list.
+// Joins the lines for a message. Of a long list, shows only the last `listed_max`.
 std::string lines_of(const std::vector<std::string>& lines) {
   std::string text = lines.size() > listed_max ? "\n  ..." : "";
   for (const std::string& line : lines | std::views::drop(lines.size() - std::min(lines.size(), listed_max))) {
@@ -61,8 +61,8 @@ Result<std::vector<History>> histories_of(const Catalog& catalog, const Wanted& 
                                            lines_of({names.begin(), names.end()})));
 }
 
-// Returns how many backups of the chain are not after the moment. 0: the chain does not have the moment. Of a revision,
-// only the entries can tell whether they reach it.
+// Returns how many backups of the chain are at or before the moment, or 0 if the chain does not contain the moment. For
+// a revision this is only an estimate: whether the entries reach it shows when they are applied.
 Result<std::size_t> count_bases(ObjectStore& store, const Chain& chain, const Moment& moment,
                                 std::optional<Error>& damage) {
   const auto count = [&chain](auto is_base) {
@@ -95,7 +95,8 @@ Result<std::size_t> count_bases(ObjectStore& store, const Chain& chain, const Mo
       reached = *revision;
     }
   }
-  // An entry makes at most one revision. Only the first entry of a restored group skips some, and no backup is earlier.
+  // An entry creates at most one revision, so the remaining entries must be enough to reach `wanted`. Only the first
+  // entry of a restored group skips revisions, and no backup precedes that entry.
   if (low == 0 || chain.span.last - intact[low - 1]->index < wanted - reached) return 0;
   return static_cast<std::size_t>(intact[low - 1] - chain.fulls.data()) + 1;
 }
@@ -185,7 +186,8 @@ Result<Found> find_in(ObjectStore& store, const std::vector<History>& histories,
               std::format("the archive does not have {}.{} {}", what, advice, ranges_of(histories, wanted)));
 }
 
-// Each entry makes at most one revision.
+// Returns an upper bound for the history's revisions: the revision of its newest intact backup, plus one for each later
+// entry.
 Result<std::uint64_t> highest_revision_of(ObjectStore& store, const History& history) {
   if (history.newest().backend != counted_store) return history.newest().last.value;
   for (const Chain& chain : history.chains | std::views::reverse) {

@@ -45,7 +45,7 @@ class NewFile final : public backup::Output {
   storage::Files& files_;
   const std::string path_;
   const std::string temporary_ = path_ + std::string(unfinished_suffix);
-  std::unique_ptr<storage::File> file_;  // null: it has its final name
+  std::unique_ptr<storage::File> file_;  // null once the file has its final name
   std::uint64_t size_ = 0;
 };
 
@@ -100,7 +100,7 @@ class Directory final : public ObjectStore {
     Result<> removed = files_.remove(name);
     if (removed || is_missing(name)) return {};
     const auto others = files_.list(name);
-    return others && !others->empty() ? Result<>() : removed;  // files that are not ours keep their folder
+    return others && !others->empty() ? Result<>() : removed;  // a folder that still holds other files stays
   }
 
   Result<> remove_unfinished(const std::string& folder, const Chooser& is_abandoned) override {
@@ -135,7 +135,7 @@ backup::BackupReader::Read reader_of(ObjectStore& store, std::string name) {
   return [&store, name = std::move(name), start = std::uint64_t{0}, ahead = Bytes()](
              std::uint64_t offset, std::size_t length) mutable -> Result<Bytes> {
     if (offset < start || offset + length > start + ahead.size()) {
-      // Some callers need only the header.
+      // Read only 4 KiB ahead at offset 0, because some callers need only the header.
       Result<Bytes> read = store.get(name, offset, std::max(length, std::min(read_ahead_bytes, (offset + 1) << 12U)));
       if (!read) return read;
       start = offset;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Seam: the place of an archive, a directory or a bucket (cli/bucket.h). An object appears whole or not at all, and is
-// durable when its write has succeeded. There are no conditional writes and no renames.
+// The interface to the storage of an archive: a directory, or an S3 bucket (cli/bucket.h). An object appears whole or
+// not at all, and is durable when its write has succeeded. There are no conditional writes and no renames.
 //
 // Names use '/' between folders. All functions block, and are thread-safe. Errors: io, no_space, denied.
 #pragma once
@@ -36,15 +36,16 @@ class ObjectStore {
   [[nodiscard]] virtual std::string place_of(const std::string& name) const = 0;
 
   [[nodiscard]] virtual Result<> put(const std::string& name, BytesView bytes) = 0;
-  // Begins an object of at most about `size` bytes that is written in pieces.
+  // Begins an object that is written in pieces. `size` is an approximate upper bound for its size.
   [[nodiscard]] virtual Result<std::unique_ptr<backup::Output>> begin(const std::string& name, std::uint64_t size) = 0;
   // Returns fewer bytes only at the end of the object. Errors: not_found.
   [[nodiscard]] virtual Result<Bytes> get(const std::string& name, std::uint64_t offset, std::size_t length) = 0;
   // Sorted by name. A folder that does not exist is empty.
   [[nodiscard]] virtual Result<std::vector<Listed>> list(const std::string& folder) = 0;
-  // Removes an object, or a folder that has none. Succeeds if it does not exist.
+  // Removes an object or an empty folder. Succeeds if it does not exist.
   [[nodiscard]] virtual Result<> remove(const std::string& name) = 0;
-  // Removes what interrupted writes have left in a folder, for the objects that `is_abandoned` chooses.
+  // Removes the leftovers of interrupted writes in a folder, for each object name for which `is_abandoned` returns
+  // true.
   [[nodiscard]] virtual Result<> remove_unfinished(const std::string& folder, const Chooser& is_abandoned) = 0;
 
   // Calls `job` for each number below `count`, on several threads if that hides the delay of requests.
@@ -56,7 +57,7 @@ class ObjectStore {
 // `path` names the root of `files` in messages. Requires: `files` outlives the result.
 [[nodiscard]] std::unique_ptr<ObjectStore> directory_store(storage::Files& files, std::string path);
 
-// Reads an object ahead in large pieces, for a caller that reads it in order. Requires: the store outlives the result.
+// Returns a reader with a large read-ahead buffer, for sequential reads. Requires: the store outlives the result.
 [[nodiscard]] backup::BackupReader::Read reader_of(ObjectStore& store, std::string name);
 // Copies an object into a new file. Errors: also not_found.
 [[nodiscard]] Result<> download(ObjectStore& store, const std::string& name, storage::Files& files,

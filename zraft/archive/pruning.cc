@@ -29,7 +29,8 @@ Result<> remove_volume(ObjectStore& store, const std::string& volume) {
   return done ? store.remove(index_path(volume)) : done;
 }
 
-// The volumes of two archivers overlap. Returns 0 if nothing is old enough.
+// Returns the date from which on the volumes cover `keep_for` of archived time, or 0 if they cover less. Time in which
+// the volumes of two archivers overlap counts once.
 Result<Date> find_cutoff(ObjectStore& store, const std::vector<std::string>& names, Date now, Duration keep_for,
                          const PruningNotes& known, PruningNotes& notes) {
   std::vector<std::pair<Date, Date>> ends_and_starts;
@@ -71,7 +72,7 @@ Result<PruningPlan> plan_pruning(ObjectStore& store, Date now, Duration keep_for
   const auto listed = old ? store.list(full_folder) : fail(old);
   if (!listed) return fail(listed);
   const Retention retention(old->volumes, cutoff);
-  std::set<raft::GroupId> losing;  // the groups that lose something
+  std::set<raft::GroupId> losing;  // the histories of which the plan removes backups or entries
   for (const ObjectStore::Listed& one : *listed) {
     const std::optional<Full> full = parse_full_name(one.name);
     if (notes.verified.contains(one.name)) plan.notes.verified.insert(one.name);
@@ -100,7 +101,7 @@ Result<PruningPlan> plan_pruning(ObjectStore& store, Date now, Duration keep_for
   return plan;
 }
 
-// Backups go first, because only a volume tells that their group has ended.
+// Removes the backups before the volumes, because only a volume records that a backup's group has ended.
 Result<> prune(ObjectStore& store, const PruningPlan& plan) {
   for (const std::string& name : plan.fulls) {
     if (Result<> removed = store.remove(full_path(name)); !removed) return removed;

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Removes what no kept moment needs (retention.h), in three steps:
+// Removes the objects that are not needed to restore any state from the cutoff on (retention.h), in three steps:
 //
 //   plan: verify each backup that is to replace something --> the cutoff is durable in an index --> remove
 //
-// On a full disk, the second step comes last. Otherwise readers know what may be missing, and a kill at any moment
-// leaves only more than is needed. The functions block. Errors: unsupported, and those of the store.
+// The durable cutoff tells readers which objects may be missing, so a crash at any point only leaves unneeded objects
+// behind. On a full disk, the cutoff is written last instead. The functions block. Errors: unsupported, and those of
+// the store.
 #pragma once
 
 #include <map>
@@ -17,10 +18,10 @@
 
 namespace zraft::archive {
 
-// What one plan passes on to the next, so that it need not be read again.
+// Results that one pruning plan caches for the next, so that the same objects need not be read again.
 struct PruningNotes {
-  std::set<std::string> verified = {};            // backups
-  std::map<std::string, Duration> archived = {};  // of the volumes that have ended
+  std::set<std::string> verified = {};            // names of the backups that were found intact
+  std::map<std::string, Duration> archived = {};  // Volume::archived of each volume that has ended, by name
 };
 
 struct PruningPlan {
@@ -28,18 +29,18 @@ struct PruningPlan {
   PruningNotes notes = {};
   std::vector<std::string> fulls = {};    // to remove
   std::vector<std::string> volumes = {};  // to remove
-  std::vector<Damage> damage = {};        // of backups; then nothing is to be removed
+  std::vector<Damage> damage = {};        // damaged backups; if there are any, nothing is removed
 
   [[nodiscard]] bool is_empty() const { return fulls.empty() && volumes.empty(); }
 };
 
-// Only Volume::archived counts for `keep_for`. So the loss of the cluster, a stopped archiver, or a clock that jumps
-// forward let nothing expire.
+// Decides what to remove. `keep_for` is measured in Volume::archived, not on the wall clock. So nothing expires while
+// the cluster is lost or the archiver is stopped, or because the clock jumps forward.
 [[nodiscard]] Result<PruningPlan> plan_pruning(ObjectStore& store, Date now, Duration keep_for,
                                                const PruningNotes& notes);
 [[nodiscard]] Result<> prune(ObjectStore& store, const PruningPlan& plan);
 
-// Removes the parts of backups that began before `date` and were never finished, unless their group is in `running`.
+// Removes the leftovers of unfinished backups that began before `date`, unless their group is in `running`.
 [[nodiscard]] Result<> remove_abandoned_backups(ObjectStore& store, Date date, const std::set<raft::GroupId>& running);
 
 }  // namespace zraft::archive

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Decides what the moments from a cutoff on need. Pruning removes the rest, and readers ignore it, so both must ask
-// this class. The rules:
+// Decides which objects are needed to restore every state from a cutoff date on. Pruning removes the rest, and readers
+// ignore it, so both must use this class. The rules:
 //
-// 1. The *base* of a group is its greatest backup up to the cutoff. Lesser backups and the entries up to it can go.
-// 2. So the newest state of a group stays for ever, unless its end was seen before the cutoff. Then all of it goes.
-// 3. A volume can go if it had ended at the cutoff, and has no needed entry. The last volume that names a base stays,
-//    and so does one that tells of the end of a group that an earlier volume still has.
+// 1. The *base* of a group is its latest backup up to the cutoff, in the order of Full::is_before(). Earlier backups,
+//    and the entries up to the base, are not needed.
+// 2. So the newest state of a group stays for ever. But if the group ended before the cutoff, nothing of it is needed.
+// 3. A volume is not needed if it ended before the cutoff, and has no needed entry. Two kinds stay anyway: the last
+//    volume that lists a base, and a volume that records the end of a group that an earlier kept volume mentions.
 //
-// The result depends only on the volumes that began before the cutoff, and stays the same while pruning removes some.
+// The result depends only on the volumes that began before the cutoff, and does not change while pruning removes some.
 #pragma once
 
 #include <map>
@@ -28,7 +29,7 @@ class Retention {
   [[nodiscard]] bool keeps(const Volume& volume) const { return !unneeded_.contains(volume.name); }
   [[nodiscard]] bool keeps(const Full& full) const;
   [[nodiscard]] bool keeps(const Span& span) const;
-  [[nodiscard]] const Full* base_of(raft::GroupId id) const;  // null: the group has none
+  [[nodiscard]] const Full* base_of(raft::GroupId id) const;  // null if the group has no backup up to the cutoff
 
  private:
   [[nodiscard]] bool has_needed_entries(const Volume& volume) const;

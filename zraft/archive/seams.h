@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// All that an archiver knows of the world, so that it also runs in the simulated one.
+// The archiver's interfaces to the outside world. It uses no others, so it also runs in the simulator.
 #pragma once
 
 #include <memory>
@@ -14,7 +14,7 @@
 
 namespace zraft::archive {
 
-// The worker needs so many threads, or one slow job delays the others.
+// The worker needs a thread for each concurrent full backup and two more, so that a slow job delays no other job.
 constexpr std::size_t backups_at_once = 3;
 constexpr std::size_t worker_threads = backups_at_once + 2;
 
@@ -27,7 +27,7 @@ struct Seams {
   LogSink log;
 };
 
-// Runs `work` on the worker, and passes its result to `then` on the loop, while the owner of `lifetime` lives.
+// Runs `work` on the worker, and passes its result to `then` on the loop, unless `lifetime` has ended by then.
 void run_off_loop(const Seams& seams, const node::Lifetime& lifetime, auto work, auto then) {
   const auto result = std::make_shared<decltype(work())>();
   seams.worker.run([result, work = std::move(work)]() mutable { *result = work(); },
@@ -36,7 +36,7 @@ void run_off_loop(const Seams& seams, const node::Lifetime& lifetime, auto work,
                    });
 }
 
-// Runs `task` on the loop after a pause, if the owner of `lifetime` still lives.
+// Runs `task` on the loop after a pause, unless `lifetime` has ended by then.
 void run_after(const Seams& seams, const node::Lifetime& lifetime, Duration pause, auto task) {
   seams.loop.wake_at(seams.loop.now() + pause, [life = lifetime.watch(), task = std::move(task)]() mutable {
     if (!life.is_over()) task();

@@ -15,10 +15,12 @@ constexpr std::uint64_t volume_bytes_max = std::uint64_t{1} << 30;  // a restore
 constexpr std::uint32_t volume_objects_max = 100'000;
 constexpr Duration work_pause = Duration::milliseconds(25);  // lets the groups of one poll share an object
 constexpr Duration retry_pause = Duration::milliseconds(500);
-// Only the index shows that the newest log objects are missing, or that time has passed without a write.
+// The index is rewritten regularly, because only the index lets a reader see that the newest log objects are missing,
+// or that time has passed without a write.
 constexpr Duration busy_index_pause = Duration::seconds(10);
 constexpr Duration idle_index_pause_max = Duration::seconds(60);
-constexpr Duration silence_max = Duration::seconds(2);  // beyond the interval; more does not count as archived
+// A pause between two batches counts for Volume::archived only up to the interval plus this time.
+constexpr Duration silence_max = Duration::seconds(2);
 
 bool is_among(const std::vector<Full>& fulls, const Full& full) {
   return std::ranges::any_of(fulls, [&full](const Full& one) { return one.id == full.id && one.name == full.name; });
@@ -43,7 +45,7 @@ void VolumeWriter::add(Piece piece) {
 }
 
 void VolumeWriter::note(Span span, bool is_urgent) {
-  if (on_closed_ != nullptr && !is_urgent) return;  // or it would never end while time passes
+  if (on_closed_ != nullptr && !is_urgent) return;  // otherwise notes of passing time would delay close() for ever
   span.after = span.last;
   const raft::GroupId id = span.id;
   next_.notes.insert_or_assign(id, std::move(span));
@@ -78,7 +80,8 @@ void VolumeWriter::work_soon() {
 void VolumeWriter::work() {
   if (is_writing_) return;
   const Instant now = seams_.loop.now();
-  // What was read before the end of a volume may go into the next one, but not the other way round.
+  // Check for the end of the volume first. Data that was read before the end may go into the next volume, but data that
+  // was read after it must not go into this one.
   const Date date = seams_.calendar();
   const bool is_over = is_ending_ || volume_.ends <= date ||
                        date + clock_error_max < volume_.ends - settings_.volume_time ||
@@ -107,7 +110,8 @@ void VolumeWriter::begin_volume() {
   index_due_ = {};
 }
 
-// Reads that were under way may have brought more than one object takes.
+// Takes the pieces for one log object, and leaves the rest in `next_`. Reads that were in flight may have added more
+// than fits into one object.
 VolumeWriter::Batch VolumeWriter::take_batch() {
   Batch first = std::exchange(next_, {});
   auto end = first.pieces.begin();
@@ -159,7 +163,7 @@ void VolumeWriter::write_index() {
         if (on_closed_ == nullptr || !next_.pieces.empty() || !next_.notes.empty() || !next_.fulls.empty()) {
           return begin_volume();
         }
-        is_writing_ = true;  // for ever
+        is_writing_ = true;  // never reset, so nothing is written after close()
         on_closed_();
       });
 }

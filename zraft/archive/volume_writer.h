@@ -2,8 +2,8 @@
 //
 // Writes the volumes of one archiver (format.h), one object at a time, and repeats each write until it succeeds.
 //
-// Invariants: an index is written before the first log object of its volume, and tells only of objects that are
-// durable. The memory is limited, because the caller adds entries only while has_room(). Runs on the loop.
+// Invariants: an index is written before the first log object of its volume, and lists only objects that are durable.
+// Memory is bounded, because the caller adds entries only while has_room(). Runs on the loop.
 #pragma once
 
 #include <functional>
@@ -20,38 +20,40 @@ namespace zraft::archive {
 class VolumeWriter {
  public:
   struct Settings {
-    Duration interval;     // between two log objects, unless one is full
-    Duration volume_time;  // at most volume_time_max
+    Duration interval;     // time between two log objects, unless an object is full earlier
+    Duration volume_time;  // how long one volume stays open; at most volume_time_max
   };
   struct Callbacks {
     std::function<void()> on_room;
     std::function<void(const Error&)> on_failed;
   };
 
-  // `past`: see read_past() in archiver.h.
+  // `past`: the merged earlier volumes, from read_past() in archiver.h.
   VolumeWriter(const Seams& seams, Settings settings, Volume past, Random random, Callbacks callbacks);
 
   [[nodiscard]] bool has_room() const;
   void add(Piece piece);
-  // Notes a span without entries. `is_urgent`: it tells more than that time has passed.
+  // Records a span without entries in the index. Set `is_urgent` if more has changed than Span::until, so that the
+  // index is written soon.
   void note(Span span, bool is_urgent);
   void add(Full full);
   void set_cluster(std::string name) { volume_.cluster = std::move(name); }
-  // Calls `then`, if it is not null, when the index has this cutoff, or when there is no space for the index.
+  // Raises Volume::kept_from to `cutoff`. Calls `then`, unless it is null, when the index with this cutoff is durable,
+  // or when a write fails for lack of space.
   void keep_from(Date cutoff, node::Task then);
-  void end_volume() { is_ending_ = true; }  // soon; another one follows
+  void end_volume() { is_ending_ = true; }  // closes the current volume soon, and begins the next
   // Writes the rest, closes the volume, and calls `then`. Nothing is written afterwards.
   void close(node::Task then);
 
   // The newest volume, without the entries that are not durable yet.
   [[nodiscard]] const Volume& volume() const { return volume_; }
-  [[nodiscard]] bool has(const Full& full) const;  // in that volume, or soon
-  // As its index was last written.
+  [[nodiscard]] bool has(const Full& full) const;  // the backup is in volume(), or is queued for it
+  // Returns false from add(full) until an index that lists the backup is durable.
   [[nodiscard]] bool is_indexed(const Full& full) const;
   [[nodiscard]] std::uint64_t bytes_written() const { return bytes_written_; }
 
  private:
-  // The note of a history follows its pieces.
+  // What waits to be written. The note of a history is newer than its pieces, so it must not be indexed before them.
   struct Batch {
     std::vector<Piece> pieces;
     std::size_t bytes = 0;
@@ -79,15 +81,15 @@ class VolumeWriter {
   Batch next_;
   bool is_writing_ = false;
   bool is_ending_ = false;
-  Instant next_object_;  // not before
-  Instant index_due_;    // if the volume has changed
-  Duration idle_pause_;  // between two indexes without entries
+  Instant next_object_;  // earliest time for the next log object
+  Instant index_due_;    // when to rewrite the index, if the volume has changed
+  Duration idle_pause_;  // time between two index writes while no entries arrive
   Instant indexed_at_;
   bool has_changed_ = false;  // since the index was written
   std::vector<Full> unindexed_;
-  node::Task after_index_;  // see keep_from()
+  node::Task after_index_;  // the pending callback of keep_from()
   Instant heard_at_ = seams_.loop.now();
-  node::Task on_closed_;  // null: it is not closing
+  node::Task on_closed_;  // the callback of close(); null before that call
   node::Lifetime lifetime_;
 };
 
