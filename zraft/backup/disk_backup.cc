@@ -13,7 +13,8 @@
 namespace zraft::backup {
 namespace {
 
-// Returns the position of the state that `machine` has afterwards.
+// Restores the member's snapshot into `machine`, and applies its whole log. Returns the metadata of the resulting
+// state.
 Result<raft::SnapshotMeta> replay(const directories::StoppedHost& host, const directories::GroupCopy& copy,
                                   session::SessionMachine& machine) {
   raft::SnapshotMeta meta = copy.snapshot ? copy.snapshot->meta : raft::SnapshotMeta();
@@ -62,7 +63,7 @@ Result<> back_up_copy(const directories::StoppedHost& host, const directories::G
     return fail(Code::unsupported, "the state machine of " + copy.entry.group + " has its own storage: copy the " +
                                        "directories of the node, or run zraft recover and then take a backup");
   }
-  // The program that has given the state machine can tell which of its versions it understands.
+  // Accept any program version. The caller has supplied the state machine, and must know which versions it supports.
   const auto machine = session::SessionMachine::open(std::move(state), session::entries_compared, versions::newest,
                                                      {.program_version = UINT32_MAX});
   if (!machine) return fail(machine);

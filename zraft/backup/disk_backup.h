@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A backup of the copy of a stopped node. Does the work of a start in this process: restores the snapshot, and applies
-// the whole log. Then it writes a snapshot, and packs that into the file.
+// Backs up one member from the files of a stopped node. Does in this process what a start would do: restores the
+// snapshot, and applies the whole log. Then it writes a snapshot, and packs that into the backup file.
 #pragma once
 
 #include <memory>
@@ -12,7 +12,8 @@
 
 namespace zraft::backup {
 
-// Blocks. `state` is new. `scratch`: an empty directory. Errors: see take_backup_of_disk().
+// Writes the backup of the member `copy` to `writer`. Blocks. Requires: `state` is a new state machine, and `scratch`
+// an empty directory. Errors: see take_backup_of_disk().
 [[nodiscard]] Result<> back_up_copy(const directories::StoppedHost& host, const directories::GroupCopy& copy,
                                     std::unique_ptr<node::StateMachine> state, storage::Files& scratch,
                                     BackupWriter& writer);

@@ -12,29 +12,30 @@
 
 namespace zraft::backup {
 
-// The state of a state machine, for a group of the newest version without sessions.
+// The initial state of a state machine. The group that starts from it has the newest version and no sessions.
 struct ImportedState {
   std::string backend;
   raft::Index index;  // index of the state's last entry, which has the cluster time 0
   raft::Term term = {1};
-  // Both tasks write the same files, in the order of their names: `write` for the checksums, `write_again` while the
-  // files are sent. So the files need neither memory nor a disk.
+  // Both tasks must write the same files, sorted by name. `write` runs first, to compute the checksums, and
+  // `write_again` runs while the files are sent. So the files are never stored in memory or on disk.
   node::SnapshotTask write;
   node::SnapshotTask write_again;
 };
 
-// The files of the result can be read only once, in order. Errors: those of the task; io.
+// Returns a source that streams the state. Its files can be read only once, in order. Errors: those of the task; io.
 [[nodiscard]] Result<RestoreSource> source_of(ImportedState state);
 
-// Writes the state as the staged snapshot of a group (snapshots/staged_snapshot.h), and replaces an earlier one. Needs
-// only `write`. `directory`: the host's snapshot_dir. When a member takes the snapshot over, the files of the result
-// stay readable, except for parts, which the member does not fetch. After an error nothing remains.
-// Errors: those of the task; no_space, io.
+// Writes the state to disk as the group's staged snapshot (snapshots/staged_snapshot.h), replacing an earlier one. Uses
+// only `state.write`. `directory` is the host's snapshot_dir. The files of the result stay readable after a member has
+// adopted the snapshot, except for the shared part files, which that member does not fetch. After an error, no files
+// remain. Errors: those of the task; no_space, io.
 [[nodiscard]] Result<RestoreSource> stage(ImportedState state, const std::string& directory, const std::string& group);
-// Does nothing if the group has no staged snapshot, for example because a member has taken it over.
+// Removes the group's staged snapshot. Does nothing if there is none, for example because a member has adopted it.
 void remove_staged(const std::string& directory, const std::string& group);
 
-// Returns the default quota for a new store, from a host's reply to CheckPeer. 0: no quota, or not reported.
+// Returns the default quota for a new store, from a host's reply to CheckPeer. Returns 0 if the host has no quota, or
+// does not report it.
 [[nodiscard]] std::uint64_t quota_in(const net::Reply& reply);
 
 // Returns the smallest default quota among the peers. Errors: too_large (it is below `store_memory`); bad_request.

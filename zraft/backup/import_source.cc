@@ -140,7 +140,7 @@ class StreamedFile final : public node::SendableFile {
   const std::uint64_t size_;
 };
 
-// Runs `state.write`. The result lacks the contents of the files.
+// Runs `state.write` through `cutter`. Returns a source with the manifest and the summary, but without `files`.
 Result<RestoreSource> describe(ImportedState& state, ChunkCutter cutter) {
   auto files = cutter.run(std::move(state.write));
   if (!files) return fail(files);
@@ -157,7 +157,8 @@ Result<RestoreSource> describe(ImportedState& state, ChunkCutter cutter) {
   return source;
 }
 
-// Syncs each file while the next one is written. So the disk works at the same time, and few pages are dirty.
+// Writes files into a folder, and syncs each file in the background while the next one is written. This overlaps the
+// disk with the CPU, and keeps few pages dirty.
 class FolderWriter {
  public:
   FolderWriter(storage::Files& files, std::string folder) : files_(files), folder_(std::move(folder)) {}
@@ -188,10 +189,10 @@ class FolderWriter {
   const std::string folder_;
   std::shared_ptr<storage::File> file_;
   std::uint64_t offset_ = 0;
-  std::future<Result<>> sync_;  // of the previous file
+  std::future<Result<>> sync_;  // the running sync of the previous file
 };
 
-// The result owns its loop.
+// Opens a directory. The result also owns the event loop that RealFiles needs.
 Result<std::shared_ptr<storage::Files>> files_in(const std::string& directory) {
   struct Owner {
     std::unique_ptr<net::EventLoop> loop;
@@ -235,7 +236,7 @@ Result<RestoreSource> stage(ImportedState state, const std::string& directory, c
   return source;
 }
 
-// After an error, the next start of the host removes the rest.
+// Ignores errors, because the host removes any leftovers at its next start.
 void remove_staged(const std::string& directory, const std::string& group) {
   const auto files = files_in(directory);
   if (files) static_cast<void>(snapshots::remove_staged(**files, snapshots::staged_directory_of(group)));

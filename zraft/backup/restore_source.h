@@ -14,7 +14,7 @@ namespace zraft::backup {
 
 struct RestoreSource {
   Backup summary;
-  storage::SnapshotManifest manifest;                      // the log of the new group begins after its index
+  storage::SnapshotManifest manifest;                      // the new group's log begins after meta.last.index
   std::vector<std::shared_ptr<node::SendableFile>> files;  // in the order of the manifest
 };
 
