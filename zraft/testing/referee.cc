@@ -127,7 +127,7 @@ Result<> Referee::open_reference(const std::string& directory) {
 
 Result<> Referee::feed(const raft::Record& record) {
   entries_.emplace_back();
-  if (record.type() == raft::EntryType::command) {  // those of clients are in sessions
+  if (record.type() == raft::EntryType::command) {  // clients send their commands as session entries instead
     ++counts_.in_term;
     const Sample data(record.payload());
     if (!bound_.contains({record.term(), data})) report("the command " + data.text + " is committed in another term");
@@ -138,7 +138,8 @@ Result<> Referee::feed(const raft::Record& record) {
   return {};
 }
 
-// A query that fails shows nothing of the state, so it must not count as an agreement.
+// Records the reference's answer to each query. A failed query is reported: it shows nothing of the state, so a member
+// that fails in the same way must not count as agreeing.
 void Referee::ask_reference() {
   for (const Bytes& query : simulation_.queries) {
     const auto answer = node::guarded([&] { return reference_->query(query); });
@@ -159,7 +160,8 @@ Referee::Right Referee::keep(BytesView bytes) {
   return {.sample = Sample(bytes), .whole = wholes_.back()};
 }
 
-// Long texts are shown from shortly before their first difference.
+// Describes how `wrong` differs from the reference's bytes. Shows long texts from shortly before their first
+// difference.
 std::string Referee::contrast(BytesView wrong, const Right& right) {
   const std::shared_ptr<const Bytes> whole = right.whole.lock();
   if (whole == nullptr) return Sample(wrong).text + ", but the reference has " + right.sample.text;
@@ -169,7 +171,8 @@ std::string Referee::contrast(BytesView wrong, const Right& right) {
   return shown(wrong) + ", but the reference has " + shown(*whole) + "; they differ from byte " + std::to_string(equal);
 }
 
-// The first host begins with the earlier release, so the group cannot begin with the version of the present one.
+// Decides which release a starting host runs. The first host always starts with the earlier release, so that the group
+// cannot begin with the version of the present release.
 void Referee::choose_release(sim::SimHost& host) {
   if (simulation_.earlier) {
     const bool is_first = runs_earlier_.empty();

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Compares the members and clients of one run with the reference: an instance of the user's machine that gets each
-// committed entry once, in a batch of its own, and is never restarted or restored.
+// Checks the members and clients of one simulated run against the *reference*: an instance of the user's state machine
+// that gets each committed entry once, in a batch of its own, and is never restarted or restored. The checks:
 // - A member applies the commands that the reference applies, with the same results and changes.
-// - After its start and after each batch or restore, it answers the queries like the reference at that index.
-// - Each acknowledged command is one that the reference has applied, with that result. It applies no other command,
+// - After its start and after each batch or restore, a member answers the queries like the reference at that index.
+// - The reference has applied each acknowledged command, with the acknowledged result. It applies no other command,
 //   except for those whose outcome is unknown.
-// - A command for one term is committed in no other.
-// - No member fails, no snapshot or restore fails, and no host logs a breach of the machine's contract.
+// - A command that was proposed for a specific term is committed in no other term.
+// - No member fails, no snapshot or restore fails, and no host logs a breach of the state machine's contract.
 #pragma once
 
 #include <cstdint>
@@ -27,42 +27,46 @@
 
 namespace zraft::testing {
 
-constexpr const char* simulated_name = "simulated";  // of the group and its backend
+constexpr const char* simulated_name = "simulated";  // the name of both the group and its backend
 
 class Referee final : public sim::Machines {
  public:
-  // `directory`: of the reference. Requires: the referenced objects outlive this one.
+  // `directory`: where the reference instance keeps its files. Requires: the arguments, except `directory`, outlive
+  // this object.
   Referee(sim::World& world, const Simulation& simulation, const std::string& directory, Counts& counts);
 
   [[nodiscard]] host::Backends backends_of(sim::SimHost& host) override;
   void on_log_line(sim::SimHost& host, std::string_view text) override;
-  // To be called after each event of a host, and after its SimHost::look().
+  // Feeds newly committed entries to the reference, and queries the host's members that have advanced. Call it after
+  // each event of the host, and after its SimHost::look().
   void look(sim::SimHost& host, sim::SimHost::RaftCheckers& checkers);
-  // A client has received the outcome of its command.
+  // Called when a client has received the outcome of its command.
   void on_outcome(const Bytes& command, const client::Outcome& outcome);
-  // A member proposes a command for one term. Its process may end before the outcome.
+  // Called when a member proposes a command that is bound to `term`. The outcome counts as unknown until
+  // on_outcome_in_term(), because the member's process may end first.
   void on_proposed_in(raft::Term term, const Bytes& command);
   void on_outcome_in_term(const Bytes& command, const client::Outcome& outcome);
-  // Requires: all commands of clients have an outcome.
+  // Runs the checks for the end of a run. Requires: all commands of clients have an outcome.
   void check_end();
-  // Instances crash between apply() and commit() while this is set.
+  // While this is set, the members' state machines sometimes crash between apply() and commit().
   void set_crashing(bool is_crashing) { is_crashing_ = is_crashing; }
   // Until this call, a host that starts may run Simulation::earlier, unless it has run the present release before.
   void end_earlier_release() { is_earlier_over_ = true; }
   [[nodiscard]] bool runs_earlier_release(const sim::SimHost& host) const;
 
-  // Keeps the first failure. That of a host is ignored if its process has died, because all its calls fail then.
+  // Records a failure, unless one is recorded already. Ignores the failure of a host whose process has died, because
+  // all its calls fail then.
   void report(const std::string& failure);
   void report(const sim::SimHost& host, const std::string& failure);
   [[nodiscard]] const std::optional<std::string>& failure() const { return failure_; }
-  [[nodiscard]] raft::Index last() const { return {entries_.size() - 1}; }  // of the reference
+  [[nodiscard]] raft::Index last() const { return {entries_.size() - 1}; }  // the reference's last index
   // Whether the member was compared at `index` or later, since its last start.
   [[nodiscard]] bool has_compared(raft::NodeId member, raft::Index index) const;
 
  private:
   class ReferenceWitness;
   class MemberWitness;
-  // Bytes in little memory.
+  // A compact stand-in for a byte string: its digest, and its beginning for messages.
   struct Sample {
     explicit Sample(BytesView bytes);
     friend auto operator<=>(const Sample&, const Sample&) = default;
@@ -72,12 +76,12 @@ class Referee final : public sim::Machines {
   // A result or an answer of the reference.
   struct Right {
     Sample sample;
-    std::weak_ptr<const Bytes> whole;  // only of long ones, as long as `wholes_` has room
+    std::weak_ptr<const Bytes> whole;  // all bytes; set only for long values, until `wholes_` evicts them
   };
   struct Entry {
-    std::optional<Right> result = {};  // none: no command was applied
-    std::uint64_t changes = 0;         // their digest
-    std::vector<Right> answers = {};   // to the queries
+    std::optional<Right> result = {};  // nullopt if the entry applied no command
+    std::uint64_t changes = 0;         // digest of the command's changes
+    std::vector<Right> answers = {};   // one for each of Simulation::queries
   };
   struct Member {
     sim::Process process;
@@ -102,17 +106,18 @@ class Referee final : public sim::Machines {
   bool is_crashing_ = false;
   bool is_earlier_over_ = false;
   std::map<sim::HostId, bool> runs_earlier_;
-  std::deque<std::shared_ptr<const Bytes>> wholes_;  // the newest is last
+  std::deque<std::shared_ptr<const Bytes>> wholes_;  // the reference's long values, oldest first
   std::size_t whole_bytes_ = 0;
   std::optional<std::string> failure_;
-  std::vector<Entry> entries_{1};                                // by index
-  std::map<std::pair<Sample, Sample>, std::int64_t> unclaimed_;  // commands and results that no client has received
-  std::map<Sample, std::int64_t> unknown_;                       // commands without a known outcome
-  std::set<std::pair<raft::Term, Sample>> bound_;                // commands for one term
+  std::vector<Entry> entries_{1};  // by index
+  // For each command and result: how many more times the reference has applied it than clients have received it.
+  std::map<std::pair<Sample, Sample>, std::int64_t> unclaimed_;
+  std::map<Sample, std::int64_t> unknown_;         // number of unknown outcomes of each command
+  std::set<std::pair<raft::Term, Sample>> bound_;  // commands that were proposed for a specific term
   Error last_refusal_;
   bool has_acknowledged_ = false;
   std::map<raft::NodeId, Member> members_;
-  std::map<sim::HostId, std::string> stories_;  // how the instance at a host has reached its state
+  std::map<sim::HostId, std::string> stories_;  // for messages: how each host's instance has reached its state
   std::unique_ptr<session::SessionMachine> reference_;
 };
 

@@ -28,9 +28,9 @@ namespace {
 
 constexpr std::size_t spare_hosts = 2;
 constexpr std::size_t writers = 3;
-constexpr Duration patience = Duration::seconds(30);  // for a request, and for each step without faults
+constexpr Duration request_timeout = Duration::seconds(30);  // a step without faults may take three times as long
 
-// The commands that the clients of a run share.
+// The source of commands for all clients of a run, and how many commands are left to send.
 struct Supply {
   std::function<Bytes()> draw;
   std::uint64_t left = 0;
@@ -79,7 +79,7 @@ class Writer {
     supply_.in_flight += in_flight_;
     for (std::uint64_t count = in_flight_; count > 0; --count) {
       const Bytes command = supply_.draw();
-      session_->write(command, random_.chance(250'000), loop_.now() + patience,
+      session_->write(command, random_.chance(250'000), loop_.now() + request_timeout,
                       [this, command](const client::Outcome& outcome) {
                         referee_.on_outcome(command, outcome);
                         --supply_.in_flight;
@@ -105,7 +105,8 @@ Duration draw_ms(Random& random, std::int64_t low, std::int64_t high) {
   return Duration::milliseconds(random.between(low, high));
 }
 
-// Snapshots are frequent and slow, and the log behind them is short, so a member that was away needs one.
+// Draws random host options. Snapshots are frequent and slow, and little log is retained, so a member that was down
+// needs a snapshot to catch up.
 sim::SimHost::Options draw_host(Random& random) {
   sim::SimHost::Options options;
   options.host.election_timeout = Duration::milliseconds(150);
@@ -157,7 +158,7 @@ class Run {
     world_.set_onlooker([this](sim::HostId host) { on_event(host); });
   }
 
-  // Returns what went wrong. What happens while the run is destroyed does not count.
+  // Returns the first failure, or nullopt. Failures during the destruction of the run do not count.
   std::optional<std::string> run() {
     if (create() && write_under_faults() && update_all() && add_newcomer() && write_rest() && restart_all()) {
       referee_.check_end();
@@ -195,7 +196,8 @@ class Run {
     return drawn.value_or("");
   }
 
-  // Each member that takes itself for the leader decides on a command, and is slow to propose it.
+  // Sometimes lets each member that believes it is the leader propose a Simulation::leader_command after a random
+  // delay. By then, its term may be over.
   void let_leaders_decide() {
     if (simulation_.leader_command == nullptr || supply_.left == 0 || awaits_update() || !random_.chance(100'000))
       return;
@@ -224,8 +226,8 @@ class Run {
     referee_.on_proposed_in(seen.term, command);
     host.host()->shard(0).propose_in_term(
         simulated_name, command,
-        {seen.term, simulation_.context == nullptr ? nullptr : simulation_.context(command), seen.group_id}, patience,
-        answer);
+        {seen.term, simulation_.context == nullptr ? nullptr : simulation_.context(command), seen.group_id},
+        request_timeout, answer);
   }
 
   void on_event(sim::HostId id) {
@@ -255,12 +257,12 @@ class Run {
   }
 
   bool expect(const std::string& what, const std::function<bool()>& is_over) {
-    if (run_until(patience * 3, is_over)) return true;
+    if (run_until(request_timeout * 3, is_over)) return true;
     referee_.report("without any fault, it takes too long until " + what);
     return false;
   }
 
-  // Waits for a request of the operator.
+  // Waits until the operator's pending request has ended. Returns true if it has succeeded.
   bool expect_done(const std::string& what) {
     if (!expect(what, [this] { return answer_.has_value(); })) return false;
     if (!*answer_) referee_.report("without any fault, it fails that " + what + ": " + answer_->error().text);
@@ -280,12 +282,13 @@ class Run {
     std::vector<std::string> peers;
     while (peers.size() < simulation_.members) peers.push_back(sim::peer_at(addresses_[peers.size()]));
     operator_->create(
-        simulated_name, peers, patience, [this](const Result<>& done) { answer_ = done; }, simulated_name);
+        simulated_name, peers, request_timeout, [this](const Result<>& done) { answer_ = done; }, simulated_name);
     return expect_done("the group is created") &&
            upgrade_to(simulation_.earlier ? simulation_.earlier->program_version : simulation_.program_version);
   }
 
-  // The leader refuses until it has heard the versions of all hosts.
+  // Repeats the upgrade request until it succeeds, because the leader refuses it until it knows the versions of all
+  // hosts.
   bool upgrade_to(std::uint32_t version) {
     return expect("the group is upgraded", [this, version, next = world_.now()]() mutable {
       const host::Group* leader = checkers_.empty() ? nullptr : sim::leader_of(hosts_, checkers_.begin()->first);
@@ -321,7 +324,7 @@ class Run {
     referee_.set_crashing(true);
     nemesis_->begin();
     churn_->begin({{simulated_name, checkers_.begin()->first}});
-    const Duration limit = patience + Duration::milliseconds(100) * static_cast<std::int64_t>(supply_.left);
+    const Duration limit = request_timeout + Duration::milliseconds(100) * static_cast<std::int64_t>(supply_.left);
     run_until(limit, [this] { return supply_.left == 0; });
     if (referee_.failure()) return false;
     referee_.set_crashing(false);
@@ -336,7 +339,7 @@ class Run {
     client::MemberChange change;
     change.group = simulated_name;
     change.voters = {sim::peer_at(addresses_.back())};
-    operator_->change(std::move(change), patience, [this](const Result<>& done) { answer_ = done; });
+    operator_->change(std::move(change), request_timeout, [this](const Result<>& done) { answer_ = done; });
     return expect_done("a new member joins");
   }
 
@@ -352,7 +355,8 @@ class Run {
 
   bool restart_all() {
     for (const auto& host : hosts_) {
-      counts_.crashes += host->process().run;  // each of its processes has ended now
+      // Every run of this host's process has ended in a crash, including this one.
+      counts_.crashes += host->process().run;
       ++counts_.power_failures;
       host->end(sim::Ending::power_lost);
     }
@@ -372,7 +376,7 @@ class Run {
     });
   }
 
-  // In the order of their dependencies: hosts and clients are destroyed first.
+  // The members are declared in the order of their dependencies, so that hosts and clients are destroyed first.
   const Simulation& simulation_;
   Counts& counts_;
   sim::World world_;
@@ -383,11 +387,11 @@ class Run {
   sim::SimHost::RaftCheckers checkers_;
   Supply supply_;
   bool is_updated_ = false;
-  std::optional<Result<>> answer_;  // to the last request of the operator
+  std::optional<Result<>> answer_;  // result of the operator's last request
   std::vector<std::string> addresses_;
   std::vector<std::unique_ptr<sim::Mirror>> mirrors_;
   std::vector<std::unique_ptr<sim::SimHost>> hosts_;
-  std::unique_ptr<sim::SimHost> newcomer_;  // until the faults have ended
+  std::unique_ptr<sim::SimHost> newcomer_;  // the host that joins after the faults have ended
   std::unique_ptr<sim::Nemesis> nemesis_;
   std::unique_ptr<sim::Churn> churn_;
   std::unique_ptr<sim::Operator> operator_;

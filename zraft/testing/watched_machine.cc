@@ -11,7 +11,8 @@
 namespace zraft::testing {
 namespace {
 
-// The functions that both forms share. A snapshot task keeps its machine alive, so it may use this object.
+// The part of the wrapper that is common to StateMachine and DiskStateMachine; `Form` is one of them. A snapshot task
+// keeps its machine alive, so the task may capture `this`.
 template <class Form>
 class Watched : public Form {
  public:
@@ -65,7 +66,7 @@ class Watched : public Form {
   const std::unique_ptr<node::StateMachine> owner_;
   const std::unique_ptr<Witness> witness_;
   std::uint64_t commands_ = 0;
-  std::uint64_t committed_ = 0;  // of them
+  std::uint64_t committed_ = 0;  // the value of `commands_` at the last commit
 };
 
 class WatchedMachine final : public Watched<node::StateMachine> {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Wraps the state machine of a user, of either form, so that a Witness sees its results and can crash it before a
-// commit. The wrapper always runs off the loop: each entry is seen to be committed before an instance applies it.
+// Wraps a user's StateMachine or DiskStateMachine, so that a Witness sees its results and can crash it before a commit.
+// The wrapper always runs off the event loop, so the Referee sees that an entry is committed before any instance
+// applies it.
 #pragma once
 
 #include <memory>
@@ -10,7 +11,8 @@
 
 namespace zraft::testing {
 
-// Observes one instance. The errors of its other functions stop the member, so the host reports them.
+// Observes one instance of a state machine. Calls without a hook here need none: their errors stop the member, and the
+// host reports that.
 class Witness {
  public:
   virtual ~Witness() = default;
@@ -23,7 +25,7 @@ class Witness {
   virtual void on_restore(const Result<>& /*restored*/) {}
 };
 
-// Errors: those of the factory. A null pointer stays null.
+// Creates a state machine with `factory`, and wraps it. Returns null if the factory does. Errors: those of the factory.
 [[nodiscard]] host::Factory::Made make_watched(const host::Factory& factory, const host::MachinePlace& place,
                                                std::unique_ptr<Witness> witness);
 
