@@ -18,9 +18,9 @@ Access::Access(const HostParts& parts, const Formations& formations)
 void Access::admit(net::Request request, const roles::Caller& caller, Admitted then, bool has_waited) {
   const auto verdict = host_.guard->admit(caller, request.body, host_.loop().now());
   const bool must_wait = verdict ? role_tracker_.must_ask_before(request.body)
-                                 : verdict.error().code == Code::loading && !has_waited && role_tracker_.can_look();
+                                 : verdict.error().code == Code::loading && !has_waited && role_tracker_.can_poll();
   if (!must_wait) return verdict ? then(std::move(request)) : then(fail(verdict));
-  role_tracker_.after_look([this, request = std::move(request), caller, then = std::move(then)]() mutable {
+  role_tracker_.after_poll([this, request = std::move(request), caller, then = std::move(then)]() mutable {
     admit(std::move(request), caller, std::move(then), /*has_waited=*/true);
   });
 }

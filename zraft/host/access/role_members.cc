@@ -13,13 +13,13 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::size_t role_changes_max = 1'024;  // in progress at the same time
+constexpr std::size_t role_changes_max = 1'024;  // the limit on changes in progress at the same time
 constexpr std::int64_t attempts_of_role_change = 10;
 
 }  // namespace
 
-// The node joins as a learner, so that `_roles` keeps its majority if the node fails. `gone` replaces a member of
-// `_roles` that the node has kept from an earlier membership.
+// The node joins as a learner, so that `_roles` keeps its majority if the node fails. If the node still has a member of
+// `_roles` from an earlier membership, `.gone` causes that member to be replaced.
 Error RoleMembers::enrol(const raft::Member& member) {
   if (!host_.seams.front().names_nodes) return roles::has_no_roles(member);
   const std::string& peer = member.peer;
@@ -27,7 +27,7 @@ Error RoleMembers::enrol(const raft::Member& member) {
   return refusal(peer, "first joins the group _roles, to learn what clients may do");
 }
 
-// The number of voters stays odd, because an even number survives no more failures than the odd one below it.
+// Aims at an odd number of voters, because an even number survives no more failures than one voter fewer.
 void RoleMembers::on_changed(const raft::Membership& membership) {
   const raft::Membership own = host_.guard->roles()->membership;
   const auto voters_of = [](const raft::Membership& group) {
@@ -55,8 +55,8 @@ Error RoleMembers::retire(const std::string& node) {
   return refusal(node, "first loses its rights, because it leaves the group _roles");
 }
 
-// If the roles have changed since they were read, the transaction has no effect. The next attempt to remove the node
-// then calls retire() again.
+// Adds retired_node() to the roles in `read`, and writes them back. If the roles have changed since the read, the
+// transaction has no effect. The next attempt to remove the node then calls retire() again.
 void RoleMembers::add_role(const std::string& node, const client::Repeated& read) {
   const auto* const data = std::get_if<net::Data>(&read.reply.body);
   if (read.reply.error.code != Code::ok || data == nullptr) return end(node, std::unexpected(read.reply.error), {});

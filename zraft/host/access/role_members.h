@@ -23,11 +23,14 @@ class RoleMembers {
  public:
   explicit RoleMembers(const HostParts& parts) : parts_(parts) {}
 
-  // Begins to add the member's node to `_roles`. Returns the error for the change of members that must wait for this.
+  // Starts to add the node of `member` to `_roles`. Returns the error with which the caller refuses its membership
+  // change until that node has joined.
   [[nodiscard]] Error enrol(const raft::Member& member);
-  // Begins to give the node the role retired_node(). Returns the error for the node's removal, which must wait too.
+  // Starts to give the node the role retired_node(). Returns the error with which the caller refuses to remove the node
+  // until it has that role.
   [[nodiscard]] Error retire(const std::string& node);
-  // Called when another group has committed this membership. Promotes learners of `_roles` if it has too few voters.
+  // Called when another group has committed this membership. Promotes learners of `_roles` if `_roles` would otherwise
+  // survive fewer failures than that group.
   void on_changed(const raft::Membership& membership);
 
  private:
@@ -40,7 +43,8 @@ class RoleMembers {
 
   const HostParts parts_;
   HostContext& host_ = parts_.host;
-  std::set<std::string> in_progress_;            // the subject of each change: a peer, a node, or `_roles` itself
+  // The subjects of the changes in progress. A subject is a peer, a node, or `_roles` itself.
+  std::set<std::string> in_progress_;
   std::pair<std::string, Error> last_failure_;   // the subject of the last change that failed, and its error
   std::unique_ptr<client::AsyncClient> client_;  // null until the first change
 };

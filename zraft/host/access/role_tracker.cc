@@ -29,11 +29,12 @@ constexpr const char* has_rival =
     "has another group _roles than its cluster, and refuses clients; follow zraft health, with the certificate of a "
     "node";
 constexpr std::size_t guarded_bytes_max = std::size_t{1} << 30;
-constexpr std::size_t roots_max = 100;  // of one group
+constexpr std::size_t roots_max = 100;  // the limit on saved root users per group
 constexpr std::size_t met_max = 1'024;
-constexpr Duration roles_pause = Duration::milliseconds(250);  // between two looks
-constexpr Duration answers_last = Duration::seconds(2);        // so that many new groups share one look
-constexpr Duration save_pause = Duration::seconds(5);          // after a failure
+constexpr Duration roles_pause = Duration::milliseconds(250);  // between two polls
+// How long the answers of a poll stay valid, so that many new groups can share one poll.
+constexpr Duration answers_last = Duration::seconds(2);
+constexpr Duration save_pause = Duration::seconds(5);  // before a failed save is retried
 
 }  // namespace
 
@@ -66,10 +67,11 @@ Result<> RoleTracker::open() {
   return {};
 }
 
-// Its disk may be a copy from the time before the roles.
+// Called when the shards have loaded. Polls the other nodes of this node's groups for `_roles`, because the disk of
+// this node may be a copy from before any roles were set.
 void RoleTracker::on_loaded() {
   if (!is_starting_) return;
-  is_looking_ = true;
+  is_polling_ = true;
   publish();
   parts_.services.serve({.body = net::GetStatus{}}, roles::Caller::this_node(),
                         [this, life = lifetime_.watch()](const net::Reply& reply) {
@@ -80,35 +82,35 @@ void RoleTracker::on_loaded() {
                               if (member.id != row.self) meet(net::address_in(member.peer));
                             }
                           }
-                          is_looking_ = false;
-                          look_soon({});
+                          is_polling_ = false;
+                          poll_soon({});
                         });
 }
 
 void RoleTracker::on_report(roles::KnownRoles own) {
   const bool has_started = own.state == State::unknown && !own.hosts.empty();
-  if (has_started && own_.state == State::known) return;  // a second member
-  if (own_.state == State::known) told_ = {.hosts = own_.hosts};
+  if (has_started && own_.state == State::known) return;  // a second member is starting; keep the known roles
+  if (own_.state == State::known) from_others_ = {.hosts = own_.hosts};
   own_ = std::move(own);
   for (const std::string& address : own_.addresses) meet(address);
   if (may_ask_ && !own_.roles.empty()) set_guarded(own_.addresses);
   const bool is_over = own_.state == State::off && is_destroyed(own_.group);
   if (rival_ && own_.state == State::off) {
-    told_ = {};
+    from_others_ = {};
     set_guarded(rival_->addresses);
     set_rival({});
   } else if (is_over) {
     set_open();
-    looked_at_ = loop_.now();  // the other members need a moment to follow
+    polled_at_ = loop_.now();  // delays the next poll, so that the other members can be destroyed too
   } else if (own_.state == State::off) {
     set_guarded(member_addresses_);
   }
   publish();
-  if (own_.state != State::known) look_soon(is_over ? roles_pause : Duration{});
+  if (own_.state != State::known) poll_soon(is_over ? roles_pause : Duration{});
 }
 
-void RoleTracker::on_stranger() {
-  if (timer_ == node::TimerId{}) look_soon(std::max(looked_at_ + roles_pause - loop_.now(), Duration{}));
+void RoleTracker::on_unknown_sender() {
+  if (timer_ == node::TimerId{}) poll_soon(std::max(polled_at_ + roles_pause - loop_.now(), Duration{}));
 }
 
 void RoleTracker::on_roots(raft::GroupId group, const std::vector<Bytes>& users) {
@@ -129,20 +131,20 @@ bool RoleTracker::was_root(raft::GroupId group, const node::Principal* client) c
 }
 
 bool RoleTracker::must_ask_before(const net::RequestBody& request) {
-  if (!can_look() || roles_.state != State::off) return false;
+  if (!can_poll() || roles_.state != State::off) return false;
   bool must_ask = false;
   for (const raft::Member& member : roles::membership_in(request).members | std::views::take(met_max / 2)) {
     const std::string address = net::address_in(member.peer);
     if (net::name_in(member.peer) == host_.options.name || !net::parse_address(address)) continue;
     meet(address);
-    must_ask = must_ask || !asked_.contains(address) || looked_at_ + answers_last < loop_.now();
+    must_ask = must_ask || !asked_.contains(address) || polled_at_ + answers_last < loop_.now();
   }
   return must_ask;
 }
 
-void RoleTracker::after_look(node::Task task) {
+void RoleTracker::after_poll(node::Task task) {
   (is_starting_ ? served_ : waiting_).push_back(std::move(task));
-  if (!is_starting_) look_soon({});
+  if (!is_starting_) poll_soon({});
 }
 
 void RoleTracker::meet(const std::string& address) {
@@ -150,7 +152,8 @@ void RoleTracker::meet(const std::string& address) {
   if (net::parse_address(address)) met_.insert(address);
 }
 
-// If a working group on these nodes has roles, then any majority of the nodes includes one that knows them.
+// True if a majority of `others`, including this node if `counts_self`, has answered the last poll. That is enough: if
+// a working group on these nodes has roles, any majority of the nodes includes one that knows the roles.
 bool RoleTracker::has_heard_majority(const std::vector<std::string>& others, bool counts_self) const {
   const auto heard = std::ranges::count_if(others, [this](const std::string& one) { return heard_.contains(one); });
   return others.empty() || (2 * heard) + (counts_self ? 1 : 0) > std::ssize(others);
@@ -161,19 +164,19 @@ client::AsyncClient& RoleTracker::client() {
   return *client_;
 }
 
-// --- a look at the other nodes ---
+// --- polling the other nodes ---
 
-void RoleTracker::look_soon(Duration pause) {
-  if (!can_look()) return;
-  is_due_ = is_looking_;
-  if (is_looking_) return;
+void RoleTracker::poll_soon(Duration pause) {
+  if (!can_poll()) return;
+  is_due_ = is_polling_;
+  if (is_polling_) return;
   loop_.cancel(timer_);
-  timer_ = loop_.wake_at(loop_.now() + pause, [this] { look(); });
+  timer_ = loop_.wake_at(loop_.now() + pause, [this] { poll(); });
 }
 
-void RoleTracker::look() {
+void RoleTracker::poll() {
   timer_ = {};
-  is_looking_ = true;
+  is_polling_ = true;
   std::ranges::move(std::exchange(waiting_, {}), std::back_inserter(served_));
   std::set<std::string> addresses = met_;
   if (rival_) addresses.insert(rival_->addresses.begin(), rival_->addresses.end());
@@ -192,7 +195,7 @@ void RoleTracker::look() {
           if (row.error.code == Code::ok || row.error.code == Code::not_found) heard_.insert(row.address);
         }
         const bool is_outdated = own_.state == State::off && before != State::off && member_addresses_.empty();
-        is_outdated ? end_look() : take(rows);
+        is_outdated ? end_poll() : take(rows);
       },
       client::Former::leads_on);
 }
@@ -201,14 +204,17 @@ bool RoleTracker::is_destroyed(raft::GroupId group) const {
   return formations_.destroyed(roles::roles_group) == directories::PeerKey{group, {}};
 }
 
-// Somebody may have created a second group with this name on empty nodes.
+// False if this node has roles of its own, and `row` belongs neither to their group nor to a group recovered from it.
+// Somebody may have created a second group named `_roles` on empty nodes.
 bool RoleTracker::is_own_group(const net::PeerStatus& row) const {
   return own_.roles.empty() || row.group_id == own_.group || raft::continues(row.membership, own_.group);
 }
 
-// For answers without a copy of the group. Nodes that have lost their disks have none either. A client before version
-// 13 destroys a group member by member, so each of them must remember that. A node before version 13 remembers
-// nothing, and leaves the file as it was before the downgrade.
+// True if an operator has destroyed `_roles`. Called when no answer shows a member of the group. That alone is no
+// proof, because nodes that have lost their disks have no member either. So another node must report that the whole
+// group is destroyed, or every node must report that its own member is: a client before version 13 destroys a group
+// member by member. A node before version 13 records no destruction, and does not update `zraft.guarded`. After such a
+// downgrade, it is enough that every node answers not_found.
 bool RoleTracker::has_ended(const Rows& rows) const {
   bool is_gone = false;
   bool are_all_destroyed = true;
@@ -221,7 +227,8 @@ bool RoleTracker::has_ended(const Rows& rows) const {
   return is_gone || are_all_destroyed;
 }
 
-// Any group can list this node as a learner. That must not stop a node whose own group has others.
+// Sets `rival_` if another `_roles` runs on more nodes than this node's own, and lists this node. Any group can list
+// this node as a learner, so a listing as a learner counts only if no other node has this node's own `_roles`.
 void RoleTracker::find_rival(const Rows& rows) {
   std::map<raft::GroupId, std::set<std::string>> nodes{{own_.group, {host_.options.name}}};
   const raft::Membership* own = nullptr;
@@ -251,14 +258,15 @@ void RoleTracker::find_rival(const Rows& rows) {
 
 void RoleTracker::take(const Rows& rows) {
   if (!own_.hosts.empty()) find_rival(rows);
-  if (own_.state == State::known) return end_look();
+  if (own_.state == State::known) return end_poll();
   std::vector<net::PeerStatus> copies;
   const client::MemberStatus* best = nullptr;
   const auto rank = [](const net::PeerStatus& row) { return std::tuple(row.is(net::MemberRole::leader), row.term); };
   for (const client::MemberStatus& row : rows) {
     const net::PeerStatus& copy = row.status;
     if (row.error.code != Code::ok || is_candidate(copy) || copy.is(net::MemberRole::removed)) continue;
-    // A minority may have missed the destruction. If the group still has a leader, the destruction has failed.
+    // Ignores the members of a minority that has missed the destruction of `_roles`. A leader still counts, because it
+    // shows that the destruction has failed.
     const bool is_left_over =
         is_destroyed(copy.group_id) && member_addresses_.empty() && !copy.is(net::MemberRole::leader);
     if (is_left_over || !is_own_group(copy)) continue;
@@ -267,20 +275,21 @@ void RoleTracker::take(const Rows& rows) {
   }
   if (best == nullptr) {
     is_replacing_ = false;
-    told_ = {.has_no_leader = true};
+    from_others_ = {.has_no_leader = true};
     if (own_.state == State::off && has_ended(rows)) set_open();
-    return end_look();
+    return end_poll();
   }
   const net::PeerStatus& group = best->status;
-  // Its creator has yet to start the other members, or undoes it.
+  // A group without an election is new: its creator is still starting the other members, or is undoing the creation.
   const bool is_new = std::ranges::all_of(copies, [](const net::PeerStatus& copy) {
     return !copy.membership.members.empty() && !copy.is(net::MemberRole::incomplete) && !has_seen_election({}, copy);
   });
   roles::KnownRoles found = roles::unknown_roles_of(group.group_id, group.membership);
   if (found.addresses.empty()) found.addresses.insert(best->address);
   if (!is_new) set_guarded(found.addresses);
-  // A member that is loading looks like an old one. If this node stayed closed after it has turned out to be new, it
-  // would refuse the creator, and the group would never have a leader.
+  // A member that is loading looks like a member of an established group, so an earlier poll may have made this node
+  // guarded. Reverts that if the group turns out to be new. Otherwise this node would refuse the group's creator, and
+  // the group would never have a leader.
   const auto is_silent_member = [this](const client::MemberStatus& row) {
     return member_addresses_.contains(row.address) && row.error.code != Code::ok && row.error.code != Code::not_found;
   };
@@ -289,9 +298,9 @@ void RoleTracker::take(const Rows& rows) {
   }
   if (own_.state == State::off && !is_new) join(copies);
   if (group.is(net::MemberRole::leader)) return read_at(*best);
-  told_ = std::move(found);
-  told_.has_no_leader = true;
-  end_look();
+  from_others_ = std::move(found);
+  from_others_.has_no_leader = true;
+  end_poll();
 }
 
 void RoleTracker::join(const std::vector<net::PeerStatus>& copies) {
@@ -303,7 +312,7 @@ void RoleTracker::join(const std::vector<net::PeerStatus>& copies) {
                                         .own_id = own_id_,
                                         .is_called = !parts_.services.callers().hosts.empty()});
   const bool is_listed = std::ranges::any_of(copies, [this](const auto& row) { return row.membership.find(own_id_); });
-  // The next look repeats a step that has failed.
+  // If the step fails, the next poll repeats it.
   const auto* const replacing = std::get_if<Replace>(&step);
   is_replacing_ = replacing != nullptr || (is_replacing_ && std::holds_alternative<Wait>(step) && is_listed);
   if (replacing != nullptr) {
@@ -323,45 +332,47 @@ void RoleTracker::join(const std::vector<net::PeerStatus>& copies) {
 void RoleTracker::read_at(const client::MemberStatus& leader) {
   publish();
   const auto then = [this, group = leader.status](const net::Reply& reply) {
-    if (is_destroyed(group.group_id) && member_addresses_.empty()) return end_look();
-    told_ = roles::unknown_roles_of(group.group_id, group.membership);
+    if (is_destroyed(group.group_id) && member_addresses_.empty()) return end_poll();
+    from_others_ = roles::unknown_roles_of(group.group_id, group.membership);
     const auto* const answer = reply.error.code == Code::ok ? std::get_if<net::Data>(&reply.body) : nullptr;
     if (auto read = roles::roles_in_answer(answer == nullptr ? BytesView() : answer->data)) {
-      told_.state = State::known;
-      told_.roles = std::move(*read);
-      told_.has_left = !told_.roles.empty() && std::ranges::count(told_.hosts, host_.options.name) == 0;
+      from_others_.state = State::known;
+      from_others_.roles = std::move(*read);
+      from_others_.has_left =
+          !from_others_.roles.empty() && std::ranges::count(from_others_.hosts, host_.options.name) == 0;
     }
-    end_look();
+    end_poll();
   };
   client().ask(leader.address, net::Query{.group = roles::roles_group, .data = roles::query_of_roles()},
                loop_.now() + client().attempt_timeout(), then);
 }
 
-void RoleTracker::end_look() {
-  is_starting_ = is_looking_ = false;
-  looked_at_ = loop_.now();
+void RoleTracker::end_poll() {
+  is_starting_ = is_polling_ = false;
+  polled_at_ = loop_.now();
   if (!member_addresses_.empty() || !parts_.shards.is_empty() || has_heard_majority(awaited_, /*counts_self=*/true))
     awaited_.clear();
   publish();
   const bool is_settled = (own_.state == State::known && !rival_) || roles_.state == State::off;
   if (is_settled && waiting_.empty()) met_.clear();
-  if (!is_settled || is_due_) look_soon(waiting_.empty() ? roles_pause : Duration{});
-  // Posted, because the client is the caller. A node that has its answer keeps no connections for the question.
+  if (!is_settled || is_due_) poll_soon(waiting_.empty() ? roles_pause : Duration{});
+  // Posted, because the task may destroy `client_`, whose callback is running now. The client is destroyed when no
+  // further poll is due, so that the node keeps no idle connections.
   loop_.post([this, life = lifetime_.watch(), served = std::exchange(served_, {})]() mutable {
     if (life.is_over()) return;
-    if (!is_looking_ && timer_ == node::TimerId{}) client_.reset();
+    if (!is_polling_ && timer_ == node::TimerId{}) client_.reset();
     for (node::Task& task : served) task();
   });
 }
 
-// --- what follows from it ---
+// --- publishing and saving the results ---
 
 void RoleTracker::publish() {
-  roles::KnownRoles now = own_.state != State::known && told_.state == State::known ? told_ : own_;
+  roles::KnownRoles now = own_.state != State::known && from_others_.state == State::known ? from_others_ : own_;
   if (now.state != State::known) {
     if (is_starting_ || !member_addresses_.empty() || !awaited_.empty()) now.state = State::unknown;
-    if (!told_.hosts.empty()) now.hosts = told_.hosts;
-    now.has_no_leader = told_.has_no_leader;
+    if (!from_others_.hosts.empty()) now.hosts = from_others_.hosts;
+    now.has_no_leader = from_others_.has_no_leader;
     now.is_starting = is_starting();
     now.is_forming = !awaited_.empty();
   }
@@ -409,7 +420,7 @@ void RoleTracker::save() {
 }
 
 void RoleTracker::set_open() {
-  told_ = {};
+  from_others_ = {};
   if (!member_addresses_.empty())
     host_.say(LogLevel::warning, "the roles were destroyed: every client may do everything");
   set_guarded({});
@@ -436,8 +447,8 @@ Result<> RoleTracker::check_start(const net::RequestBody& request) const {
                                    " whether there are roles; they must run, and it must reach them");
   }
   const auto is_elsewhere = [&self](const raft::Member& member) { return net::name_in(member.peer) != self; };
-  const auto strangers = std::ranges::count_if(roles::members_without_roles(roles_, members), is_elsewhere);
-  if (strangers == 0 || strangers < std::ranges::count_if(members.members, is_elsewhere)) return {};
+  const auto without_roles = std::ranges::count_if(roles::members_without_roles(roles_, members), is_elsewhere);
+  if (without_roles == 0 || without_roles < std::ranges::count_if(members.members, is_elsewhere)) return {};
   return fail(Code::busy, "no node of " + start->group + " is in the group _roles of node " + self +
                               ", so they may have other roles; see zraft health");
 }
@@ -450,7 +461,7 @@ bool RoleTracker::refuses_clients(const std::string& group) const {
 std::string RoleTracker::problem(const std::string& group) const {
   if (rival_) return std::string("its node ") + has_rival;
   if (!refuses_clients(group)) return {};
-  if (told_.has_no_leader && told_.hosts.empty()) {
+  if (from_others_.has_no_leader && from_others_.hosts.empty()) {
     return "its node finds no copy of the group _roles, and refuses clients. Start the nodes that have one. If all are "
            "lost, restore it or run zraft role set, with the certificate of a node";
   }

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a node knows of the roles of clients. Normally its member of the group `_roles` reports them. Without such a
-// report, the node does not conclude that there are none. It asks the other nodes:
+// Tracks the roles of clients on this node. Normally the node's member of the group `_roles` reports them. Without such
+// a report, the node does not conclude that there are no roles. It polls the other nodes:
 //
-//   1. It asks at its start, before it starts a member, and when an unknown node or group calls it.
-//   2. If one of them has the group, the node is guarded, and notes that in the file `zraft.guarded`.
-//   3. A guarded node reads the roles at the group's leader, again and again. Without a leader, they are unknown.
-//   4. If the group lists a member that the node has lost, the node has it replaced by a new one.
-//   5. The node stays guarded until it sees that an operator has destroyed the group.
+//   1. It polls at its start, before it starts a member, and when an unknown node or group contacts it.
+//   2. If another node has `_roles`, this node becomes "guarded", and records that in the file `zraft.guarded`.
+//   3. A guarded node keeps reading the roles from the leader of `_roles`. Without a leader, the roles are unknown.
+//   4. If `_roles` lists a member whose data this node has lost, the node requests a new member in its place.
+//   5. The node stays guarded until it sees that an operator has destroyed `_roles`.
 //   6. An empty node with Options::initial_nodes treats the roles as unknown until a majority of those nodes has
 //      answered. No empty node starts a member of a group until a majority of the group's voters has answered.
-//   7. An empty node without such nodes is open, so a client can give it a `_roles` of its own. If a larger group
-//      with this name then lists the node, the roles are unknown, and the node starts no member.
+//   7. An empty node without initial_nodes admits every client, so a client can create a separate `_roles` on it. If a
+//      larger `_roles` (the "rival") then lists the node, the roles are unknown, and the node starts no member.
 //
-// The file also has etcd's users with the role root, because a member that does not run cannot name them.
+// `zraft.guarded` also lists etcd's users with the role root, because a member that does not run cannot report them.
 //
 // All methods run on the loop of the host.
 #pragma once
@@ -41,27 +41,33 @@ class RoleTracker {
   RoleTracker(const HostParts& parts, const Formations& formations, Changed changed);
   ~RoleTracker() { loop_.cancel(timer_); }
 
-  // Reads the file, and blocks. Errors: io.
+  // Reads the file `zraft.guarded`. Blocks. Errors: io.
   [[nodiscard]] Result<> open();
   [[nodiscard]] const roles::KnownRoles& roles() const { return roles_; }
   void on_loaded();
-  void on_report(roles::KnownRoles own);  // see ShardEvents::roles_read
-  void on_stranger();                     // a node has connected, or has sent a message for a member that is not here
+  void on_report(roles::KnownRoles own);  // takes the roles that this node's member of `_roles` has read
+  // Schedules a poll. Called when a node has connected, or has sent a message for a member that is not here.
+  void on_unknown_sender();
 
-  void on_roots(raft::GroupId group, const std::vector<Bytes>& users);  // see kv::Store::root_users()
-  // True if etcd's users let the client do everything, when this node's member last ran.
+  // Records the users of etcd who have the role root in this group. `users` is empty if authentication is off.
+  void on_roots(raft::GroupId group, const std::vector<Bytes>& users);
+  // True if the client had the rights of etcd's root user, or authentication was off, when this node's member of the
+  // group last ran.
   [[nodiscard]] bool was_root(raft::GroupId group, const node::Principal* client) const;
 
-  // True if the request starts a member, and must wait for after_look(), because its group's nodes may have roles.
+  // True if the request starts a member and must first wait in after_poll(), because the other nodes of its group may
+  // have roles.
   [[nodiscard]] bool must_ask_before(const net::RequestBody& request);
-  // True from the start until the other nodes have been asked.
+  // True from the time the shards have loaded until the first poll of the other nodes ends.
   [[nodiscard]] bool is_starting() const { return is_starting_ && !parts_.shards.is_loading(); }
-  [[nodiscard]] bool can_look() const { return may_ask_ && !parts_.shards.is_loading(); }
-  void after_look(node::Task task);  // Requires: can_look()
+  [[nodiscard]] bool can_poll() const { return may_ask_ && !parts_.shards.is_loading(); }
+  void after_poll(node::Task task);  // Requires: can_poll()
 
-  // Refuses a member of a group whose nodes may have other roles. Errors: busy, loading.
+  // Fails if the request would start a member of a group whose nodes may have other roles than this node. Errors: busy,
+  // loading.
   [[nodiscard]] Result<> check_start(const net::RequestBody& request) const;
-  // For the status of this node's members. Empty: it knows the roles, or its member of `_roles` tells why not.
+  // Returns the problem with the roles that the status of this node's member of `group` shows. Empty if the node knows
+  // the roles, or if its member of `_roles` reports the problem itself.
   [[nodiscard]] std::string problem(const std::string& group) const;
   // True if this node refuses the clients of the group until an operator acts.
   [[nodiscard]] bool refuses_clients(const std::string& group) const;
@@ -72,15 +78,15 @@ class RoleTracker {
 
   void meet(const std::string& address);
   [[nodiscard]] bool has_heard_majority(const std::vector<std::string>& others, bool counts_self) const;
-  void look_soon(Duration pause);
-  void look();
+  void poll_soon(Duration pause);
+  void poll();
   void take(const Rows& rows);
   void find_rival(const Rows& rows);
   [[nodiscard]] bool has_ended(const Rows& rows) const;
   [[nodiscard]] bool is_own_group(const net::PeerStatus& row) const;
   void join(const std::vector<net::PeerStatus>& copies);
   void read_at(const client::MemberStatus& leader);
-  void end_look();
+  void end_poll();
   void publish();
   void set_guarded(std::set<std::string> addresses);
   void set_rival(std::optional<roles::KnownRoles> rival);
@@ -94,26 +100,29 @@ class RoleTracker {
   const Formations& formations_;
   const Changed changed_;
   node::Loop& loop_ = host_.loop();
-  const bool may_ask_ = host_.seams.front().names_nodes;  // otherwise no client has a name, and roles have no effect
-  roles::KnownRoles roles_;                               // those that count
-  roles::KnownRoles own_;                                 // as its member has reported
-  roles::KnownRoles told_;                                // by the other nodes
-  std::set<std::string> member_addresses_;  // the addresses of the group's members, as in the file; empty: not guarded
-  std::set<std::string> met_;               // addresses of other nodes
-  std::set<std::string> asked_;             // in the last look
-  std::set<std::string> heard_;             // the addresses in `asked_` that have answered
-  std::vector<std::string> awaited_;        // Options::initial_nodes, until a majority has answered
-  std::map<raft::GroupId, std::set<std::string>> roots_;  // no entry: authentication is off
-  std::optional<roles::KnownRoles> rival_;                // see 7
-  raft::NodeId own_id_;                                   // see Survey::own_id
-  Instant looked_at_;
-  bool had_member_ = false;    // as in the file
-  bool is_replacing_ = false;  // the group may be about to list own_id_, so no other member of it may start here
+  // False if certificates carry no names. Roles then have no effect, and this node never polls.
+  const bool may_ask_ = host_.seams.front().names_nodes;
+  roles::KnownRoles roles_;        // the roles in effect
+  roles::KnownRoles own_;          // as reported by this node's member of `_roles`
+  roles::KnownRoles from_others_;  // as reported by the other nodes
+  // The addresses of the members of `_roles`, as saved in `zraft.guarded`. Empty if this node is not guarded.
+  std::set<std::string> member_addresses_;
+  std::set<std::string> met_;         // the addresses of other nodes to include in the next poll
+  std::set<std::string> asked_;       // the addresses that the last poll has queried
+  std::set<std::string> heard_;       // the addresses in `asked_` that have answered
+  std::vector<std::string> awaited_;  // Options::initial_nodes; cleared once a majority of them has answered
+  std::map<raft::GroupId, std::set<std::string>> roots_;  // etcd's root users; no entry if authentication is off
+  std::optional<roles::KnownRoles> rival_;                // a larger `_roles` that lists this node (rule 7)
+  raft::NodeId own_id_;                                   // the random id for this node's next member of `_roles`
+  Instant polled_at_;
+  bool had_member_ = false;  // whether this node had a member of `_roles`; saved in `zraft.guarded`
+  // True while `_roles` may be about to list `own_id_`. No other member of `_roles` may start here meanwhile.
+  bool is_replacing_ = false;
   bool is_starting_ = false;
-  bool is_looking_ = false;
-  bool is_due_ = false;              // another look must follow the present one
-  std::vector<node::Task> waiting_;  // for the next look
-  std::vector<node::Task> served_;   // for the present one
+  bool is_polling_ = false;
+  bool is_due_ = false;              // another poll must follow the current one
+  std::vector<node::Task> waiting_;  // tasks to run after the next poll
+  std::vector<node::Task> served_;   // tasks to run after the current poll
   std::unique_ptr<client::AsyncClient> client_;
   snapshots::TaskQueue saves_;
   std::uint64_t saves_begun_ = 0;

@@ -26,7 +26,7 @@ std::string reachable_at(const std::string& told, const std::string& remote) {
   return net::to_text(*address);
 }
 
-// A front end, or a host that forwards the requests of its own one.
+// True if the hello is from another host, or from a front end of a node.
 bool is_of_node(const net::Hello& hello) {
   return hello.role == net::Hello::Role::host || hello.origin != net::Origin::outside;
 }
@@ -55,11 +55,12 @@ void Inbound::on_frame(node::FrameKind kind, const SharedBytes& body) {
 }
 
 void Inbound::on_closed(const Error& why) {
-  if (why.code == Code::bad_request) {  // see net::FrameReader
+  if (why.code == Code::bad_request) {  // the other side is an etcd member
     links_.on_call_of_etcd(remote_.address);
     return close();
   }
-  // A closed connection is routine. An invalid frame is not.
+  // A closed connection is routine, so it is logged at debug level. Other causes, such as an invalid frame, get a
+  // warning.
   const LogLevel level = why.code == Code::io ? LogLevel::debug : LogLevel::warning;
   host_.say(level, "the connection from " + remote_.address + " was closed: " + why.text);
   close();
@@ -95,7 +96,8 @@ Result<> Inbound::take(node::FrameKind kind, const SharedBytes& body) {
   if (kind == node::FrameKind::beat && is_host) {
     const auto beat = net::decode_beat(*body);
     if (!beat) return fail(beat);
-    // A heartbeat of another host counts for the groups of all shards, although one shard of that host sent it.
+    // A beat (the periodic heartbeat between two hosts) counts for the groups of all shards, although only one shard of
+    // the other host has sent it.
     shards_.at_each([beat = *beat](Shard& shard) {
       if (shard.mesh() != nullptr) shard.mesh()->heard_beat(beat);
     });
@@ -123,8 +125,9 @@ Result<> Inbound::route(Result<net::PeerFrame> frame) {
   return {};
 }
 
-// A client of the library works with one group. Another host has a connection for each of its shards, whose groups are
-// on one shard here too if both hosts have had the same number of shards.
+// Moves the connection to the shard of its first message or request, because the later ones are likely for that shard
+// too. A client of the library works with one group. Another host opens a connection for each of its shards, and the
+// groups of that shard share a shard here too if both hosts have had the same number of shards.
 void Inbound::place(std::size_t shard) {
   is_placed_ = true;
   if (shard == 0) return;
@@ -132,7 +135,7 @@ void Inbound::place(std::size_t shard) {
   host_.loop().post([this, shard, life = lifetime_.watch()] {
     if (life.is_over()) return;
     const bool may_move =
-        link_ != nullptr && snapshots_ == nullptr && fetch_ == nullptr;  // transfers refer to the link
+        link_ != nullptr && snapshots_ == nullptr && fetch_ == nullptr;  // a snapshot transfer refers to the link
     if (may_move && MovedLink::move(links_, shard, link_, remote_)) shard_ = shard;
     auto waiting = std::exchange(after_move_, std::nullopt);
     for (LinkWatches::Task& task : *waiting) with_watches(std::move(task));
@@ -168,7 +171,7 @@ Result<> Inbound::greet(const SharedBytes& body) {
   remote_.caller = caller_of(*theirs);
   rights_ = present_rights();
   if (remote_.sender.address.empty()) return {};
-  access_.role_tracker().on_stranger();
+  access_.role_tracker().on_unknown_sender();
   shards_.at_each([sender = remote_.sender](Shard& shard) {
     if (shard.mesh() != nullptr) shard.mesh()->heard_at(sender.address, sender.name);
   });
@@ -185,7 +188,8 @@ void Inbound::serve(net::Request&& request) {
   if (const auto* cancel = std::get_if<net::CancelWatch>(&request.body)) return cancel_watch(cancel->watch, id);
   const bool is_logged = is_audited(request.body);
   Result<> allowed;
-  // The audit log has a refusal only once, and each write alone.
+  // For an audited request, checks the rights first, so that a refusal is logged only once. Refuses batched writes,
+  // because the audit log records each write separately.
   if (is_logged) {
     const auto early =
         host_.guard->admit(remote_.caller, request.body, host_.loop().now(), shards_.keys_of(request.body));
@@ -218,8 +222,9 @@ void Inbound::serve(net::Request&& request) {
                 }));
 }
 
-// Without names in certificates, whoever reaches the port can send Raft messages, and so has all keys anyway. A front
-// end has the certificate of its node, which says nothing about its clients.
+// Builds the Caller for the requests of this connection. Without names in certificates, the sender's claim to be a node
+// is trusted: whoever reaches the port can send Raft messages, and so can get all keys anyway. The common name of a
+// front end is cleared, because it has its node's certificate, which says nothing about its clients.
 roles::Caller Inbound::caller_of(const net::Hello& theirs) const {
   const bool speaks_as_node = remote_.is_host || theirs.origin == net::Origin::node;
   if (link_->principal() == nullptr) {
@@ -255,7 +260,7 @@ void Inbound::update_rights() {
   });
 }
 
-// Watches never move. Those of a connection that is about to move wait until it has arrived.
+// Watches never move between loops. So if the connection is about to move, the task waits until it has moved.
 void Inbound::with_watches(LinkWatches::Task task) {
   if (link_ == nullptr) return task(nullptr);
   if (after_move_) return after_move_->push_back(std::move(task));
@@ -325,7 +330,7 @@ std::optional<snapshots::SnapshotSender::Progress> Inbound::sending() const {
   return snapshots_ == nullptr ? std::nullopt : snapshots_->progress();
 }
 
-// Sends nothing if the other side has not read earlier frames yet. The notice will be repeated.
+// Sends nothing if earlier frames are still queued. The sender's next message causes the notice again.
 void Inbound::turn_away(const net::TurnedAway& told) {
   if (link_ == nullptr || link_->queued_bytes() > 0) return;
   link_->send(node::FrameKind::turned_away, {piece_of(net::encode(told))});

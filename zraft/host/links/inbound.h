@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// An incoming connection. Both sides first send a hello. Then a client sends requests, and another host Raft
-// messages and the requests that it forwards. The connection is closed if the other side sends no hello in time, breaks
-// the format, or does not read its answers. A client with too many requests in progress gets the answer `busy`. Answers
-// for a closed connection are dropped. The first message or request for a member of another shard moves the connection
-// there (moved_link.h).
+// An incoming connection. Both sides first send a hello. After that, a client sends requests, and another host sends
+// Raft messages and forwarded requests. The connection is closed if the other side sends no hello in time, violates the
+// format, or does not read its answers. A client with too many requests in progress gets the answer `busy`. Answers for
+// a closed connection are dropped. If the first message or request for a member is for another shard, the connection
+// moves to that shard (moved_link.h).
 #pragma once
 
 #include <memory>
@@ -27,13 +27,14 @@ class Inbound final : public ServedLink {
   [[nodiscard]] bool is_open() const { return link_ != nullptr; }
   void refuse(const std::string& why) override;
   void turn_away(const net::TurnedAway& told);
-  // Runs the task where the watches of this connection are.
+  // Runs the task on the loop that holds the watches of this connection.
   void with_watches(LinkWatches::Task task);
-  // Null: the connection is closed, has moved, or is about to.
+  // Returns the watches if they are on the host's loop. Null if the connection is closed, has moved, or is about to
+  // move.
   [[nodiscard]] LinkWatches* watches_here() { return is_open() && shard_ == 0 && !after_move_ ? &watches_ : nullptr; }
-  // The roles have changed. Closes the connection of a client that lost or gained rights if it has watches or is
-  // receiving a snapshot, because these were allowed by its previous roles. The client requests them again. A restore
-  // is undone if its client may no longer restore.
+  // Called when the roles have changed. If the client has lost or gained rights, and has watches or is receiving a
+  // snapshot, closes the connection, because those were admitted under the previous roles. The client then requests
+  // them again. A restore is undone if its client may no longer restore.
   void update_rights();
   // The progress of the snapshot that is being sent over this connection.
   [[nodiscard]] std::optional<snapshots::SnapshotSender::Progress> sending() const;
@@ -47,7 +48,7 @@ class Inbound final : public ServedLink {
   [[nodiscard]] roles::Caller caller_of(const net::Hello& theirs) const;
   [[nodiscard]] roles::Rights present_rights() const;
   void place(std::size_t shard);
-  void restore(const net::RestorePeer& body, Answer answer);  // Requires: it is allowed
+  void restore(const net::RestorePeer& body, Answer answer);  // Requires: the guard has admitted the request
   // Receives a snapshot over this connection, for a member that is being restored.
   void fetch(snapshots::SnapshotFetcher::Wanted wanted, snapshots::SnapshotFetcher::Done done);
   void watch(net::Request request, std::shared_ptr<const void> memory);
@@ -58,13 +59,13 @@ class Inbound final : public ServedLink {
   HostServices& services_ = links_.parts().services;
   node::TimerId hello_timer_;  // running until the hello arrives
   bool has_greeted_ = false;
-  roles::Rights rights_;                                  // by which its watches and transfers were allowed
-  std::unique_ptr<snapshots::SnapshotSender> snapshots_;  // null: no snapshot was requested
+  roles::Rights rights_;                                  // under which its watches and transfers were admitted
+  std::unique_ptr<snapshots::SnapshotSender> snapshots_;  // null until a snapshot is requested
   std::optional<net::UndoPeer> restoring_;  // how to undo the restore if the connection closes before the answer
-  std::unique_ptr<snapshots::InboundFetch> fetch_;            // null: not started
-  bool is_placed_ = false;                                    // the shard for this connection is chosen
-  std::size_t shard_ = 0;                                     // where its socket is
-  std::optional<std::vector<LinkWatches::Task>> after_move_;  // empty: no move is pending
+  std::unique_ptr<snapshots::InboundFetch> fetch_;            // null until a restore fetches its snapshot
+  bool is_placed_ = false;                                    // whether the connection's shard has been chosen
+  std::size_t shard_ = 0;                                     // the shard whose loop has the socket
+  std::optional<std::vector<LinkWatches::Task>> after_move_;  // tasks that await the move; nullopt if none is pending
 };
 
 }  // namespace zraft::host

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The answers of one incoming connection. A large answer to a query is replaced by `busy` while too many wait.
+// Limits and schedules the large answers of one incoming connection. A large answer to a query is replaced by `busy`
+// while too many bytes wait to be sent.
 //
-// The link of a host carries the answers for all its groups and clients, and what a link has taken cannot be withdrawn.
-// So while that link is behind, large answers are *held* here: small ones overtake them, their groups and callers take
-// turns, and that of a query is dropped at its deadline. net/forwarder.h does the same for the requests.
+// The link from another host carries the answers for all its groups and clients, and an answer cannot be withdrawn once
+// the link has queued it. So while that link has a backlog, large answers are held here. Small answers overtake them,
+// groups and callers take turns, and the held answer to a query is dropped at its deadline. net/forwarder.h does the
+// same for the requests.
 #pragma once
 
 #include <cstddef>
@@ -39,11 +41,11 @@ class LargeAnswers {
     Instant deadline = Instant::never();
     Flow flow = {};
   };
-  // For a request that arrives now.
+  // Returns what answer() needs to know about a request. Call it when the request arrives.
   [[nodiscard]] Asked note(const net::Request& request, bool is_of_host) const;
   // Passes the reply to Connection::end_request, now or later.
   void answer(const Asked& asked, net::Reply&& reply);
-  void release();  // call it when the link has sent something
+  void release();  // passes held answers on; call it when the link has sent something
 
  private:
   struct Held {
@@ -55,7 +57,7 @@ class LargeAnswers {
   const Options& options_;
   const Connection connection_;
   FairQueue<Held> held_;
-  node::TimerId timer_;  // for the deadline of the first one
+  node::TimerId timer_;  // fires at the deadline of the first held answer
   node::Lifetime lifetime_;
 };
 

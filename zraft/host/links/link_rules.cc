@@ -18,9 +18,11 @@ namespace zraft::host {
 namespace {
 
 constexpr std::size_t request_overhead_bytes = 600;
-constexpr std::size_t write_overhead_bytes = 200;                    // of each that shares a request
-constexpr std::size_t plenty_for_requests = std::size_t{512} << 20;  // small ones are then not worth counting
-constexpr std::size_t free_requests = 4;  // small ones of a connection, so that its sessions outlast a flood of others
+constexpr std::size_t write_overhead_bytes = 200;  // per write in a batched request
+// If the budget for requests is larger than this, small requests are not worth counting.
+constexpr std::size_t plenty_for_requests = std::size_t{512} << 20;
+// This many small requests per connection are not counted, so that its sessions survive a flood from other clients.
+constexpr std::size_t free_requests = 4;
 
 std::size_t data_bytes_of(const net::RequestBody& request) {
   if (const auto* write = std::get_if<net::SessionWrite>(&request)) return write->data.bytes.size();
@@ -31,7 +33,7 @@ std::size_t data_bytes_of(const net::RequestBody& request) {
   if (const auto* query = std::get_if<net::Query>(&request)) return query->data.size();
   if (const auto* changes = std::get_if<net::QueryChanges>(&request)) return changes->data.size();
   if (const auto* read = std::get_if<net::ReadLog>(&request)) {
-    return std::min<std::size_t>(read->bytes_max, LogReads::answer_bytes_max);  // of its answer
+    return std::min<std::size_t>(read->bytes_max, LogReads::answer_bytes_max);  // the size of its answer
   }
   const auto* watch = std::get_if<net::Watch>(&request);
   return watch == nullptr ? 0 : 2 * watch->query.size() + watch->watchable.size() * request_overhead_bytes;
@@ -47,7 +49,8 @@ std::unexpected<Error> no_memory(const Options& options) {
   return fail(Code::busy, "node " + options.name + " has no memory for more requests and watches; try again later");
 }
 
-// A request of any size may run alone. The other requests of its connection are taken to be like it.
+// Reserves `size` bytes from Options::memory. If nothing else is reserved, a request of any size is admitted. To
+// estimate what the connection already holds, assumes that its `in_flight` other requests have the same size.
 Result<std::shared_ptr<const void>> take_from(const Options& options, bool is_watch, std::size_t size,
                                               std::size_t in_flight) {
   const node::Allowance& all = is_watch ? options.memory->watches : options.memory->requests;
@@ -60,7 +63,8 @@ Result<std::shared_ptr<const void>> take_from(const Options& options, bool is_wa
 
 std::size_t memory_of(const net::RequestBody& request) { return request_overhead_bytes + data_bytes_of(request); }
 
-// Watches get only half of the memory, because they stay. While half is free, a request may have any size.
+// Watches may use only half of Options::request_memory, because they are long-lived. While at least half is free, a
+// request of any size is admitted.
 Result<std::shared_ptr<const void>> take_memory(const Options& options, const net::RequestBody& request,
                                                 std::size_t in_flight) {
   const std::shared_ptr<Options::RequestMemory>& memory = options.request_memory;

@@ -23,7 +23,7 @@ void LinkWatches::unwatch_later(Links& links, Place place, session::WatchId watc
                                [group = std::move(place.group), watch](Shard& shard) { shard.unwatch(group, watch); });
 }
 
-// A watch that is set after its connection has closed is removed again.
+// If the connection closes before the shard has answered, the new watch is removed again.
 void LinkWatches::set(net::Request request, std::size_t shard, std::shared_ptr<const void> memory) {
   ++unanswered_;
   const session::WatchId watch = id_of(request.id);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The watches that were set over one connection. They live on the loop that has the connection's socket, so the events
-// of that shard need no other thread. The host only admits the requests that set and cancel watches.
+// The watches that were set over one connection. They live on the loop that has the connection's socket, so events from
+// that loop's shard need no other thread. The host's loop only admits the requests that set and cancel watches.
 //
 // The answer to a Watch and all events of a group take the same path, so they arrive in order. A progress event relies
 // on this order, because it covers all watches of the connection.
@@ -23,7 +23,7 @@ class ServedLink;
 
 class LinkWatches {
  public:
-  using Task = MoveOnlyFunction<void(LinkWatches*)>;  // null: the connection is closed
+  using Task = MoveOnlyFunction<void(LinkWatches*)>;  // the argument is null if the connection is closed
 
   LinkWatches(Links& links, ServedLink& connection) : links_(links), connection_(connection) {}
 

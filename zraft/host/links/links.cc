@@ -66,7 +66,8 @@ Result<> Links::admit(std::uint64_t link, const net::Hello& theirs, bool has_tls
   return {};
 }
 
-// Tells the mesh of each shard when the process `run` opens its first connection, and when it closes its last one.
+// Notifies the mesh of each shard when the remote process `run` opens its first connection, and when it closes its last
+// one.
 void Links::count_link_of(std::uint64_t run, bool is_open) {
   std::size_t& count = links_of_run_[run];
   if (is_open ? count++ > 0 : --count > 0) return;
@@ -101,7 +102,7 @@ void Links::shed_clients() {
   }
 }
 
-// The object is deleted in a later task, because one of its methods may be the caller.
+// Deletes the Inbound in a later task, because one of its own methods may be the caller.
 void Links::drop(std::uint64_t link) {
   greeting_.erase(link);
   client_links_.erase(link);
@@ -114,10 +115,11 @@ Inbound* Links::find(std::uint64_t link) const {
   return found == inbound_.end() ? nullptr : found->second.get();
 }
 
-// First asks the shards whether one of their groups continues that of the sender.
+// First queries the shards one by one, starting at `first_shard`. If one has a group that was recovered from the
+// sender's group, its notice becomes the reason that is sent.
 void Links::turn_away(std::uint64_t link, net::TurnedAway told, std::size_t first_shard) {
   if (first_shard == moved_.size()) {
-    access_.role_tracker().on_stranger();
+    access_.role_tracker().on_unknown_sender();
     if (Inbound* const inbound = find(link)) inbound->turn_away(told);
     return;
   }
@@ -159,7 +161,8 @@ const Piece& Links::encoded(std::size_t shard, const std::shared_ptr<const std::
   return last.bytes;
 }
 
-// The connections know the progress of the snapshots that are being sent, and the shards know the leaders.
+// Adds the progress of outgoing snapshots to the followers in `status`. The shards have filled in the leaders and their
+// followers, but only the connections know that progress.
 void Links::add_transfers(net::Status& status) const {
   for (const auto& [id, inbound] : inbound_) {
     const auto sent = inbound->sending();
@@ -185,7 +188,8 @@ Callers Links::callers() const {
   return callers;
 }
 
-// etcd connects dozens of times a second, as long as the operator takes to swap its last member.
+// Records that an etcd member has connected, and warns at most once a minute. During a migration, etcd connects dozens
+// of times a second, until the operator has migrated its last member.
 void Links::on_call_of_etcd(const std::string& remote) {
   const Instant now = loop_.now();
   const std::string from = remote.substr(0, remote.rfind(':'));

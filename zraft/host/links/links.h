@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The incoming connections of a host: which are admitted, which are closed when memory is short, and on which loop each
-// one is. A connection begins on the host's loop (inbound.h). It moves to the shard for which it carries work, and then
-// bypasses the host (moved_link.h). All methods run on the loop of the host, unless they name a shard.
+// The incoming connections of a host. Decides which are admitted and which are closed when memory is short, and tracks
+// on which loop each one runs. A connection begins on the host's loop (inbound.h). It moves to the shard for which it
+// carries work, and then bypasses the host (moved_link.h). All methods run on the loop of the host, unless they take a
+// shard as an argument.
 #pragma once
 
 #include "zraft/host/access/access.h"
@@ -39,7 +40,7 @@ class Links {
   [[nodiscard]] snapshots::RateLimiter& bulk_rate() { return bulk_rate_; }
   [[nodiscard]] Result<> admit(std::uint64_t link, const net::Hello& theirs, bool has_tls);
   void drop(std::uint64_t link);
-  [[nodiscard]] Inbound* find(std::uint64_t link) const;  // null: it is gone
+  [[nodiscard]] Inbound* find(std::uint64_t link) const;  // null if the connection no longer exists
   using Moved = std::map<std::uint64_t, std::unique_ptr<MovedLink>>;
   [[nodiscard]] Moved& moved_to(std::size_t shard) { return moved_[shard]; }
   // Runs the task on the loop that has the watches of this connection. Call it on the loop of shard `from`.
@@ -58,7 +59,7 @@ class Links {
     Piece bytes;
   };
 
-  [[nodiscard]] LinkWatches* watches_at(std::size_t shard, std::uint64_t link) const;  // null: they are not there
+  [[nodiscard]] LinkWatches* watches_at(std::size_t shard, std::uint64_t link) const;  // null if not on that shard
   [[nodiscard]] std::size_t host_links() const { return inbound_.size() - client_links_.size() - greeting_.size(); }
   void count_link_of(std::uint64_t run, bool is_open);
   void shed_clients_later();
@@ -75,10 +76,10 @@ class Links {
   std::uint64_t last_id_ = 0;
   std::set<std::uint64_t> greeting_;                                   // links without a hello yet
   std::map<std::uint64_t, std::shared_ptr<const void>> client_links_;  // links of clients, with their memory
-  std::map<std::uint64_t, std::uint64_t> runs_;                        // of other hosts' processes, by link
+  std::map<std::uint64_t, std::uint64_t> runs_;  // by link: the Hello::run of the host on the other side
   std::map<std::uint64_t, std::size_t> links_of_run_;
   bool will_shed_clients_ = false;
-  std::optional<CallOfEtcd> call_of_etcd_;  // the last one
+  std::optional<CallOfEtcd> call_of_etcd_;  // the last connection from an etcd member
   node::Lifetime lifetime_;
 };
 

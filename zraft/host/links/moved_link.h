@@ -22,7 +22,8 @@ namespace zraft::host {
 
 class MovedLink final : private ServedLink {
  public:
-  // These two run on the host's loop. move() replaces `link` by a proxy, or returns false if the link cannot move.
+  // move() and at_shard() run on the host's loop. move() hands the link to the shard and replaces `link` by a proxy, or
+  // returns false if the link cannot move.
   [[nodiscard]] static bool move(Links& links, std::size_t shard, std::unique_ptr<node::Link>& link, Remote remote);
   // Runs the task on the loop of the shard, unless the link is gone.
   static void at_shard(Links& links, std::size_t shard, std::uint64_t id, MoveOnlyFunction<void(MovedLink&)> task);
@@ -41,7 +42,7 @@ class MovedLink final : private ServedLink {
   void on_sent() override;
   void on_closed(const Error& why) override;
 
-  // receive() and serve() return false if the frame is for the host.
+  // receive() and serve() return false if the frame must be passed on to the host's loop.
   [[nodiscard]] bool receive(Result<net::PeerFrame> frame);
   [[nodiscard]] bool serve(net::Request& request);  // takes the request only if it returns true
   [[nodiscard]] bool may_serve(const net::RequestBody& request);

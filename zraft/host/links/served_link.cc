@@ -24,7 +24,7 @@ bool ServedLink::is_audited(const net::RequestBody& request) const {
   return !remote_.is_front_end && !remote_.caller.requesters().empty() && host_.guard->is_audited(request);
 }
 
-// A query learns that its connection has closed.
+// Also gives a query the connection's `is_closed` flag, so that the query can be skipped if its client has gone.
 Result<std::shared_ptr<const void>> ServedLink::begin_request(net::Request& request) {
   auto memory = remote_.is_in_budget ? take_memory(host_.options, request.body, remote_.load->requests) : nullptr;
   if (!memory) return memory;

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The frames, requests, answers and watches of an incoming connection on one loop. A connection begins at the host, as
-// an Inbound (inbound.h). If its socket goes to a shard, it gets a second part there (moved_link.h). The two only
-// decide who serves a message or a request; everything else is here.
+// The base class that handles the frames, requests, answers and watches of an incoming connection on one loop. A
+// connection begins on the host's loop, as an Inbound (inbound.h). If its socket moves to a shard, it also gets a
+// MovedLink there (moved_link.h). These two subclasses only decide who serves a message or a request; everything else
+// is here.
 #pragma once
 
 #include <cstddef>
@@ -18,23 +19,23 @@ namespace zraft::host {
 
 class ServedLink : protected node::LinkHandler {
  public:
-  // The other side.
+  // What is known about the other side of the connection.
   struct Remote {
     std::uint64_t link = 0;  // the id of the connection
     std::string address;
     bool is_host = false;
-    bool is_front_end = false;                  // it runs in a node, and logs the requests of its clients itself
-    bool is_in_budget = false;                  // its requests take Options::request_memory
-    std::uint16_t version = net::wire_version;  // that both sides use
+    bool is_front_end = false;                  // a node's front end, which audits its clients' requests itself
+    bool is_in_budget = false;                  // its requests count against the node's memory limits
+    std::uint16_t version = net::wire_version;  // the wire version that both sides have agreed on
     roles::Caller caller;                       // valid after its hello
-    Shard::Sender sender = {};                  // of a host
+    Shard::Sender sender = {};                  // the name and addresses of the other side, if it is a host
     std::shared_ptr<LinkLoad> load = std::make_shared<LinkLoad>();
   };
 
   [[nodiscard]] const Remote& remote() const { return remote_; }
   [[nodiscard]] std::size_t owning_shard() const { return owning_shard_; }
 
-  // These four have no effect once the connection is closed.
+  // The next four functions have no effect once the connection is closed.
   [[nodiscard]] std::size_t queued_bytes() const { return link_ == nullptr ? 0 : link_->queued_bytes(); }
   void send(node::FrameKind kind, Pieces body);
   void end_request(net::Reply&& reply);             // answers a request that counts as in flight
@@ -50,7 +51,7 @@ class ServedLink : protected node::LinkHandler {
   [[nodiscard]] bool is_audited(const net::RequestBody& request) const;
   // Counts the request as in flight, and returns the memory that it holds until its answer. Errors: busy.
   [[nodiscard]] Result<std::shared_ptr<const void>> begin_request(net::Request& request);
-  // Returns the callback that ends such a request.
+  // Returns the callback that answers and ends a request that begin_request() has counted.
   [[nodiscard]] Answer answer_of(const net::Request& request, std::shared_ptr<const void> memory);
   void send_answer(net::Reply&& reply);
   void publish_queue() const;
@@ -58,8 +59,8 @@ class ServedLink : protected node::LinkHandler {
   Links& links_;
   HostContext& host_ = links_.parts().host;
   Shards& shards_ = links_.parts().shards;
-  const std::size_t owning_shard_;    // whose loop runs this object
-  std::unique_ptr<node::Link> link_;  // null: closed
+  const std::size_t owning_shard_;    // the shard whose loop runs this object
+  std::unique_ptr<node::Link> link_;  // null once the connection is closed
   Remote remote_;
   LinkWatches watches_{links_, *this};
   node::Lifetime lifetime_;
