@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See formations.h. Each round begins with look(), and ends with look_later() or end(). A callback holds only a weak
-// reference to its formation, which is gone when the formation has ended or the host has stopped.
+// See formations.h. Each round begins with poll(), and ends with poll_later() or end(). A callback holds only a weak
+// reference to its formation, which is destroyed when the formation ends or the host stops.
 #include "zraft/host/forming/formations.h"
 
 #include <algorithm>
@@ -14,15 +14,16 @@
 namespace zraft::host {
 namespace {
 
-constexpr Duration look_pause_min = Duration::milliseconds(10);
-constexpr Duration look_pause = Duration::milliseconds(100);
-constexpr Duration look_pause_for_each = Duration::milliseconds(1);  // of many formations
-constexpr Duration look_pause_for_operator = Duration::seconds(1);
-constexpr Duration pause_after_disk_error = Duration::seconds(5);  // of the disk
+constexpr Duration formation_pause_min = Duration::milliseconds(10);
+constexpr Duration formation_pause = Duration::milliseconds(100);
+constexpr Duration formation_pause_for_each = Duration::milliseconds(1);  // per formation, if there are many
+constexpr Duration formation_pause_for_operator = Duration::seconds(1);
+constexpr Duration pause_after_disk_error = Duration::seconds(5);  // before the next attempt
 constexpr Duration wait_reminder = Duration::seconds(30);
-constexpr Duration remote_request_lifetime = Duration::seconds(10);  // its sender repeats it
+// How long an EnsureGroup from another node keeps a formation alive. The sender repeats the request.
+constexpr Duration remote_request_lifetime = Duration::seconds(10);
 constexpr std::int64_t attempts_of_a_client = 10;
-constexpr std::size_t answers_max = 1'000;  // that wait for one formation
+constexpr std::size_t answers_max = 1'000;  // the limit on requests that wait for one formation
 
 // Returns a callback that passes the formation and its own arguments to `then`, unless the formation has gone.
 template <class Formation>
@@ -40,7 +41,8 @@ std::string words_of(const Step& step) {
   return std::holds_alternative<GiveWay>(step) ? "its member gives way" : "";
 }
 
-// A member without a leader tells the address under which it is listed, and not the one at which it has answered.
+// Returns the member's name with the address at which it has answered. A member without a leader reports only the
+// address under which its group lists it, which may differ.
 std::string peer_as_reached(const Survey& survey, const net::PeerStatus& member) {
   const auto is_it = [&member](const auto& row) { return row.group_id == member.group_id && row.self == member.self; };
   for (const auto& [address, rows] : survey.at) {
@@ -77,7 +79,7 @@ DesiredGroup desired_group(const net::EnsureGroup& body, const Options& options,
 
 void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetStatus& question,
                   const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster,
-                  std::optional<Duration> patience, const net::Hello& asker) {
+                  std::optional<Duration> timeout, const net::Hello& asker) {
   if (addresses.empty()) return then({}, {});
   struct Round {
     std::size_t missing = 0;
@@ -100,7 +102,8 @@ void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetS
       } else if (is_own) {
         rows.clear();
       } else if (std::ranges::all_of(rows, is_candidate)) {
-        round->survey.without.push_back(client.node_at(address) + "@" + address);  // the address may have changed hands
+        // Uses the name that has answered, because the address may now belong to another node.
+        round->survey.without.push_back(client.node_at(address) + "@" + address);
       }
       for (net::PeerStatus& row : rows) {
         if (!row.leader.empty()) row.peer = net::name_in(row.peer) + "@" + address;
@@ -112,7 +115,7 @@ void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetS
       std::ranges::sort(round->survey.others, {}, &net::PeerStatus::peer);  // keeps the text of a Wait stable
       then(std::move(round->survey), std::move(round->silent));
     };
-    client.ask(address, question, loop.now() + patience.value_or(client.attempt_timeout()), take);
+    client.ask(address, question, loop.now() + timeout.value_or(client.attempt_timeout()), take);
   }
 }
 
@@ -144,7 +147,8 @@ void Formations::on(const net::EnsureGroup& body, Answer answer) {
   }
   if (!good) return answer(reply_of(good));
   const Shared formation = is_new ? begin(desired) : known->second;
-  // A wish of the node itself counts more than that of another, unless it was for a group that is destroyed.
+  // The desired group that this node has set itself takes precedence over the request of another node, unless it was
+  // for a group that has been destroyed.
   const bool is_renewed = body.may_begin_again && (body.is_lasting ? destroyed_.is_recent(body.group)
                                                                    : destroyed_.find(body.group).has_value());
   if (is_new || formation->until || (formation->prepare ? is_renewed : body.is_lasting)) {
@@ -162,12 +166,14 @@ void Formations::on(const net::EnsureGroup& body, Answer answer) {
 void Formations::on(const net::DestroyPeer& body, MoveOnlyFunction<void(Result<>)> go_on) {
   const auto announced = announced_.find(body.group);
   const bool has_group = parts_.shards.has(body.group, body.group_id);
-  // The group lists a member that this node has lost, or the request names the candidate.
+  // True if this node is only a candidate: the group lists a member that it has lost, or the request names the
+  // candidate.
   const bool is_awaited = !parts_.shards.has(body.group) && announced != announced_.end();
   if (body.only_at || (!has_group && !is_awaited)) return go_on({});
   const bool is_of_candidate = is_awaited && announced->second.group_id == body.group_id;
   announced_.erase(body.group);
-  // Ends a step in progress too. A front end, and a caller that still waits, name their wish again.
+  // Ending the formation also cancels a step in progress. A front end, or a caller that still waits, requests the group
+  // again.
   if (const auto formation = formations_.find(body.group); formation != formations_.end()) {
     end(Shared(formation->second), {Code::not_found, "its member of " + body.group + " was destroyed"});
   }
@@ -206,7 +212,8 @@ void Formations::release(const std::string& group) {
   for (node::Task& request : waiting.mapped()) request();
 }
 
-// The connections are renewed, because a name may have led to another node at first.
+// Replaces the client periodically to get new connections, because a host name may have resolved to another node at
+// first.
 client::AsyncClient& Formations::current_client() {
   if (client_ != nullptr && loop_.now() < client_until_) return *client_;
   auto fresh = parts_.services.new_client();
@@ -220,7 +227,7 @@ Formations::Shared Formations::begin(DesiredGroup desired) {
   const Shared formation =
       std::make_shared<Formation>(Formation{.desired = std::move(desired), .step_since = loop_.now()});
   formations_.emplace(formation->desired.group, formation);
-  loop_.post(while_formed(formation, [this](const Shared& it) { look(it); }));
+  loop_.post(while_formed(formation, [this](const Shared& it) { poll(it); }));
   return formation;
 }
 
@@ -235,29 +242,29 @@ void Formations::end(const Shared& formation, const Error& how) {
   });
 }
 
-void Formations::look(const Shared& formation) {
+void Formations::poll(const Shared& formation) {
   if (formation->until && *formation->until < loop_.now()) return end(formation, {Code::timeout, formation->step});
-  if (parts_.shards.is_loading()) return look_later(formation, parts_.shards.still_loading().error);
+  if (parts_.shards.is_loading()) return poll_later(formation, parts_.shards.still_loading().error);
   parts_.services.serve({.body = net::GetStatus{formation->desired.group}}, roles::Caller::this_node(),
                         while_formed(formation, [this](const Shared& it, net::Reply reply) {
                           auto* const status = std::get_if<net::Status>(&reply.body);
                           Statuses own = status == nullptr ? Statuses() : std::move(status->peers);
                           std::erase_if(own, is_candidate);
-                          // The node still lists a removed member, possibly beside a newer member of the same group.
+                          // The node may still list a removed member beside a newer one. Prefer the newer one.
                           const auto best = std::ranges::max_element(
                               own, {}, [](const net::PeerStatus& row) { return !row.is(net::MemberRole::removed); });
                           ask_others(it, best == own.end() ? std::nullopt : std::optional(std::move(*best)));
                         }));
 }
 
-// The pause grows while nothing changes.
-void Formations::look_later(const Shared& formation, const Error& news) {
+// Passes `news` to the waiting requests, and schedules the next round. The pause grows while the step stays the same.
+void Formations::poll_later(const Shared& formation, const Error& news) {
   for (Answer& answer : std::exchange(formation->answers, {})) answer(reply_of(news));
   const Duration longest =
-      std::max(announced_.contains(formation->desired.group) ? look_pause : look_pause_for_operator,
-               look_pause_for_each * std::ssize(formations_));
-  const Duration pause = std::clamp((loop_.now() - formation->step_since) / 4, look_pause_min, longest);
-  loop_.wake_at(loop_.now() + pause, while_formed(formation, [this](const Shared& it) { look(it); }));
+      std::max(announced_.contains(formation->desired.group) ? formation_pause : formation_pause_for_operator,
+               formation_pause_for_each * std::ssize(formations_));
+  const Duration pause = std::clamp((loop_.now() - formation->step_since) / 4, formation_pause_min, longest);
+  loop_.wake_at(loop_.now() + pause, while_formed(formation, [this](const Shared& it) { poll(it); }));
 }
 
 void Formations::ask_others(const Shared& formation, std::optional<net::PeerStatus> member) {
@@ -267,8 +274,9 @@ void Formations::ask_others(const Shared& formation, std::optional<net::PeerStat
   if (member) {
     addresses.clear();
     announced_.erase(desired.group);
-    // A removed member shows no members, and the advice depends on whether the others were recovered from an older
-    // copy. A member without entries may know too few members to find the leader, which may have replaced it.
+    // In two cases, also queries the desired nodes. A removed member reports no membership, and the advice for it
+    // depends on whether the others were recovered from an older copy. A member without entries may know too few
+    // members to find the leader, which may have replaced it.
     const bool knows_too_few = member->is(net::MemberRole::removed) || member->last == raft::Index{};
     if (knows_too_few) addresses.insert(desired.addresses.begin(), desired.addresses.end());
     for (const raft::Member& one : member->membership.members) {
@@ -322,10 +330,10 @@ void Formations::decide(const Shared& formation, const Survey& survey) {
   const std::string words = words_of(step);
   if (std::exchange(formation->step, words) != words) {
     formation->step_since = loop_.now();
-    formation->told_at.reset();
+    formation->logged_at.reset();
   }
   const bool is_early = std::visit([](const auto& any) { return is_hasty(any); }, step);
-  if (is_early && loop_.now() - formation->step_since < forming_patience) return take(formation, Wait{});
+  if (is_early && loop_.now() - formation->step_since < forming_delay) return take(formation, Wait{});
   if (found != nullptr) announced_[desired.group] = candidate_of(desired, /*is_founding=*/true);
   if (const auto* why = std::get_if<Error>(&step)) return take(formation, *why);
   auto go_on = while_formed(formation, [this, step](const Shared& it, const Result<>& prepared) {
@@ -338,29 +346,30 @@ void Formations::decide(const Shared& formation, const Survey& survey) {
 void Formations::start(const Shared& formation, const net::StartPeer& peer) {
   const bool is_started = formation->desired.last != raft::Position{} && peer.membership.find(peer.self) != nullptr;
   const bool is_destroyed = is_among_destroyed(destroyed_.find(peer.group), {peer.group_id, peer.self});
-  if (is_started || is_destroyed || is_held(peer.group)) return look_later(formation, {Code::timeout, formation->step});
+  if (is_started || is_destroyed || is_held(peer.group)) return poll_later(formation, {Code::timeout, formation->step});
   parts_.services.serve({.body = peer}, roles::Caller::this_node(),
                         while_formed(formation, [this](const Shared& it, const net::Reply& reply) {
                           const Code code = reply.error.code;
                           if (code == Code::ok) it->own_id = {};
                           if (code == Code::ok && !it->prepare)
                             say(*it, LogLevel::info, "this node" + it->step.substr(2));
-                          // Somebody else may have started this member, or may have undone its creation.
+                          // Not fatal: somebody else may have started this member, or undone its creation.
                           const bool goes_on =
                               code == Code::ok || code == Code::already_present || code == Code::conflict;
                           if (!goes_on) return take(it, reply.error);
-                          look_later(it, {Code::timeout, code == Code::ok ? it->step : reply.error.text});
+                          poll_later(it, {Code::timeout, code == Code::ok ? it->step : reply.error.text});
                         }));
 }
 
-// A twin may run at the address under which the group lists this node, so that address is asked first.
+// Before it requests the replacement, queries the address under which the group lists this node. Another node with the
+// same name may be running there.
 void Formations::take(const Shared& formation, const Replace& step) {
-  if (!formation->asked.contains(net::address_in(step.lost_peer))) return look(formation);
+  if (!formation->asked.contains(net::address_in(step.lost_peer))) return poll(formation);
   const auto then = [this, step](const Shared& it, const net::Reply& reply) {
     const Code code = reply.error.code;
     if (code == Code::ok) {
       it->own_id = step.id;
-      return look(it);
+      return poll(it);
     }
     if (code == Code::bad_request) it->own_id = {};  // the group may have removed this id already
     const bool needs_operator = code == Code::bad_request || code == Code::denied || code == Code::unsupported;
@@ -382,7 +391,8 @@ void Formations::take(const Shared& formation, const GiveWay& step) {
       while_formed(formation, [this](const Shared& it, const net::Reply& /*reply*/) { take(it, Wait{}); }));
 }
 
-// Removes the members that the other node has too, unless one has a newer log here: then this node may have moved.
+// Called when the node at `address` runs a copy of this node's directory. Marks as removed the members here that the
+// other node has too. Does nothing if any of them has a newer log here, because this node may then have moved.
 void Formations::yield_to_twin(const std::string& address) {
   const auto yield = [this](const Statuses& twins, const net::Reply& reply) {
     const auto* const own = std::get_if<net::Status>(&reply.body);
@@ -408,11 +418,12 @@ void Formations::yield_to_twin(const std::string& address) {
 void Formations::take(const Shared& formation, const Wait& step) {
   using For = Wait::For;
   const std::string words = step.why.empty() ? formation->step : words_of(step);
-  // Only a leader is sure to know the members.
+  // Only a leader is sure to know the current membership.
   const bool is_sure = step.about.is(net::MemberRole::leader);
   const bool is_on_purpose = step.what >= For::removed || (step.what == For::second_addition && is_sure);
-  // The caller asks in rounds. A new formation would have to find the leader again, so this one lasts until it is
-  // heard.
+  // If the group has no member for this node, the caller of EnsureGroup must get that result. The caller repeats its
+  // request periodically, so the formation is kept until the next one: a new formation would have to find the leader
+  // again.
   const bool needs_no_member = !formation->prepare && step.what == For::addition && is_sure;
   if (needs_no_member && !formation->answers.empty()) return end(formation, {});
   const bool is_settled = needs_no_member || (!formation->prepare && is_on_purpose);
@@ -425,25 +436,26 @@ void Formations::take(const Shared& formation, const Wait& step) {
     announced->second.addition = step.addition;
     announced->second.problem = "it waits to join its cluster" + (words.empty() ? "" : ": " + words);
   }
-  // A front end tells at once, because its operator watches the log. Most waits of a program end within a moment.
+  // The wait of a front end is logged at once, because its operator watches the log. The wait of a program that embeds
+  // the library is logged only after a delay, because most such waits are short.
   const bool is_early = (!formation->prepare && !is_on_purpose) || step.what == For::leader || words != formation->step;
-  const bool is_due = formation->told_at ? !is_on_purpose && loop_.now() - *formation->told_at >= wait_reminder
-                                         : !is_early || loop_.now() - formation->step_since >= forming_patience * 3;
+  const bool is_due = formation->logged_at ? !is_on_purpose && loop_.now() - *formation->logged_at >= wait_reminder
+                                           : !is_early || loop_.now() - formation->step_since >= forming_delay * 3;
   if (step.what != For::moment && is_due) {
-    const bool warns = formation->told_at || !step.advice.empty();
+    const bool warns = formation->logged_at || !step.advice.empty();
     say(*formation, warns ? LogLevel::warning : LogLevel::info, "this node waits: " + words);
-    formation->told_at = loop_.now();
+    formation->logged_at = loop_.now();
   }
-  look_later(formation, {is_on_purpose ? Code::not_found : Code::timeout, words});
+  poll_later(formation, {is_on_purpose ? Code::not_found : Code::timeout, words});
 }
 
 void Formations::take(const Shared& formation, const Error& why) {
-  if (client::may_pass(why)) return look_later(formation, {Code::timeout, why.text});
+  if (client::may_pass(why)) return poll_later(formation, {Code::timeout, why.text});
   if (formation->prepare) formation->prepare(why, [](const Result<>& /*prepared*/) {});
   const bool is_unheard = !formation->prepare && !formation->until && formation->answers.empty();
   if (is_unheard) say(*formation, LogLevel::error, "this node gets no member: " + why.text);
   if (!is_unheard || !members::is_transient(why.code)) return end(formation, why);
-  loop_.wake_at(loop_.now() + pause_after_disk_error, while_formed(formation, [this](const Shared& it) { look(it); }));
+  loop_.wake_at(loop_.now() + pause_after_disk_error, while_formed(formation, [this](const Shared& it) { poll(it); }));
 }
 
 void Formations::say(const Formation& formation, LogLevel level, const std::string& text) const {

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The groups that this node wants, and in which it has no member with a leader yet. For each of them, it asks the other
-// nodes again and again, and performs the step that forming.h gives. A formation ends when the member knows a leader,
-// so a group that runs costs nothing here. Until the next start, only an operator can take that member away, and the
-// disk remembers that. All methods run on the loop of the host.
+// Forms or joins the groups that this node wants, and in which it has no member with a leader yet. For each such group,
+// a "formation" polls the other nodes repeatedly, and performs the step that next_step() (forming.h) returns. A
+// formation ends when the member knows a leader, so a running group costs nothing here. From then until the node
+// restarts, only an operator can remove that member, and the node records such a removal on disk. All methods run on
+// the loop of the host.
 #pragma once
 
 #include <map>
@@ -18,34 +19,37 @@
 
 namespace zraft::host {
 
-// Asks these nodes for their members of a group. The `peer` of a member with a leader has the address at which it has
-// answered, because a copy still names that of its original. `silent`: the nodes that did not answer in time, or belong
-// to another cluster than `cluster`. With the hello of the `asker`, its own answers only count for Survey::own_at.
+// Queries the nodes at `addresses` for their members of a group, and passes the answers to `then`. If a member knows a
+// leader, its `peer` is changed to the address at which it has answered, because a copied data directory still reports
+// the address of the original. `silent` lists the nodes that did not answer in time, or belong to another cluster than
+// `cluster`. If `asker` is this node's hello, answers from this node itself count only for Survey::own_at.
 using TakeSurvey = std::function<void(Survey survey, std::set<std::string> silent)>;
 void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetStatus& question,
                   const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster = {},
-                  std::optional<Duration> patience = {}, const net::Hello& asker = {});
+                  std::optional<Duration> timeout = {}, const net::Hello& asker = {});
 
 class Formations {
  public:
   static constexpr std::size_t count_max = 100'000;
 
-  // Lets the owner of a wish do its part of a step first. It answers on the loop of the host. After an error, the step
-  // is not performed. An owner whose wish brings data starts the founder itself.
+  // A hook with which the caller of want() does its own part of a step first. The hook calls `go_on` on the loop of the
+  // host; after an error, the step is not performed. If the desired group starts with existing data, the hook starts
+  // the founding member itself.
   using Prepare = std::function<void(const Step& step, MoveOnlyFunction<void(Result<>)> go_on)>;
 
   Formations(const HostParts& parts, directories::Destroyed destroyed);
 
-  // Pursues the wish until its member has a leader, or the step is an Error. Does nothing if the group is being formed.
+  // Forms or joins the group, until this node's member knows a leader or next_step() returns an Error. Does nothing if
+  // the group is already being formed.
   void want(DesiredGroup desired, Prepare prepare);
-  // Reports this node as a candidate already, before want().
+  // Reports this node to the others as a candidate for the group, even before want() is called.
   void announce(const DesiredGroup& desired);
   void on(const net::EnsureGroup& body, Answer answer);
-  // Remembers or forgets the member, and then calls `go_on`.
+  // Records on disk that the member is destroyed, or clears that record if !body.is_remembered. Then calls `go_on`.
   void on(const net::DestroyPeer& body, MoveOnlyFunction<void(Result<>)> go_on);
 
-  // While a DestroyPeer is being checked and remembered, later requests that create or remove a member of its group
-  // wait.
+  // Delays the requests that create or remove a member of the group, until release(). Used while a DestroyPeer for the
+  // group is being checked and recorded.
   void hold(const std::string& group) { held_.try_emplace(group); }
   [[nodiscard]] bool is_held(const std::string& group) const { return held_.contains(group); }
   void after_release(const std::string& group, node::Task request) { held_.at(group).push_back(std::move(request)); }
@@ -54,33 +58,34 @@ class Formations {
   [[nodiscard]] std::optional<directories::PeerKey> destroyed(const std::string& group) const {
     return destroyed_.find(group);
   }
-  // Adds what this node knows of `group` without having a member, to its answer to a GetStatus. Empty: all groups.
+  // Adds to a GetStatus reply what this node knows of `group` without having a member: that it is a candidate, or that
+  // its member was destroyed. An empty `group` means all groups.
   void add_status(const std::string& group, net::Reply& reply) const;
-  // What this node reports of each group while it has no member of it.
+  // The status that this node reports for each group for which it is a candidate, and has no member yet.
   [[nodiscard]] const std::map<std::string, net::PeerStatus>& announced() const { return announced_; }
 
  private:
   struct Formation {
     DesiredGroup desired;
     Prepare prepare = nullptr;
-    std::optional<Instant> until = {};  // nothing: the wish is this node's own, and lasts
+    std::optional<Instant> until = {};  // when to give up; nullopt if the formation never expires
     bool may_begin_again = false;
-    raft::NodeId own_id = {};            // see Survey
-    std::set<std::string> asked = {};    // addresses, in this round
-    std::vector<Answer> answers = {};    // for the next step
-    std::set<std::string> learnt = {};   // addresses of members, from the answers of others
-    std::set<std::string> used_at = {};  // see note_groups_in_use()
-    std::string step = {};               // the last one, in words
+    raft::NodeId own_id = {};            // the random id for this node's next member
+    std::set<std::string> asked = {};    // the addresses queried in this round
+    std::vector<Answer> answers = {};    // of EnsureGroup requests; called after the next step
+    std::set<std::string> learnt = {};   // addresses of members, from the answers of other nodes
+    std::set<std::string> used_at = {};  // the addresses at which a group of this name was seen in use
+    std::string step = {};               // a description of the last step
     Instant step_since = {};
-    std::optional<Instant> told_at = {};
+    std::optional<Instant> logged_at = {};
   };
   using Shared = std::shared_ptr<Formation>;
 
   [[nodiscard]] client::AsyncClient& current_client();
   Shared begin(DesiredGroup desired);
   void end(const Shared& formation, const Error& how);
-  void look(const Shared& formation);
-  void look_later(const Shared& formation, const Error& news);
+  void poll(const Shared& formation);
+  void poll_later(const Shared& formation, const Error& news);
   void ask_others(const Shared& formation, std::optional<net::PeerStatus> member);
   void decide(const Shared& formation, const Survey& survey);
   void take(const Shared& formation, const Found& step) { start(formation, step.start); }
@@ -103,7 +108,7 @@ class Formations {
   std::map<std::string, Shared> formations_;
   std::map<std::string, net::PeerStatus> announced_;
   std::map<std::string, std::vector<node::Task>> held_;
-  // While there are formations. The former client ends its requests.
+  // The clients exist only while there are formations. `former_client_` is kept until its requests have ended.
   std::unique_ptr<client::AsyncClient> client_;
   std::unique_ptr<client::AsyncClient> former_client_;
   Instant client_until_;

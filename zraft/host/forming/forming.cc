@@ -24,12 +24,14 @@ using net::name_in;
 
 bool is_unready(const net::PeerStatus& row) { return row.is(MemberRole::loading, MemberRole::damaged); }
 
-// Only the founder can begin the first election, so there has been none.
+// True if `row` is a founder that is still in its first term. Only the founder can begin the first election, so its
+// group has had none.
 bool is_unelected_founder(const DesiredGroup& desired, const net::PeerStatus& row) {
   return row.last != raft::Index{} && desired.rules->first_term(row) == row.term;
 }
 
-// True if `holds` for the member of each other voter, or if `lacks_member` for the voter.
+// Checks each voter of `member`'s group except `self`. If the voter has answered, it must be ready and satisfy `holds`.
+// Otherwise it must satisfy `lacks_member`.
 bool do_all_show(const Survey& survey, const net::PeerStatus& member, raft::NodeId self, const auto& holds,
                  const auto& lacks_member) {
   return std::ranges::all_of(member.membership.members, [&](const raft::Member& voter) {
@@ -53,7 +55,8 @@ Wait wait_for_twin(const std::string& address) {
   return {For::answer, "another node with its name answers at " + address, "Stop that node, or rename this one"};
 }
 
-// The id begins like the first id of this node. So among the removed members, it shows that the node was a member.
+// Returns an id for this node's member: the high bits of the node's first id, and 40 random low bits. If the group
+// later lists the id as removed, the high bits show that this node was a member.
 raft::NodeId id_in(raft::GroupId group, const DesiredGroup& desired, raft::NodeId random) {
   constexpr std::uint64_t random_bits = (std::uint64_t{1} << 40) - 1;
   return {(client::first_id_of(group, desired.node).value & ~random_bits) | (random.value & random_bits)};
@@ -63,7 +66,7 @@ Join join_as(const DesiredGroup& desired, const net::PeerStatus& row, const raft
   return {.start = start_of_joiner(row, self.id, desired.node + "@" + address_in(self.peer)), .through = row};
 }
 
-// Has a member with the own id of this node put in the place of `lost`.
+// Returns the next step towards replacing `lost` with a new member that has this node's own id.
 Step step_over(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& row,
                const raft::Member& lost) {
   const raft::Membership& now = row.membership;
@@ -90,7 +93,8 @@ Step step_over(const DesiredGroup& desired, const Survey& survey, const net::Pee
 
   const bool has_moved = desired.self != raft::NodeId{} && survey.own_at.contains(desired.address) &&
                          !survey.own_at.contains(address_in(lost.peer));
-  // A node behind a NAT may not reach its own address, but the others do.
+  // Goes on if other nodes are connected to this one: a node behind a NAT may not reach its own address, although the
+  // others do.
   if (!has_moved && !survey.own_at.contains(address_in(lost.peer)) && !survey.is_called) {
     return Wait{For::answer, "the group lists it as " + lost.peer + ", and that address does not lead to this node",
                 "Stop this node if it is a second one with that name. If it has moved, correct its own address"};
@@ -117,7 +121,8 @@ Step step_into(const DesiredGroup& desired, const Survey& survey, const net::Pee
   for (const raft::NodeId id : {id_in(row.group_id, desired, survey.own_id), survey.own_id}) {
     const raft::Member* const own = row.membership.find(id);
     if (own == nullptr) continue;
-    // A learner would keep the entries of a leader whose change is rolled back.
+    // Joins as a learner only after the change is committed. Otherwise the learner would keep the entries of a leader
+    // whose change is rolled back.
     const bool is_sure = row.membership.is_voter(own->id) || row.membership_index <= row.commit;
     return is_sure ? Step(join_as(desired, row, *own)) : Wait{};
   }
@@ -134,7 +139,7 @@ Step step_into(const DesiredGroup& desired, const Survey& survey, const net::Pee
                 "To add one, run: " + client::shell_line(adding), row, adding};
   }
   const raft::NodeId id = self->id;
-  // Without a group id, the node was destroyed while it had no member yet.
+  // A record with an empty key means that the group was destroyed here while this node had no member yet.
   if (is_among_destroyed(survey.destroyed, {row.group_id, id}) || survey.destroyed == directories::PeerKey{}) {
     return Wait{For::destroyed, "its member of " + desired.group + " was destroyed on purpose",
                 "To get a new one, run: " +
@@ -185,7 +190,7 @@ Step found_with(const DesiredGroup& desired, const Survey& survey, const Statuse
                 "the node at " + survey.silent_caller + " takes this one for a member, but does not answer",
                 "Add it to the first members, or stop it"};
   }
-  if (!has_data && desired.first.members.size() == 1 && survey.uptime < forming_patience) return Wait{};
+  if (!has_data && desired.first.members.size() == 1 && survey.uptime < forming_delay) return Wait{};
   net::StartPeer start{desired.group, survey.new_id, desired.backend, desired.self, {}, desired.first, desired.version};
   for (raft::Member& member : start.membership.members) {
     const auto row = std::ranges::find(candidates, member.id, &net::PeerStatus::self);
@@ -240,7 +245,7 @@ Step step_of_candidate(const DesiredGroup& desired, const Survey& survey) {
     if (is_candidate(row) && row.group_id.value == desired.cluster_id) candidates.push_back(row);
     if (!row.membership.members.empty() && desired.rules->is_own_group(row)) members.push_back(row);
   }
-  // A member that cannot show its log may have seen more than the others.
+  // Waits for a loading or damaged member, unless a leader is known: its log may be newer than those of the others.
   const auto unready = std::ranges::find_if(survey.others, is_unready);
   const auto is_led = [](const net::PeerStatus& row) { return !row.leader.empty(); };
   if (unready != survey.others.end() && std::ranges::none_of(members, is_led)) {
@@ -261,15 +266,16 @@ Step step_of_candidate(const DesiredGroup& desired, const Survey& survey) {
 
 // --- with a member ---
 
-// True if the row shows that the group goes on without `member`, which may never hear of it. A voter of a group that
-// was continued does not count: it campaigns, and then its host marks it on the disk (raft/lineage.h).
+// True if `row` shows that the group goes on without `member`, which may never be notified. False for a voter of a
+// group that a recovered group has replaced: the voter campaigns, and its host then marks it as removed on disk
+// (raft/lineage.h).
 bool is_left_out(const net::PeerStatus& member, const net::PeerStatus& row) {
   const bool campaigns = member.membership.is_voter(member.self) && !member.is(MemberRole::incomplete);
   return client::was_left_out(member, row) && (row.group_id == member.group_id || !campaigns);
 }
 
-// True if the group has another member for this node, and has never used this one. A change by an operator may be about
-// to put a successor in its place.
+// True if the group lists another member for this node, and has never used `member`. False if `member` is the
+// designated successor of the listed member, because an operator's change may be about to put it in place.
 bool is_superseded(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& member,
                    const net::PeerStatus& row) {
   const bool decides = row.is(MemberRole::leader) || is_unelected_founder(desired, row);
@@ -279,13 +285,13 @@ bool is_superseded(const DesiredGroup& desired, const Survey& survey, const net:
          !client::is_successor(member.self, listed->id, true) && !client::is_successor(member.self, listed->id, false);
 }
 
-// True if a creator has started too few of the members, and the other nodes are empty. Without a founder, only a leader
-// could give them members.
+// True if the creator of the group has started fewer members than a quorum, and the other nodes are empty. The group is
+// then stuck: it has no founder, so only a leader could give those nodes members.
 bool is_half_created(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& member) {
   const auto is_unelected = [&desired](const net::PeerStatus& row) {
     return !has_seen_election(*desired.rules, row) && !is_unelected_founder(desired, row);
   };
-  // The name counts, because the address may lead to another node.
+  // Compares the names of the nodes, because an address may lead to another node.
   const auto is_empty = [&survey](const raft::Member& voter) {
     return std::ranges::any_of(survey.others, [&voter](const net::PeerStatus& row) {
       return is_candidate(row) && name_in(row.peer) == name_in(voter.peer);
@@ -326,7 +332,7 @@ Step step_of_member(const DesiredGroup& desired, const Survey& survey, const net
   for (const net::PeerStatus& rival : survey.others) {
     if (rival.group_id == member.group_id || raft::continues(rival.membership, member.group_id)) continue;
     const bool may_yield = is_unused && desired.rules->may_yield(member, rival);
-    // Two founders may each have too few of the others.
+    // Two founders may each have too few of the other nodes for a majority. The group with the smaller id then wins.
     const bool is_preferred = is_blank(member) && is_unelected_founder(desired, member) &&
                               is_unelected_founder(desired, rival) && rival.group_id < member.group_id;
     if (may_yield && (!rival.leader.empty() || is_preferred)) return GiveWay{member, address_in(rival.peer)};
@@ -334,7 +340,8 @@ Step step_of_member(const DesiredGroup& desired, const Survey& survey, const net
     return Wait{For::choice, rival.peer + " has begun the cluster again, without the data of this node",
                 "See zraft health", rival};
   }
-  // The founder has lost its disk, or has given way. After an election, a learner may still have the data.
+  // Gives way if no member has any data, which happens when the founder has lost its disk or has given way. Learners
+  // are checked too, because after an election a learner may still have the data.
   const auto is_empty = client::has_no_log_to_lead;
   const auto is_gone = [&survey](const raft::Member& voter) {
     return std::ranges::count(survey.without, voter.peer) != 0 ||
@@ -396,7 +403,8 @@ void note_groups_in_use(const DesiredGroup& desired, const Survey& survey, std::
   }
 }
 
-// The membership only tells the member whom to answer. It is valid only if some voter may lead.
+// The membership in the request only tells the new member whom to answer. Each priority is raised to at least 1,
+// because a membership is valid only if some voter may lead.
 net::StartPeer start_of_joiner(const net::PeerStatus& through, raft::NodeId id, std::string peer) {
   raft::Membership others = through.membership;
   for (const raft::Member& own : through.membership.members) {
@@ -428,7 +436,8 @@ bool has_seen_election(const FormingRules& rules, const net::PeerStatus& member)
   return rules.first_term(member).value_or(first_entries.term) < member.term;
 }
 
-// A founder appends the changes of its first members in the first term.
+// A complete log that ends in the first term is blank too, because in that term a founder appends only the membership
+// changes of its first members.
 bool is_blank(const net::PeerStatus& member) {
   return member.last <= first_entries.index ||
          (member.first == raft::Index{1} && member.last_term == first_entries.term);

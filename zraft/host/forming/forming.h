@@ -1,23 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How a node comes to have its member of a group. One pure function gives the next step from what the node wants, what
-// its disk remembers, and what the other nodes answer. formations.h performs the steps.
+// The rules by which a node gets its member of a group. The pure function next_step() computes the next step from the
+// desired group, the node's records on disk, and the answers of the other nodes. formations.h performs the steps.
 //
-//   1. A node that finds the group joins it, and gets all data from its leader. It only ever takes an id that it has
-//      drawn itself, since its start, because another directory may have the one that the group lists. So it first has
-//      that member replaced (raft/replacement.cc). This also holds for the first members, except for the founder.
-//   2. Otherwise the nodes tell each other where the data ends that they bring. As in an election, the newest data
-//      among a majority has every acknowledged write. Its node founds the group; without data, a fixed one does.
+//   1. A node that finds the group joins it, and gets all data from its leader. The node uses only an id that it has
+//      drawn itself since its start, because another data directory may have the id that the group lists. So it first
+//      has the listed member replaced (raft/replacement.cc). This also holds for the first members, except the founder.
+//   2. Otherwise the nodes report to each other the last position of the data that they bring. As in an election, the
+//      newest data among a majority has every acknowledged write, so its node founds the group. If no node has data, a
+//      fixed order decides.
 //   3. Only a founder has a log, so only it can become the first leader, and it needs the votes of a majority. A node
 //      has one member. So if two nodes found a group at the same time, at most one of the groups gets a leader.
-//   4. A member of a group that can never get its first leader gives way, and its node begins again with 1.
+//   4. If a group can never get its first leader, its member "gives way": the node destroys it, and returns to rule 1.
 //   5. A node neither founds a group nor brings back a member that an operator has destroyed there.
-//   6. An empty node that has seen a group of this name in use helps to found no other, even if that group does not
-//      list it, or its nodes fall silent. This lasts until these nodes are empty candidates too, or until this node
-//      restarts.
+//   6. An empty node that has seen a group of this name in use does not help to found another, even if that group does
+//      not list it, or its nodes stop answering. This lasts until those nodes are empty candidates too, or until this
+//      node restarts.
 //
-// The founder draws a random group id. If so many nodes lose their disks that they may found the group, while all
-// others are down, they found a second group, as at a first start. Its id keeps the others from mixing the data.
+// The founder draws a random group id. Suppose that enough nodes to found the group lose their disks while all others
+// are down. They then found a second group, as at a first start. Its different id keeps the data of the two groups
+// apart.
 #pragma once
 
 #include <cstdint>
@@ -42,39 +44,41 @@ using Statuses = std::vector<net::PeerStatus>;
 using client::first_entries;
 using client::is_candidate;
 
-// How long a node waits before a step that slow nodes could make wrong. The wait also reveals members of an earlier
-// group that the wish does not name, because they connect to this node at least once a second.
-constexpr Duration forming_patience = Duration::milliseconds(1'100);
+// How long a node waits before a step that the late answer of a slow node could prove wrong. The wait also reveals
+// members of an earlier group that the DesiredGroup does not name, because they connect to this node at least once a
+// second.
+constexpr Duration forming_delay = Duration::milliseconds(1'100);
 
-// What a node knows when it decides.
+// The input of next_step(): what a node knows after one round of queries.
 struct Survey {
-  Statuses others = {};                                // members and candidates
+  Statuses others = {};                                // the members and candidates on other nodes
   std::vector<std::string> without = {};               // the peers that answered, but have no member
-  std::optional<net::PeerStatus> member = {};          // of this node
+  std::optional<net::PeerStatus> member = {};          // this node's own member, if it has one
   std::optional<directories::PeerKey> destroyed = {};  // the last member that an operator has destroyed here
-  bool may_begin_again = false;                        // somebody has asked for a new group since
-  std::string silent_caller = {};                      // takes this node for a member of something, and does not answer
-  std::string calling_etcd = {};                       // see Callers
-  std::map<std::string, Statuses> at = {};             // `others` again, by the address that was asked
-  std::set<std::string> used_at = {};                  // see note_groups_in_use()
-  Duration uptime = forming_patience;                  // of this node
-  raft::GroupId new_id = {1};                          // random
-  raft::NodeId own_id = {};                            // random; it stays until this node has started a member with it
-  std::set<std::string> own_at = {};                   // the addresses that lead to this node
-  bool is_called = true;                               // another node has connected to this one, for a member
-  std::set<std::string> twin_at = {};                  // those that lead to another node with the same name
+  bool may_begin_again = false;                        // a new group was requested after that destruction
+  // The address of a node that connects to this one as if it had a member, but does not answer queries.
+  std::string silent_caller = {};
+  std::string calling_etcd = {};            // the address from which an etcd member has just connected
+  std::map<std::string, Statuses> at = {};  // the rows of `others`, by the address that was queried
+  std::set<std::string> used_at = {};       // the addresses at which a group of this name was seen in use
+  Duration uptime = forming_delay;          // of this node
+  raft::GroupId new_id = {1};               // a random id for the group, in case this node founds it
+  raft::NodeId own_id = {};                 // a random member id; kept until a member has started with it
+  std::set<std::string> own_at = {};        // the addresses that lead to this node
+  bool is_called = true;                    // another node is connected to this one, to reach a member
+  std::set<std::string> twin_at = {};       // the addresses that lead to another node with this node's name
 };
 
 struct Found {
   net::StartPeer start = {};
-  bool is_hasty = false;  // a slow node may still answer, so the step must be the same for forming_patience
+  bool is_hasty = false;  // a slow node may still answer, so act only if the step stays the same for forming_delay
 };
 struct Replace {
   net::ChangeMembers change = {};
   net::PeerStatus through = {};  // the member that decides on the change
-  std::string lost_peer = {};    // as the group lists this node
-  raft::NodeId id = {};          // the own id of this node, once the change has succeeded
-  bool is_hasty = false;         // the creator of the group may be about to start the listed member
+  std::string lost_peer = {};    // the peer under which the group lists this node
+  raft::NodeId id = {};          // the id of this node's new member, once the change has succeeded
+  bool is_hasty = false;         // wait for forming_delay: the group's creator may yet start the listed member
 };
 struct Join {
   net::StartPeer start = {};
@@ -82,36 +86,37 @@ struct Join {
 };
 struct GiveWay {
   net::PeerStatus member = {};
-  std::string address = {};  // of a member of the other group; empty: there is none
-  bool is_hasty = false;     // the creator of the group may be about to start the other members
+  std::string address = {};  // of a member of the competing group; empty if there is none
+  bool is_hasty = false;     // wait for forming_delay: the group's creator may yet start the other members
 };
 struct Wait {
   enum class For : std::uint8_t {
-    moment,           // not worth telling
-    answer,           // of a node that is not ready
-    nodes,            // more of the first members
-    founder,          // another node
-    group,            // that this node does not found
-    addition,         // the group has no member for this node
-    second_addition,  // the same, because it has removed one
-    replacement,      // by an operator, because the leader has a version before 14
-    leader,           // this node gets no vote until the others have one
-    choice,           // between this member's data and another group
-    removed,          // this member was removed. This and the later ones are told at once
-    twin,             // another directory has this member, at its address
+    moment,           // a short wait that is not logged
+    answer,           // the answer of a node that is not ready
+    nodes,            // more of the first members must run
+    founder,          // another node is to found the group
+    group,            // other nodes must create the group, because this node never founds it
+    addition,         // an operator must add a member for this node
+    second_addition,  // like `addition`, but the group has removed an earlier member of this node
+    replacement,      // an operator must replace the member, because the leader has a version before 14
+    leader,           // this node gets no vote until the others have elected a leader
+    choice,           // an operator must choose between this member's data and another group
+    removed,          // this member was removed. This value and the later ones are logged at once
+    twin,             // a copy of this member runs at the member's address, from another directory
     destroyed,
   };
   For what = For::moment;
   std::string why = {};
-  std::string advice = {};                 // waiting alone may not help
-  net::PeerStatus about = {};              // the answer that is the reason, if there is one
-  std::vector<std::string> addition = {};  // see net::PeerStatus
+  std::string advice = {};                 // for the operator; set if waiting alone may not help
+  net::PeerStatus about = {};              // the status that causes the wait, if there is one
+  std::vector<std::string> addition = {};  // the words of the command that adds this node to the group
 };
 struct Formed {};  // the member of this node knows a leader
-// An Error means that the node cannot have its member.
+// The result of next_step(). An Error means that the node cannot get a member.
 using Step = std::variant<Found, Replace, Join, GiveWay, Wait, Formed, Error>;
 
-// What a front end that stores facts about the group and its members adds to the rules. These are the library's own.
+// Hooks with which a front end adapts the rules of forming, if it stores its own facts about the group and its members.
+// The default implementations are the rules of the library.
 class FormingRules {
  public:
   virtual ~FormingRules() = default;
@@ -121,11 +126,12 @@ class FormingRules {
                                            const std::string& node) const;
   // The member of `node` in the membership of `row`. Null: there is none.
   [[nodiscard]] const raft::Member* own_member(const net::PeerStatus& row, const std::string& node) const;
-  // The term in which the founder began the group of this member. Nothing: the member does not show it.
+  // Returns the term in which the founder began the group of this member, or nullopt if the status does not show it.
   [[nodiscard]] virtual std::optional<raft::Term> first_term(const net::PeerStatus& member) const;
-  // True if the group of `rival` has all that `member` was founded with.
+  // True if `member` may be destroyed in favour of the group of `rival`, because that group has all the data that
+  // `member` was founded with.
   [[nodiscard]] virtual bool may_yield(const net::PeerStatus& member, const net::PeerStatus& rival) const;
-  // Has the last word.
+  // Called last in next_step(). Returns the step to perform, which may differ from `step`.
   [[nodiscard]] virtual Step amend(Step step, const Survey& /*survey*/) const { return step; }
 };
 
@@ -134,42 +140,45 @@ struct DesiredGroup {
   std::string group = {};
   std::string backend = {};
   std::string node = {};                     // the name of this node
-  std::string address = {};                  // at which the others reach it
-  raft::Membership first = {};               // as this node would found it
-  raft::NodeId self = {};                    // in `first`
+  std::string address = {};                  // at which the other nodes reach this node
+  raft::Membership first = {};               // the first membership, if this node founds the group
+  raft::NodeId self = {};                    // this node's id in `first`
   std::vector<std::string> addresses = {};   // of the other nodes
-  std::uint64_t cluster_id = 0;              // only candidates with the same one count; 0: this node never founds
-  bool needs_all = false;                    // false: a majority of the voters founds the group
-  bool keeps_ids = false;                    // false: the ids in `first` only tell the candidates apart
-  raft::Position last = {};                  // of the data that this node brings; 0: none
+  std::uint64_t cluster_id = 0;              // only candidates with the same id count; 0 if this node never founds
+  bool needs_all = false;                    // if false, a majority of the voters is enough to found the group
+  bool keeps_ids = false;                    // if false, the founder replaces the ids in `first` with new ones
+  raft::Position last = {};                  // the end of the data that this node brings; 0 if it has none
   raft::Version version = versions::newest;  // the latest that this node supports
   std::shared_ptr<const FormingRules> rules = std::make_shared<FormingRules>();
 };
 
 [[nodiscard]] Step next_step(const DesiredGroup& desired, const Survey& survey);
 
-// Updates `used_at` from one round of answers. It has the addresses at which an empty node has seen a group that has
-// had an election (rule 6). While it has any, the node must not report itself as a candidate of its cluster.
+// Updates `used_at` from one round of answers. `used_at` holds the addresses at which this empty node has seen a group
+// that has had an election (rule 6). While the set is not empty, the node must not report itself as a candidate of its
+// cluster.
 void note_groups_in_use(const DesiredGroup& desired, const Survey& survey, std::set<std::string>& used_at);
 
-// `destroyed`: what the node remembers. Without the id of a member, it stands for the whole group.
+// True if the node's record `destroyed` covers `member`. A record without a member id covers the whole group.
 [[nodiscard]] inline bool is_among_destroyed(std::optional<directories::PeerKey> destroyed,
                                              directories::PeerKey member) {
   return destroyed == member || destroyed == directories::PeerKey{member.first, {}};
 }
 
-// For Survey::own_id. It also differs between nodes and starts that have the same seed.
+// Draws a value for Survey::own_id. The name and the time are mixed in, so that the id differs even between nodes and
+// starts that have the same seed.
 [[nodiscard]] inline raft::NodeId draw_own_id(Random& random, std::string_view node, Instant now) {
   return {mix(mix(random.next(), node), static_cast<std::uint64_t>(now.ns)) | 1};
 }
 
-// Starts an empty member in the group of `through`. Requires: no other directory has had this id.
+// Returns the request that starts an empty member in the group of `through`. Requires: no other data directory has had
+// this id.
 [[nodiscard]] net::StartPeer start_of_joiner(const net::PeerStatus& through, raft::NodeId id, std::string peer);
 // The status that a node without a member reports. `is_founding`: it has decided to found the group.
 [[nodiscard]] net::PeerStatus candidate_of(const DesiredGroup& desired, bool is_founding = false);
 // Whether the group of this member has had an election, as far as the member knows.
 [[nodiscard]] bool has_seen_election(const FormingRules& rules, const net::PeerStatus& member);
-// True if the log of the member has nothing but what each new group begins with.
+// True if the member's log has only the entries that every new group begins with.
 [[nodiscard]] bool is_blank(const net::PeerStatus& member);
 
 }  // namespace zraft::host

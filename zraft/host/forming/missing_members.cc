@@ -13,22 +13,23 @@ namespace zraft::host {
 namespace {
 
 constexpr Duration survey_pause = Duration::seconds(1);
-constexpr Duration survey_pause_for_each = Duration::milliseconds(2);  // of the members that the others have reported
+constexpr Duration survey_pause_for_each = Duration::milliseconds(2);  // per member that the other nodes report
 constexpr Duration turned_away_memory = Duration::seconds(30);
 constexpr std::size_t turned_away_max = 100'000;
-constexpr Duration warning_delay = Duration::seconds(10);  // a creation, or a program, may be starting the members
+// The warning is delayed, because the creator of a group, or a program, may still be starting the members.
+constexpr Duration warning_delay = Duration::seconds(10);
 constexpr std::size_t names_told_max = 3;
 
 }  // namespace
 
-// With etcd's flags, a node has only the group of its settings.
+// Does not poll with serves_only_peers (set by etcd's flags), because such a node has only the one configured group.
 void MissingMembers::on_start(const raft::Membership& membership) {
   if (std::exchange(has_started_member_, true) || parts_.host.options.serves_only_peers) return;
   for (const raft::Member& member : membership.members) {
     if (net::name_in(member.peer) != parts_.host.options.name) addresses_.insert(net::address_in(member.peer));
   }
-  is_first_look_ = true;
-  look();
+  is_first_poll_ = true;
+  poll();
 }
 
 void MissingMembers::on_turned_away(raft::GroupId group) {
@@ -37,7 +38,7 @@ void MissingMembers::on_turned_away(raft::GroupId group) {
     turned_away_.clear();
     forget_at_ = loop_.now() + turned_away_memory;
   }
-  if (turned_away_.size() < turned_away_max && turned_away_.insert(group).second) look();
+  if (turned_away_.size() < turned_away_max && turned_away_.insert(group).second) poll();
 }
 
 std::string MissingMembers::problem() const {
@@ -47,7 +48,7 @@ std::string MissingMembers::problem() const {
     if (has_member_of(group)) continue;
     if (++count <= names_told_max) names += (count == 1 ? "" : ", ") + group;
   }
-  if (count == 0) return is_first_look_ ? "this node is asking the others which groups it belongs to" : "";
+  if (count == 0) return is_first_poll_ ? "this node is asking the others which groups it belongs to" : "";
   if (count > names_told_max) names += " and " + std::to_string(count - names_told_max) + " more";
   const std::string silent = silent_peer();
   return "this node has no data for these groups, which count it as a voter: " + names +
@@ -64,14 +65,14 @@ std::string MissingMembers::silent_peer() const {
   return {};
 }
 
-// A member that is being formed reports its own problem.
+// A group that is being formed counts too, because its formation reports its own problem.
 bool MissingMembers::has_member_of(const std::string& group) const {
   return parts_.shards.has(group) || formations_.announced().contains(group);
 }
 
-void MissingMembers::look() {
-  must_look_again_ = std::exchange(is_looking_, true);
-  if (must_look_again_) return;
+void MissingMembers::poll() {
+  must_poll_again_ = std::exchange(is_polling_, true);
+  if (must_poll_again_) return;
   std::set<std::string> addresses = addresses_;
   for (std::string& caller : parts_.services.callers().hosts) addresses.insert(std::move(caller));
   for (const auto& [group, peer] : missing_) addresses.insert(net::address_in(peer));
@@ -80,7 +81,8 @@ void MissingMembers::look() {
                parts_.host.options.cluster);
 }
 
-// What a silent node has said last stays true, unless another one tells of the same group.
+// Updates `missing_` from a poll. The last report of a node that does not answer stays in effect, unless another node
+// reports on the same group.
 void MissingMembers::take(const Survey& survey, const std::set<std::string>& silent) {
   std::map<raft::GroupId, Statuses> by_id;
   for (const net::PeerStatus& row : survey.others) by_id[row.group_id].push_back(row);
@@ -93,7 +95,7 @@ void MissingMembers::take(const Survey& survey, const std::set<std::string>& sil
   std::erase_if(missing_, [this](const auto& one) { return parts_.shards.has(one.first); });
   addresses_.clear();
   silent_ = silent;
-  is_first_look_ = false;
+  is_first_poll_ = false;
   if (problem().empty()) {
     warn_at_.reset();
   } else if (!warn_at_) {
@@ -106,12 +108,13 @@ void MissingMembers::take(const Survey& survey, const std::set<std::string>& sil
       loop_.wake_at(loop_.now() + std::max(survey_pause, survey_pause_for_each * std::ssize(survey.others)), [this] {
         timer_ = {};
         client_.reset();
-        is_looking_ = false;
-        if (must_look_again_ || !missing_.empty()) look();
+        is_polling_ = false;
+        if (must_poll_again_ || !missing_.empty()) poll();
       });
 }
 
-// A node that was down while its group was destroyed still lists the others.
+// True if `other` lists this node as a voter. Ignores a leaderless member of a group that was destroyed here: a node
+// that was down during the destruction still lists the other members.
 bool MissingMembers::is_missing(const net::PeerStatus& other) const {
   if (client::is_candidate(other)) return false;
   const std::optional<directories::PeerKey> destroyed = formations_.destroyed(other.group);

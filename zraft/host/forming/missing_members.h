@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Finds the groups that count this node as a voter although it has no member of them, as after a lost disk. Such a node
-// is not ready: an operator who renewed the next disk would take a second copy from these groups.
+// Finds the groups that count this node as a voter although it has no member of them, for example after a lost disk.
+// Such a node reports that it is not ready. Otherwise an operator might replace the next node's disk, and these groups
+// would lose a second replica.
 //
-// A node cannot know what it has lost. So it asks the other nodes for their groups when it starts its first member, and
-// when one of them sends a message for a group that it does not have. It asks again as long as a member is missing. All
-// methods run on the loop of the host.
+// A node cannot know what it has lost. So it polls the other nodes for their groups when it starts its first member,
+// and when one of them sends a message for a group that it does not have. It keeps polling as long as a member is
+// missing. All methods run on the loop of the host.
 #pragma once
 
 #include <map>
@@ -27,15 +28,15 @@ class MissingMembers {
 
   // Call before a member of a group with this membership is started here.
   void on_start(const raft::Membership& membership);
-  // Another node has sent a message for a member of this group, and the message was not accepted.
+  // Called when another node has sent a message for a member of this group, and no member here has accepted it.
   void on_turned_away(raft::GroupId group);
-  // Why this node is not ready. Empty: no member is known to be missing.
+  // Returns why this node is not ready, or an empty string if no member is known to be missing.
   [[nodiscard]] std::string problem() const;
-  // A peer that has told of a missing member, and no longer answers. Empty: there is none.
+  // Returns a peer that has reported a missing member and no longer answers, or an empty string if there is none.
   [[nodiscard]] std::string silent_peer() const;
 
  private:
-  void look();
+  void poll();
   void take(const Survey& survey, const std::set<std::string>& silent);
   [[nodiscard]] bool has_member_of(const std::string& group) const;
   [[nodiscard]] bool is_missing(const net::PeerStatus& other) const;
@@ -43,16 +44,16 @@ class MissingMembers {
   const HostParts parts_;
   const Formations& formations_;
   node::Loop& loop_ = parts_.host.loop();
-  // The peer that lists this node, by the name of the group.
+  // For each group in which this node's member is missing, the peer that has reported it. The key is the group's name.
   std::map<std::string, std::string> missing_;
-  std::set<std::string> silent_;         // the addresses that did not answer the last look
-  std::set<std::string> addresses_;      // to ask, besides those of the connected nodes
-  std::set<raft::GroupId> turned_away_;  // the groups that have caused a look since `forget_at_`
+  std::set<std::string> silent_;         // the addresses that did not answer the last poll
+  std::set<std::string> addresses_;      // addresses to poll, besides those of the connected nodes
+  std::set<raft::GroupId> turned_away_;  // the groups that have caused a poll; cleared at `forget_at_`
   Instant forget_at_;
   bool has_started_member_ = !parts_.shards.is_empty();
-  bool is_first_look_ = false;  // since the first member was started
-  bool is_looking_ = false;     // or a timer is set
-  bool must_look_again_ = false;
+  bool is_first_poll_ = false;  // the poll after the start of the first member has not ended yet
+  bool is_polling_ = false;     // a poll is in progress, or the pause after it
+  bool must_poll_again_ = false;
   std::optional<Instant> warn_at_;
   std::unique_ptr<client::AsyncClient> client_;
   node::TimerId timer_;

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Whether an operator has paused this node as a spare. The spare itself keeps that fact, and each leader asks it before
-// it acts (spares.h). So a pause outlasts the restarts of all other nodes, for which it is meant. It outlasts those of
-// the spare too, as the empty file `zraft.paused` in the data directory. All methods run on the loop of the host.
+// Stores whether an operator has paused this node as a spare. The spare keeps the flag itself, and each leader queries
+// it before it uses the spare (spares.h). So a pause survives the restarts of all other nodes, which is its purpose. It
+// also survives a restart of the spare, as the empty file `zraft.paused` in the data directory. All methods run on the
+// loop of the host.
 #pragma once
 
 #include <memory>

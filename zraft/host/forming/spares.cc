@@ -15,8 +15,8 @@ namespace zraft::host {
 namespace {
 
 constexpr Duration spare_round_max = Duration::seconds(5);
-constexpr std::size_t told_max = 64;
-constexpr std::size_t changing_max = 16;  // groups at a time
+constexpr std::size_t spare_warnings_max = 64;
+constexpr std::size_t changing_max = 16;  // the limit on groups that change at the same time
 
 }  // namespace
 
@@ -63,15 +63,16 @@ Replacement next_replacement(const net::PeerStatus& leader, raft::NodeId dead, c
 }
 
 Spares::Spares(const HostParts& parts) : parts_(parts) {
-  timer_ = loop_.wake_at(loop_.now(), [this] { look(); });
+  timer_ = loop_.wake_at(loop_.now(), [this] { poll(); });
 }
 
-// A group that a whole round has not reported has no silent member, or another leader.
-void Spares::look() {
-  timer_ = loop_.wake_at(loop_.now() + std::min(host_.options.spare_after / 8, spare_round_max), [this] { look(); });
+// Starts a round, which collects the groups that this host leads and that have a silent member. Forgets each group that
+// the last round did not report: it has no silent member any more, or has another leader.
+void Spares::poll() {
+  timer_ = loop_.wake_at(loop_.now() + std::min(host_.options.spare_after / 8, spare_round_max), [this] { poll(); });
   std::erase_if(led_, [this](const auto& group) { return group.second.round < round_; });
   ++round_;
-  if (changing_.empty()) client_.reset();  // a name may have led to another node
+  if (changing_.empty()) client_.reset();  // reconnect: a host name may now resolve to another node
   for (std::size_t number = 0; number < parts_.shards.all().size(); ++number) {
     parts_.shards.at(number, [this, &host = host_, life = lifetime_.watch()](Shard& shard) {
       for (const auto& [key, group] : shard.peers()) {
@@ -129,13 +130,13 @@ void Spares::replace(const net::PeerStatus& leader, raft::NodeId dead) {
   };
   for (const raft::NodeId id : leader.membership.promoting) {
     if (silence_of(id) >= options.spare_after) continue;
-    return tell(leader, peer + " is silent. No spare replaces it while " + leader.membership.find(id)->peer +
-                            " is about to become a voter");
+    return warn_once(leader, peer + " is silent. No spare replaces it while " + leader.membership.find(id)->peer +
+                                 " is about to become a voter");
   }
   Replacement next = next_replacement(leader, dead, silent, options.spares);
   if (silence_of(dead) < options.spare_after * (std::ssize(next.wanted) + 1)) next.to_add.clear();
   const std::size_t steps = next.to_add.size() + next.wanted.size();
-  if (steps == 0) return tell(leader, peer + " is silent, and no spare can replace it now");
+  if (steps == 0) return warn_once(leader, peer + " is silent, and no spare can replace it now");
   const std::size_t step = led.attempts++ % steps;
   if (step < next.to_add.size()) {
     const std::string& spare = next.to_add[step];
@@ -149,7 +150,8 @@ void Spares::replace(const net::PeerStatus& leader, raft::NodeId dead) {
   });
 }
 
-// A spare of a release before 0.7.0 cannot be paused.
+// Runs `step` if the spare answers and is not paused. A spare of a release before 0.7.0 cannot be paused, so the answer
+// `unsupported` counts as not paused.
 void Spares::unless_paused(const net::PeerStatus& leader, const std::string& spare, const std::function<void()>& step) {
   changing_.insert(leader.group_id);
   ask(spare, net::GetNodeStatus{}, [this, leader, spare, step](const net::Reply& reply) {
@@ -160,8 +162,8 @@ void Spares::unless_paused(const net::PeerStatus& leader, const std::string& spa
   });
 }
 
-// The member of the spare starts before the group lists it, always with a new id. A leader that takes over finds that
-// member, and goes on with it.
+// Starts a member with a new id on the spare, and then adds it to the group. If the leader changes in between, the new
+// leader finds that member and adds it.
 void Spares::add(const net::PeerStatus& leader, const std::string& spare) {
   const auto then = [this, leader, spare](const net::Reply& reply) {
     const auto* const status = std::get_if<net::Status>(&reply.body);
@@ -175,7 +177,7 @@ void Spares::add(const net::PeerStatus& leader, const std::string& spare) {
                           leader.membership.find(row.self) == nullptr &&
                           !raft::was_removed(leader.membership, row.self);
       if (is_new) return enlist(leader, {row.self, spare});
-      if (is_listed && row.peer == spare) return end_change(leader.group_id);  // it runs, or joins by itself
+      if (is_listed && row.peer == spare) return end_change(leader.group_id);  // the spare runs, or joins by itself
     }
     const raft::NodeId id = draw_own_id(host_.random, spare, loop_.now());
     if (client_->node_at(net::address_in(spare)) != net::name_in(spare)) {
@@ -196,7 +198,7 @@ void Spares::ask(const std::string& spare, net::RequestBody request, std::functi
 
 void Spares::give_up(const net::PeerStatus& leader, const std::string& spare, const std::string& why) {
   end_change(leader.group_id);
-  tell(leader, "the spare " + spare + ": " + why);
+  warn_once(leader, "the spare " + spare + ": " + why);
 }
 
 void Spares::enlist(const net::PeerStatus& leader, const raft::Member& spare) {
@@ -211,8 +213,9 @@ void Spares::enlist(const net::PeerStatus& leader, const raft::Member& spare) {
   change(leader, request, "the spare " + spare.peer + " becomes a learner, because a voter is silent");
 }
 
-// The leader refuses if the members have changed, if a new voter has not caught up, or if too few voters answer. In an
-// idle group nobody has answered lately. The request wakes it, so it is repeated before the group is idle again.
+// Requests the membership change. The leader refuses it if the members have changed, if a new voter has not caught up,
+// or if too few voters have answered lately. The last is normal in an idle group. The request wakes the group, so it is
+// repeated once, before the group is idle again.
 void Spares::change(const net::PeerStatus& leader, const net::ChangeMembers& wanted, const std::string& news,
                     bool may_repeat) {
   changing_.insert(leader.group_id);
@@ -225,15 +228,15 @@ void Spares::change(const net::PeerStatus& leader, const net::ChangeMembers& wan
       return;
     }
     end_change(leader.group_id);
-    tell(leader, reply.error.code == Code::ok ? news : "a spare cannot take over yet: " + reply.error.text);
+    warn_once(leader, reply.error.code == Code::ok ? news : "a spare cannot take over yet: " + reply.error.text);
   };
   parts_.services.serve({.body = wanted}, roles::Caller::this_node(), then);
 }
 
-void Spares::tell(const net::PeerStatus& leader, const std::string& text) {
-  std::set<std::string>& told = led_[leader.group_id].told;
-  if (told.size() == told_max) told.clear();
-  if (told.insert(text).second) host_.say(LogLevel::warning, "group " + leader.group + ": " + text);
+void Spares::warn_once(const net::PeerStatus& leader, const std::string& text) {
+  std::set<std::string>& logged = led_[leader.group_id].logged;
+  if (logged.size() == spare_warnings_max) logged.clear();
+  if (logged.insert(text).second) host_.say(LogLevel::warning, "group " + leader.group + ": " + text);
 }
 
 }  // namespace zraft::host

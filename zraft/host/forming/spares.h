@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Lets a spare take the place of a voter that has been silent for long (Options::spares), in the groups that this host
-// leads. There are two steps, and the membership shows which is next, so any later leader goes on from there:
+// Replaces a voter that has been silent for spare_after with a spare node (Options::spares), in the groups that this
+// host leads. There are two steps. The membership shows which one is next, so a later leader can continue:
 //   1. A spare is added as a learner.
-//   2. When it has caught up, one change gives it the vote and removes the silent voter.
+//   2. When the spare has caught up, one change makes it a voter and removes the silent voter.
 // So the number of voters never changes. If the voter returns between the steps, the learner stays for the next time.
 // Each time that spare_after passes again without step 2, another spare is added. A silent voter that is a spare itself
 // may have lost its disk, so it gets a new member.
-// An operator may be replacing the same voter. So no spare acts while a learner is about to become a voter. If that
-// learner is silent for spare_after too, the spare wins, and the learner stays a learner.
+// An operator may be replacing the same voter, so no spare is used while a learner is about to become a voter. If that
+// learner is silent for spare_after too, the spare gets the vote, and the learner stays a learner.
 // Before each step, the leader asks the spare whether it is paused (spare_pause.h).
 // Each leader measures the silence by itself. All methods run on the loop of the host.
 #pragma once
@@ -25,15 +25,17 @@
 
 namespace zraft::host {
 
-// The members from which this leader hears nothing. An idle group sends no messages. There, a member counts as heard if
-// its node answers and it has all entries. Requires: the status has its contacts.
+// Returns the members from which the leader has heard nothing for an election timeout. An idle group sends no messages,
+// so a member also counts as heard if its node answers and it has all entries. Requires: `leader.contacts` is filled
+// in.
 [[nodiscard]] std::set<raft::NodeId> silent_members(const net::PeerStatus& leader, Duration election_timeout);
 
 struct Replacement {
-  std::vector<std::string> to_add = {};       // step 1: the spares to try, in order
-  std::vector<raft::Membership> wanted = {};  // step 2, for each spare that is a learner and answers
+  std::vector<std::string> to_add = {};       // for step 1: the spares to try to add, in order
+  std::vector<raft::Membership> wanted = {};  // for step 2: one for each spare that is a learner and answers
 };
-// The possible steps to replace `dead`. Empty if there is no spare, or the other voters are no working majority.
+// Returns the possible steps to replace `dead`. Empty if there is no spare, if a membership change is in progress, or
+// if the voters that answer are no majority.
 [[nodiscard]] Replacement next_replacement(const net::PeerStatus& leader, raft::NodeId dead,
                                            const std::set<raft::NodeId>& silent,
                                            const std::vector<std::string>& spares);
@@ -47,13 +49,14 @@ class Spares {
   struct Led {
     raft::Term term = {};
     std::map<raft::NodeId, Instant> silent_since = {};
-    std::uint64_t round = 0;  // in which it was last seen
+    std::uint64_t round = 0;  // the last round in which the group had a silent member
     std::size_t attempts = 0;
-    std::set<std::string> told = {};
-    std::optional<std::pair<net::PeerStatus, raft::NodeId>> due = {};  // a voter to replace, while it waits in queue_
+    std::set<std::string> logged = {};
+    // The leader's status and the voter to replace. Set while the group waits in `queue_`.
+    std::optional<std::pair<net::PeerStatus, raft::NodeId>> due = {};
   };
 
-  void look();
+  void poll();
   void take(const net::PeerStatus& leader);
   void serve_queue();
   void replace(const net::PeerStatus& leader, raft::NodeId dead);
@@ -65,7 +68,7 @@ class Spares {
   void enlist(const net::PeerStatus& leader, const raft::Member& spare);
   void change(const net::PeerStatus& leader, const net::ChangeMembers& wanted, const std::string& news,
               bool may_repeat = true);
-  void tell(const net::PeerStatus& leader, const std::string& text);
+  void warn_once(const net::PeerStatus& leader, const std::string& text);
 
   const HostParts parts_;
   HostContext& host_ = parts_.host;
