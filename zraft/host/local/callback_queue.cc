@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See callback_queue.h. The time of a callback is counted in looks of the loop, so that a pause of the whole
-// process does not count.
+// See callback_queue.h. The duration of a callback is measured by counting periodic checks on the loop, so that a pause
+// of the whole process does not count.
 #include "zraft/host/local/callback_queue.h"
 
 #include <algorithm>
@@ -11,10 +11,10 @@
 namespace zraft::host {
 namespace {
 
-constexpr Duration callback_look_interval = Duration::milliseconds(100);
-constexpr int callback_looks_max = 20;
+constexpr Duration callback_check_interval = Duration::milliseconds(100);
+constexpr int callback_checks_max = 20;
 
-// The callback on this thread. If it runs others inside finish(), it remains the one.
+// The callback that runs on this thread. If it runs other callbacks inside finish(), this still names the outer one.
 struct CallbackOfThread {
   const CallbackQueue* queue = nullptr;
   std::uint64_t number = 0;
@@ -39,10 +39,11 @@ void CallbackQueue::start_runner() {
   has_runner_ = true;
   pool_.run([self = shared_from_this(), runner = ++runners_] { self->run_all(runner); }, nullptr);
   if (std::exchange(is_watched_, true)) return;
-  loop_.post([self = shared_from_this()] { self->look(0, 0); });
+  loop_.post([self = shared_from_this()] { self->check_blocked(0, 0); });
 }
 
-// Beside a callback that blocks, the results of its own requests come first.
+// Picks the callback to run next. While a callback blocks, the results of its own requests come first, and no event
+// starts while another event runs.
 CallbackQueue::Place CallbackQueue::next() {
   if (running_.empty()) return waiting_.begin();
   const auto is_awaited = [this](const Waiting& one) {
@@ -71,7 +72,7 @@ void CallbackQueue::run(const Place& place, std::unique_lock<std::mutex>& lock) 
   } else if (const Result<> ran = client::call_guarded(name, task); !ran) {
     complain_(ran.error().text);
   }
-  task = nullptr;  // its destructor is the program's code too
+  task = nullptr;  // destroy it outside the lock, because its destructor runs code of the program
   callback_of_thread = before;
   lock.lock();
   if (series != nullptr && series->next_ >= series->size()) {
@@ -85,8 +86,8 @@ void CallbackQueue::run(const Place& place, std::unique_lock<std::mutex>& lock) 
   has_run_.notify_all();
 }
 
-// Beside a callback that blocks, only one runs: a result for which that one waits may arrive at any time. Requires: the
-// mutex is not held.
+// Runs callbacks of the series. While another callback blocks (!runs_all), runs only one, because a result that the
+// blocked callback waits for may arrive at any time and must run next. Requires: the mutex is not held.
 void CallbackQueue::run_series(const char* name, Series& series, bool runs_all) {
   const std::uint64_t runner = runners_;
   const std::size_t size = series.size();
@@ -99,7 +100,7 @@ void CallbackQueue::run_series(const char* name, Series& series, bool runs_all) 
   if (const Result<> ran = client::call_guarded(name, run_some); !ran) complain_(ran.error().text);
 }
 
-// --- these lock it ---
+// --- these functions lock the mutex themselves ---
 
 void CallbackQueue::run_all(std::uint64_t runner) {
   std::unique_lock lock(mutex_);
@@ -111,7 +112,7 @@ void CallbackQueue::run_all(std::uint64_t runner) {
     }
     run(place, lock);
   }
-  if (!has_runner_ && !waiting_.empty()) start_runner();  // for events that have waited for this one
+  if (!has_runner_ && !waiting_.empty()) start_runner();  // events may have waited for the callback that blocked
 }
 
 void CallbackQueue::finish(Until until) {
@@ -133,18 +134,19 @@ void CallbackQueue::finish(Until until) {
   }
 }
 
-// `looks`: how many in a row have found the same callback running.
-void CallbackQueue::look(std::uint64_t started_before, int looks) {
+// Runs periodically. If a callback has blocked for too long, reports it and starts another runner. `checks` counts the
+// consecutive checks that have found the same callback running.
+void CallbackQueue::check_blocked(std::uint64_t started_before, int checks) {
   std::unique_lock lock(mutex_);
   is_watched_ = has_runner_;
   if (!is_watched_) return;
   const auto unreported = std::ranges::find(running_, false, &Running::is_reported);
   std::uint64_t started = started_;
   for (const Running& running : running_) started += running.series == nullptr ? 0 : running.series->next_ << 32U;
-  looks = started == started_before && unreported != running_.end() ? looks + 1 : 0;
-  loop_.wake_at(loop_.now() + callback_look_interval,
-                [self = shared_from_this(), started, looks] { self->look(started, looks); });
-  if (looks != callback_looks_max) return;
+  checks = started == started_before && unreported != running_.end() ? checks + 1 : 0;
+  loop_.wake_at(loop_.now() + callback_check_interval,
+                [self = shared_from_this(), started, checks] { self->check_blocked(started, checks); });
+  if (checks != callback_checks_max) return;
   const std::string name = unreported->name;
   for (Running& running : running_) running.is_reported = true;
   lock.unlock();

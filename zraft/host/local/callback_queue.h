@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Runs the callbacks of one LocalMember in order and one at a time, on a pool of threads. A callback that blocks may be
-// waiting for a later one, so after two seconds the queue reports it, and goes on beside it. Events keep their order
-// even then. Thread-safe.
+// waiting for a later callback. So after two seconds the queue logs an error, and runs the later callbacks on another
+// thread. Events keep their order even then. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -25,23 +25,23 @@ namespace zraft::host {
 class CallbackQueue : public std::enable_shared_from_this<CallbackQueue> {
  public:
   using Complain = std::function<void(const std::string&)>;
-  // Many callbacks that take one place in the queue, and run without its lock in between.
+  // A sequence of callbacks that occupies one slot of the queue. They run without taking the queue's lock in between.
   class Series {
    public:
     virtual ~Series() = default;
     [[nodiscard]] virtual std::size_t size() const = 0;
-    virtual void run(std::size_t at) = 0;  // once for each, in rising order
+    virtual void run(std::size_t at) = 0;  // called once for each callback, in ascending order of `at`
 
    private:
     friend CallbackQueue;
     std::atomic<std::size_t> next_ = 0;
   };
   struct Callback {
-    const char* name = "";  // for messages
+    const char* name = "";  // names the callback in log messages
     node::Task task = nullptr;
-    bool is_event = false;                     // false: the result of a request
-    std::uint64_t asked_in = 0;                // current() at the time of that request
-    std::shared_ptr<Series> series = nullptr;  // instead of `task`
+    bool is_event = false;                     // false if the callback delivers the result of a request
+    std::uint64_t asked_in = 0;                // the value of current() when that request was made
+    std::shared_ptr<Series> series = nullptr;  // if set, runs instead of `task`
   };
 
   // Requires: the loop runs, and it and the pool outlive all calls.
@@ -49,12 +49,13 @@ class CallbackQueue : public std::enable_shared_from_this<CallbackQueue> {
       : loop_(loop), pool_(pool), complain_(std::move(complain)) {}
 
   void add(Callback callback) { add_all({&callback, 1}); }
-  void add_all(std::span<Callback> callbacks);  // moves them
-  // Identifies the callback of this queue that runs on this thread. 0: none.
+  void add_all(std::span<Callback> callbacks);  // moves from the elements of `callbacks`
+  // Returns the number of this queue's callback that is running on this thread, or 0 if there is none.
   [[nodiscard]] std::uint64_t current() const;
 
   enum class Until : std::uint8_t { earlier_have_run, is_empty };
-  // Waits for callbacks. Inside one of them, it runs the others itself.
+  // Waits until the callbacks added so far have run, or until the queue is empty. If called from a callback of this
+  // queue, runs the waiting callbacks itself.
   void finish(Until until);
 
  private:
@@ -77,7 +78,7 @@ class CallbackQueue : public std::enable_shared_from_this<CallbackQueue> {
   [[nodiscard]] Place next();
   void run(const Place& place, std::unique_lock<std::mutex>& lock);
   void run_series(const char* name, Series& series, bool runs_all);
-  void look(std::uint64_t started_before, int looks);
+  void check_blocked(std::uint64_t started_before, int checks);
 
   node::Loop& loop_;
   node::Worker& pool_;
@@ -88,10 +89,11 @@ class CallbackQueue : public std::enable_shared_from_this<CallbackQueue> {
   std::vector<Running> running_;
   std::uint64_t added_ = 0;
   std::uint64_t started_ = 0;
-  // The tasks that were given to the pool. Only the last one takes callbacks, also within a series.
+  // Counts the runners, which are the tasks given to the pool. Only the newest runner starts callbacks, even within a
+  // series.
   std::atomic<std::uint64_t> runners_ = 0;
-  bool has_runner_ = false;  // that task has not ended
-  bool is_watched_ = false;  // look() will run
+  bool has_runner_ = false;  // the newest runner has not ended
+  bool is_watched_ = false;  // check_blocked() is scheduled
 };
 
 }  // namespace zraft::host

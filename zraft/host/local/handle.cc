@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The view and the life of a handle; see handle.h.
+// The group view, the limits and the shutdown of a handle; see handle.h.
 #include "zraft/host/local/handle.h"
 
 #include <algorithm>
@@ -9,9 +9,9 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::chrono::seconds shard_patience{1};  // see leave()
-// Only half of the limit, to leave room for administration, and because the Proposer treats a backlog near its own
-// limit as an overload.
+constexpr std::chrono::seconds shard_close_timeout{1};  // how long leave() waits for the shard to end the proposals
+// Requests begin to wait at half of the limit. This leaves capacity for administrative requests. Also, the Proposer
+// treats a backlog near its own limit as an overload.
 constexpr std::size_t requests_before_wait = LocalMember::requests_max / 2;
 // The shortest time between two searches for waiting requests whose deadline has passed.
 constexpr Duration late_search_interval = Duration::milliseconds(50);
@@ -43,7 +43,8 @@ LocalMember::State::State(MemberHub& hub, std::string group, MemberCallbacks cal
 
 // --- the view ---
 
-// In a group that was created again, the id of the session may be that of another one.
+// Retires the pipeline if the group was created again, because in the new group the id of the pipeline's session may
+// belong to another session.
 void LocalMember::State::on_view(MemberHub::View view) {
   const std::lock_guard lock(mutex_);
   if (closed_) return;
@@ -75,7 +76,8 @@ void LocalMember::State::set_view(MemberHub::View view) {
       {.name = "on_change", .task = [to = callbacks_, view = view_] { to->on_change(*view); }, .is_event = true});
 }
 
-// A member that starts again and again may fail for the same reason each time.
+// Calls on_leadership_start, on_leadership_end and on_failed, the older alternatives to on_change. Reports a failure
+// only once, because a member that keeps restarting may fail for the same reason each time.
 void LocalMember::State::tell_older_forms(const GroupView& before) {
   const auto tell = [this](const char* name, auto callback, const auto& argument) {
     if (!(*callbacks_.*callback)) return;
@@ -107,7 +109,8 @@ bool LocalMember::State::take_room(std::size_t bytes) {
   return true;
 }
 
-// Runs before the callback of the request, so this object still exists: leave() waits for it.
+// Releases the capacity of finished requests. Runs just before the request's callback, so this object still exists:
+// leave() waits for that callback.
 void LocalMember::State::count_out(std::size_t bytes, std::size_t requests) {
   requests_out_ += requests;
   bytes_out_ += bytes;
@@ -116,7 +119,7 @@ void LocalMember::State::count_out(std::size_t bytes, std::size_t requests) {
   begin_waiting();
 }
 
-// --- waiting for room ---
+// --- waiting for capacity ---
 
 bool LocalMember::State::must_wait(std::size_t bytes) const {
   return waits_for_room_ && !closed_ && (!waiting_.empty() || !has_room(bytes, requests_before_wait));
@@ -173,7 +176,7 @@ MemberRequests& LocalMember::State::others() {
   return *others_;
 }
 
-// --- the end ---
+// --- shutdown ---
 
 void LocalMember::State::refuse_proposals() {
   const std::lock_guard lock(mutex_);
@@ -182,7 +185,8 @@ void LocalMember::State::refuse_proposals() {
     changed_.notify_all();
   };
   if (waiting_.empty()) return refuse_later_ones({});
-  waiting_.emplace_back(0, Instant::never(), refuse_later_ones);  // proposals that wait for room are in progress too
+  // Queued behind the proposals that wait for capacity, because those count as in progress too.
+  waiting_.emplace_back(0, Instant::never(), refuse_later_ones);
 }
 
 std::size_t LocalMember::State::await_proposals(MemberHub::Deadline deadline) {
@@ -222,15 +226,16 @@ void LocalMember::State::finish_closing() {
   changed_.notify_all();
 }
 
-// Only the loop of the shard knows which proposals have certainly had no effect. But this thread may be that loop, or
-// hold a lock for which a state machine or a callback of Options waits there.
+// Waits for the loop of the shard to end the proposals, because only that loop knows which of them have certainly had
+// no effect. The wait is limited: this thread may be that loop, or may hold a lock that a state machine or a callback
+// of Options is waiting for on that loop.
 //
-// What the callbacks own is destroyed here, and not later on a thread of the node.
+// Destroys the callbacks, and whatever they own, on this thread, and not later on a thread of the node.
 void LocalMember::State::leave() {
   close("the handle was destroyed");
   std::unique_lock lock(mutex_);
-  const auto patience = hub_.is_shard_thread() ? std::chrono::seconds(0) : shard_patience;
-  if (!changed_.wait_for(lock, patience, [this] { return callers_.empty(); })) abandon_proposals();
+  const auto timeout = hub_.is_shard_thread() ? std::chrono::seconds(0) : shard_close_timeout;
+  if (!changed_.wait_for(lock, timeout, [this] { return callers_.empty(); })) abandon_proposals();
   changed_.wait(lock, [this] { return !late_refusals_; });
   lock.unlock();
   queue_->finish(CallbackQueue::Until::is_empty);

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What is behind a LocalMember. A proposal changes its thread twice, each time together with the others that wait:
+// The implementation of a LocalMember (a "handle"). A proposal changes threads twice, each time batched with the other
+// proposals that wait:
 //
 //   caller: limits --> loop of the group's shard: Proposer, shard, core --> thread of the hub: callback
 //
-// Other requests pass the loop of the hub (member_requests.h). Only leave() and the functions of MemberHub::Handle
-// block, so the simulator runs this class as it is. Thread-safe.
+// Other requests go through the loop of the hub (member_requests.h). Only leave() and the functions of
+// MemberHub::Handle block, so the simulator can run this class unchanged. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -39,10 +40,12 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   enum class Errors : std::uint8_t { in_order, at_once };
   void propose(Bytes&& command, Duration timeout, Done<Proposed>&& done, Errors errors,
                std::unique_ptr<node::Binding> binding = nullptr);
-  // Calls this function of MemberRequests on the loop of the hub, and passes its result on to `done`. Or refuses.
+  // Calls `request`, a method of MemberRequests, on the loop of the hub, and passes its result to `done`. If the handle
+  // is closed or at its limits, `done` gets an error instead.
   template <class T, class Request, class... Arguments>
   void accept(const char* name, std::size_t bytes, Done<T> done, Request request, Arguments... arguments);
-  // The same for a read, which may wait for room. The deadline becomes its last argument.
+  // Like accept(), but for a read, which may wait until the handle is below its limits. Passes `deadline` to `request`
+  // as the last argument.
   template <class T, class Request, class... Arguments>
   void accept_read(const char* name, std::size_t bytes, Instant deadline, Done<T> done, Request request,
                    Arguments... arguments);
@@ -50,7 +53,7 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   [[nodiscard]] Instant deadline_of(Duration timeout) const;
   [[nodiscard]] MemberHub::View view();
   [[nodiscard]] std::uint32_t program_version() const { return program_version_; }
-  // Closes the handle, waits for its callbacks, and takes it from the hub.
+  // Closes the handle, waits for its callbacks, and unregisters it from the hub.
   void leave();
 
   void on_view(MemberHub::View view) override;
@@ -63,40 +66,41 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
  private:
   struct Pipeline;
   class Results;
-  // Proposals have consecutive numbers. Small ones with nearly the same deadline form a batch, which has two halves:
-  // for the loop of the shard, and for the callbacks.
+  // Proposals have consecutive numbers. Small proposals with nearly the same deadline form a batch, which is stored in
+  // two parts: a Batch for the loop of the shard, and a Callers for the callbacks.
   struct Batch {
     std::uint64_t first = 0;
     std::size_t count = 1;
     Bytes data;                              // one command, or several as raft::Commands
-    Instant earliest;                        // of the deadlines
-    Instant deadline;                        // the latest one, which counts for all
-    std::unique_ptr<node::Binding> binding;  // null: it is for any leader
+    Instant earliest;                        // the earliest deadline of the proposals
+    Instant deadline;                        // the latest deadline, which applies to all of them
+    std::unique_ptr<node::Binding> binding;  // ties the proposal to one leadership; null if any leader will do
   };
   struct Callers {
     std::uint64_t first = 0;
-    std::vector<Done<Proposed>> each;  // null: it was refused ahead of earlier ones, or is passed on
-    std::size_t bytes = 0;             // of the commands that are not passed on
-    std::uint64_t asked_in = 0;        // of the last one that has any; see CallbackQueue
+    std::vector<Done<Proposed>> each;  // an element is null if it was refused early, or is already queued
+    std::size_t bytes = 0;             // of the commands whose callbacks are not queued yet
+    std::uint64_t asked_in = 0;        // CallbackQueue::current() of the last proposal made in a callback
     Instant deadline;
     Errors errors = Errors::in_order;
   };
-  // The outcome of the proposals from `first` to before `end`.
+  // The outcome of the proposals with the numbers [first, end).
   struct Ended {
     std::uint64_t first = 0;
     std::uint64_t end = 0;
-    std::shared_ptr<const Error> error;  // null: they have succeeded, and belong to one batch
+    std::shared_ptr<const Error> error;  // null on success; the proposals then belong to one batch
     std::vector<node::Settled> results = {};
   };
 
-  // A request that waits for room. `go` begins it, or ends it with the error. It runs while the mutex is held.
+  // A request that waits until the handle is below its limits. `go` begins the request, or ends it with the given
+  // error. `go` runs while the mutex is held.
   struct Waiting {
     std::size_t bytes = 0;
     Instant deadline;
     MoveOnlyFunction<void(const Result<>&)> go;
   };
 
-  // --- handle.cc; all but the last three require that the mutex is held ---
+  // --- defined in handle.cc; all but the last three require that the mutex is held ---
   template <class T, class Request, class... Arguments>
   void begin_request(const char* name, std::size_t bytes, Done<T> done, Request request, Arguments... arguments);
   template <class T, class Begin>
@@ -136,46 +140,47 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   void pass_results(Pipeline& pipeline);
   void end_pipeline(Pipeline& pipeline, const std::string& why);
   void end_gathering(std::uint64_t number);
-  void watch_shard();  // on the loop of the hub, like the next one
+  void watch_shard();  // this function and the next one run on the loop of the hub
   void end_overdue();
 
   MemberHub& hub_;
   const std::string group_;
   const bool hears_failures_;
   const std::shared_ptr<CallbackQueue> queue_;
-  std::atomic<std::uint32_t> program_version_ = 0;  // of the view; a program may ask before each proposal
-  std::atomic<std::size_t> requests_out_ = 0;       // whose callbacks have started, and their bytes
+  // A copy of the value in `view_`, which needs no lock, because a program may read it before each proposal.
+  std::atomic<std::uint32_t> program_version_ = 0;
+  std::atomic<std::size_t> requests_out_ = 0;  // the requests whose callbacks have started, and their bytes
   std::atomic<std::size_t> bytes_out_ = 0;
   std::atomic<bool> waits_for_room_ = false;
   std::atomic<bool> has_waiting_ = false;
-  std::unique_ptr<MemberRequests> others_;  // null until the first request. Only for the loop of the hub
+  std::unique_ptr<MemberRequests> others_;  // null until the first request. Used only on the loop of the hub
 
   std::mutex mutex_;                 // guards the members below
-  std::condition_variable changed_;  // `started_` during a drain, and `callers_` after close()
+  std::condition_variable changed_;  // signals changes of `started_` in a drain, and of `callers_` after close()
   std::shared_ptr<const MemberCallbacks> callbacks_;
-  MemberHub::View view_;    // null before the first one
-  raft::GroupId group_id_;  // of the last member that has run
+  MemberHub::View view_;    // null until the first on_view()
+  raft::GroupId group_id_;  // the group id of the last member that has run
   Error told_failure_;
   std::optional<Error> closed_;
   // After close(): refusals wait here until the earlier requests have ended.
   std::optional<std::vector<CallbackQueue::Callback>> late_refusals_;
-  bool has_others_ = false;  // requests other than proposals were made, and are not ended by close() yet
+  bool has_others_ = false;  // requests other than proposals were made, and close() has not ended them yet
   std::size_t requests_in_ = 0;
   std::size_t bytes_in_ = 0;
   std::deque<Waiting> waiting_;
   Instant waiting_watched_ = Instant::never();  // when a timer next checks the deadlines in `waiting_`
-  std::shared_ptr<Pipeline> pipeline_;          // null: there was no proposal in this group yet
-  std::vector<Batch> inbox_;                    // the last batches, which the pipeline has not taken
+  std::shared_ptr<Pipeline> pipeline_;          // null until the first proposal to the current incarnation of the group
+  std::vector<Batch> inbox_;                    // the newest batches, which the pipeline has not taken yet
   bool is_inbox_posted_ = false;
   bool is_shard_watched_ = false;
-  std::uint64_t gathering_ = 0;  // not 0: proposals wait in the inbox; see pass_on()
+  std::uint64_t gathering_ = 0;  // while not 0, new proposals collect in `inbox_` to form a larger batch
   std::deque<Callers> callers_;
-  std::uint64_t first_number_ = 1;  // of the first proposal that is not passed on
+  std::uint64_t first_number_ = 1;  // the number of the first proposal whose callback is not queued yet
   std::uint64_t next_number_ = 1;
   std::size_t batch_size_ = 0;                  // of the last batch that the pipeline has taken
   std::multimap<std::uint64_t, Ended> early_;   // results that wait for those of earlier proposals
-  std::uint64_t started_ = 0;                   // the callbacks of the proposals up to here have started
-  std::optional<std::uint64_t> drained_after_;  // later proposals are refused
+  std::uint64_t started_ = 0;                   // the callbacks of the proposals up to this number have started
+  std::optional<std::uint64_t> drained_after_;  // set by a drain: proposals after this number are refused
 };
 
 template <class T, class Request, class... Arguments>
@@ -212,7 +217,7 @@ void LocalMember::State::add_waiting(const char* name, std::size_t bytes, Instan
   waiting_.emplace_back(bytes, deadline, std::move(go));
   has_waiting_ = true;
   watch_waiting(deadline);
-  begin_waiting();  // a callback may have made room before it could see `has_waiting_`
+  begin_waiting();  // a callback may have freed capacity before it could see `has_waiting_`
 }
 
 template <class T, class Request, class... Arguments>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How code in the process of a host reaches it, from any thread: the handles, the front ends, and the program. The port
-// knows the shard of each group, so a call goes straight to that loop, and the calls of one thread for one group keep
-// their order. It may outlive the host; calls are dropped from then on.
+// The thread-safe entry to a host for code in the same process: the handles, the front ends, and the program. The port
+// knows the shard of each group, so a call goes straight to that shard's loop, and the calls of one thread for one
+// group keep their order. The port may outlive the host; it then drops all calls.
 #pragma once
 
 #include <cstddef>
@@ -30,44 +30,47 @@ class LocalPort : public std::enable_shared_from_this<LocalPort> {
     node::Loop* loop = nullptr;
     node::Network* network = nullptr;
   };
-  // What does not change while the host runs.
+  // Properties of the host that do not change while it runs.
   struct Facts {
     net::Hello hello;     // of the host
-    std::string address;  // on which it listens
+    std::string address;  // on which the host listens
     Duration election_timeout;
-    std::size_t query_queue_bytes_max = 0;  // see Options
+    std::size_t query_queue_bytes_max = 0;  // a copy of Options::query_queue_bytes_max
     std::shared_ptr<roles::Guard> guard;
-    bool names_nodes = false;  // see ShardSeams
-    // Of the requests of one LocalRoute that wait for one shard. Their callers may have given up long ago.
+    bool names_nodes = false;  // each link has a node::Principal, so roles have an effect
+    // The limit on the bytes of requests that one LocalRoute has posted to one shard, and that still wait there. Their
+    // callers may have given up long ago.
     std::size_t posted_bytes_max = std::size_t{64} << 20;
     std::vector<ShardSeams> shards;  // valid until the host ends
   };
 
   // --- for the host ---
 
-  void open(Host& host, Facts facts);                           // before any other thread has the port
-  void close();                                                 // Requires: only the loop of the caller may still run
-  void set_shard(const std::string& group, std::size_t shard);  // 0 also for a group that is gone
+  void open(Host& host, Facts facts);                           // call it before any other thread has the port
+  void close();                                                 // Requires: all loops but the caller's have stopped
+  void set_shard(const std::string& group, std::size_t shard);  // pass shard 0 for a group that no longer exists
 
   // --- for callers ---
 
   [[nodiscard]] const Facts& facts() const { return facts_; }
   [[nodiscard]] std::size_t shard_of(const std::string& group) const;  // 0 if there is no such group
-  // The shard that can serve this request without the host.
+  // Returns the shard on whose loop to serve the request: the group's shard if a member serves the request by itself,
+  // and otherwise 0, the loop of the host.
   [[nodiscard]] std::size_t shard_for(const net::RequestBody& request) const;
   // Runs `call` on the loop of this shard. Returns false if the host has ended.
   bool post(std::size_t shard, Call call);
   // Serves a request of the node itself. `answer` runs on the loop of any shard.
   void submit(net::Request request, Answer answer);
-  // Serves a request at once. Requires: this is the loop of shard_for().
+  // Serves a request at once. Requires: the caller runs on the loop of shard_for(request.body).
   static void serve(Host& host, std::size_t shard, net::Request&& request, const roles::Caller& caller, Answer answer);
-  [[nodiscard]] Host* host() const { return host_; }  // Null: it has ended. Requires: this is a loop of the host
+  // Returns null if the host has ended. Requires: the caller runs on a loop of the host.
+  [[nodiscard]] Host* host() const { return host_; }
 
  private:
   Facts facts_;
   mutable std::mutex mutex_;  // guards the members below. The loops of the host read `host_` without it
   Host* host_ = nullptr;
-  std::map<std::string, std::size_t> shards_;  // of the groups that are not on the first one
+  std::map<std::string, std::size_t> shards_;  // by group name; omits the groups on shard 0
 };
 
 }  // namespace zraft::host

@@ -21,7 +21,8 @@ net::Reply too_many_waiting() {
   return {.error = {Code::busy, "too many requests wait for a thread of this node: send less; nothing was changed"}};
 }
 
-// A front end has the certificate of its node, if certificates name nodes.
+// Returns the certificate with which a route's requests are sent. If certificates name nodes, a front end has the
+// certificate of its node.
 std::shared_ptr<const node::Principal> sender_for(const LocalPort::Facts& node, std::optional<net::Origin> origin) {
   if (!origin || (origin == net::Origin::node && !node.names_nodes)) return nullptr;
   if (!node.names_nodes) return std::make_shared<node::Principal>();
@@ -30,7 +31,7 @@ std::shared_ptr<const node::Principal> sender_for(const LocalPort::Facts& node, 
 
 }  // namespace
 
-// What the shards need to answer. It may outlive the route.
+// The state that the shards need to send answers back to the route's loop. It may outlive the route.
 struct LocalRoute::Mailbox {
   // The mutex is held while a reply is posted, so no loop is used after its route has gone.
   void post(const std::shared_ptr<Mailbox>& self, std::shared_ptr<Answer> answer, net::Reply&& reply, bool is_query) {
@@ -57,11 +58,11 @@ struct LocalRoute::Mailbox {
   const bool is_of_front_end;
   const std::size_t query_bytes_max;
   const raft::Version version;
-  node::Loop* loop;  // null: the route has gone. Its own loop reads it without the mutex
+  node::Loop* loop;  // null once the route is destroyed. The route's own loop reads it without the mutex
   std::vector<std::atomic<std::size_t>> posted_bytes;  // of the requests that wait for each shard
   std::mutex mutex = {};
-  std::atomic<std::size_t> waiting_bytes = 0;  // of large answers that are posted
-  bool is_calling = false;                     // the route is inside a call of the shard of its own loop
+  std::atomic<std::size_t> waiting_bytes = 0;  // of large answers that are posted, but not delivered yet
+  bool is_calling = false;                     // the route is making a direct call into the shard on its own loop
 };
 
 LocalRoute::LocalRoute(std::shared_ptr<LocalPort> port, node::Loop& loop, std::optional<net::Origin> front_end)
@@ -82,7 +83,9 @@ bool LocalRoute::has_address(const std::string& address) const {
   return address == port_->facts().address || (is_own_ && is_own_(address));
 }
 
-// An answer that is given within the call waits for a task of its own. So do the later ones of the same request.
+// Returns a callback that delivers replies to `answer` on this route's loop. A reply that arrives during a direct call
+// is posted, and not delivered inside the call. Later replies to the same request are then posted too, to keep their
+// order.
 LocalRoute::Answer LocalRoute::way_back(std::size_t shard, Answer answer, bool is_query) {
   return [mailbox = mailbox_, is_near = is_on(shard), is_query, answer = std::move(answer),
           posted = std::shared_ptr<Answer>()](net::Reply&& reply) mutable {
@@ -96,7 +99,7 @@ LocalRoute::Answer LocalRoute::way_back(std::size_t shard, Answer answer, bool i
   };
 }
 
-// Small requests may fill twice the limit, so that uploads do not keep out the renewal of a lease.
+// Small requests may fill twice the limit, so that large writes cannot block the renewal of a lease.
 template <class Call>
 void LocalRoute::run_at(std::size_t shard, std::size_t bytes, Call call, Answer back) {
   if (!is_on(shard)) {
@@ -119,7 +122,8 @@ void LocalRoute::call(std::size_t shard, MoveOnlyFunction<void(Host&, Answer)> c
   run_at(shard, memory_of(net::GetStatus{}), std::move(call), way_back(shard, std::move(answer), /*is_query=*/false));
 }
 
-// The host may post other requests than reads and writes to any shard, so these count until their answer.
+// A front end's request that no member serves by itself counts against `at_host_` until it is answered, because the
+// host may post it on to any shard.
 void LocalRoute::serve(net::Request&& request, net::Requesters requesters, Answer answer) {
   const LocalPort::Facts& node = port_->facts();
   const bool is_query = std::holds_alternative<net::Query>(request.body);

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The way from one loop to the node of its process, and back. If that loop is the one of the group's shard, a request
-// is a plain call. Otherwise it is one task for that loop, and the answer is one task for this one. If too many
-// such tasks wait, the answer is `busy`.
+// Carries requests from one loop to the node in the same process, and the answers back. If that loop also runs the
+// group's shard, a request is a plain call. Otherwise the request is posted to the shard's loop, and the answer is
+// posted back. If too many posted requests wait, the answer is `busy`.
 //
-// For one loop, which must outlive it. No answer runs after it is destroyed.
+// A route belongs to one loop, which must outlive it. No answer callback runs after the route is destroyed.
 #pragma once
 
 #include <cstddef>
@@ -22,8 +22,9 @@ namespace zraft::host {
 
 class LocalRoute final : public client::LocalNode {
  public:
-  // `front_end`: the caller is one, and speaks like this. It is then checked as one on a connection would be, and gets
-  // no larger answers. Empty: the caller is the node itself, or its program.
+  // If the caller is a front end, `front_end` is the origin that it declares. Its requests are then checked, and the
+  // size of its answers is limited, as on a network connection. nullopt if the caller is the node itself, or its
+  // program.
   LocalRoute(std::shared_ptr<LocalPort> port, node::Loop& loop, std::optional<net::Origin> front_end = std::nullopt);
   ~LocalRoute() override;
   LocalRoute(const LocalRoute&) = delete;
@@ -35,7 +36,7 @@ class LocalRoute final : public client::LocalNode {
   [[nodiscard]] bool has_address(const std::string& address) const override;
   [[nodiscard]] const net::Hello& hello() const override { return port_->facts().hello; }
 
-  // Like serve(), for a function of the host that is no request. `call` runs on the loop of this shard.
+  // Like serve(), but runs an arbitrary function of the host instead of a request. `call` runs on the loop of `shard`.
   void call(std::size_t shard, MoveOnlyFunction<void(Host&, Answer)> call, Answer answer);
   // Sets the predicate that recognises further addresses of the node, such as its address in the membership.
   void set_own(std::function<bool(const std::string& address)> is_own) { is_own_ = std::move(is_own); }
@@ -55,9 +56,9 @@ class LocalRoute final : public client::LocalNode {
   const std::shared_ptr<LocalPort> port_;
   node::Loop& loop_;
   const std::optional<net::Origin> front_end_;
-  const std::shared_ptr<const node::Principal> sender_;  // see roles::Caller
+  const std::shared_ptr<const node::Principal> sender_;  // the certificate for roles::Caller::sender(); may be null
   const std::shared_ptr<Mailbox> mailbox_;
-  const node::Allowance at_host_;  // for the requests of a front end that no member serves
+  const node::Allowance at_host_;  // limits the memory of a front end's requests that the host serves, not a member
   std::function<bool(const std::string& address)> is_own_;
   std::uint64_t handle_ = 0;
 };

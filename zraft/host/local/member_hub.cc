@@ -18,7 +18,7 @@
 namespace zraft::host {
 namespace {
 
-thread_local const MemberHub* hub_of_thread = nullptr;  // whose callbacks this thread runs
+thread_local const MemberHub* hub_of_thread = nullptr;  // the hub whose callbacks this thread runs
 thread_local const MemberHub* adopted_by = nullptr;
 thread_local bool is_loop_of_shard = false;
 
@@ -31,7 +31,7 @@ void run_detached(std::function<void()> task) {
   }
 }
 
-// The members end from the last to the first.
+// The order of the fields matters, because they are destroyed from the last to the first.
 struct MemberHub::Threads {
   std::unique_ptr<net::EventLoop> loop;
   std::unique_ptr<net::TcpNetwork> network;
@@ -39,7 +39,8 @@ struct MemberHub::Threads {
   std::optional<net::LoopThread> thread;
 };
 
-// A callback may destroy the last owner, and its thread cannot join itself.
+// A callback may drop the last reference to the hub. A new thread then deletes the hub, because the callback's thread
+// cannot join itself.
 std::shared_ptr<MemberHub> MemberHub::make(std::optional<Seams> seams) {
   return {new MemberHub(seams.value_or(Seams{})),
           [](MemberHub* hub) { hub->is_callback_thread() ? run_detached([hub] { delete hub; }) : delete hub; }};
@@ -81,7 +82,7 @@ Result<> MemberHub::start_threads() {
   made->thread.emplace(std::move(*thread));
   threads_ = std::move(made);
   seams_ = {.loop = threads_->loop.get(), .network = threads_->network.get(), .pool = threads_->pool.get()};
-  seams_.loop->post(node_.adopt_thread);  // it calls the log sink
+  seams_.loop->post(node_.adopt_thread);  // the loop's thread calls the log sink, so it works for the node
   return {};
 }
 
@@ -119,7 +120,7 @@ std::vector<std::shared_ptr<MemberHub::Handle>> MemberHub::all_handles() const {
   return handles;
 }
 
-// A member that does not run has no version of its own.
+// The view of a member that does not run has no program_version, so it keeps the value of the last view.
 void MemberHub::on_view(const std::string& group, GroupView view) {
   const std::lock_guard lock(mutex_);
   auto& [last, handles] = groups_[group];
@@ -156,7 +157,8 @@ void MemberHub::stop() {
     handles = all_handles();
   }
   for (const auto& handle : handles) handle->close("the node has stopped");
-  // The parts of the handles end on the loops of the shards and of the hub, in tasks that are posted by now.
+  // close() has posted cleanup tasks to the loops of the shards and of the hub. Waits for these tasks by posting one
+  // more to each loop.
   for (std::size_t shard = 0; shard < port().facts().shards.size(); ++shard) {
     client::Awaited<bool> done;
     if (port().post(shard, [&done](Host&) { done.give(true); })) static_cast<void>(done.wait());

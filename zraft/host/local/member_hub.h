@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the handles of one node share: the last view of each group, the threads of their callbacks, and a loop for their
-// requests other than proposals. The threads start with the first handle. The hub lives as long as the node or any
-// handle, so callbacks run on the same threads after the node has stopped. The loop never waits for the node or for a
-// callback. Thread-safe, except where a comment names the loop.
+// The state that the handles (LocalMember) of one node share: the last view of each group, the threads for their
+// callbacks, and a loop for their requests other than proposals. The threads start with the first handle. The hub lives
+// as long as the node or any handle, so callbacks run on the same threads after the node has stopped. The loop never
+// waits for the node or for a callback. Thread-safe, except where a comment names the loop.
 #pragma once
 
 #include <chrono>
@@ -28,17 +28,17 @@ struct NetworkSettings;
 
 namespace zraft::host {
 
-constexpr std::size_t pool_threads_max = 256;  // of each pool that grows
+constexpr std::size_t pool_threads_max = 256;  // the thread limit of each pool that grows on demand
 
 // Runs `task` on a new thread that nobody waits for. Drops it if no thread can be started.
 void run_detached(std::function<void()> task);
 
 class MemberHub {
  public:
-  // What the hub runs on. The simulator gives its own.
+  // The loop, network and threads that the hub runs on. The simulator supplies its own.
   struct Seams {
     node::Loop* loop = nullptr;
-    node::Network* network = nullptr;  // only for that loop
+    node::Network* network = nullptr;  // used only on `loop`
     node::Worker* pool = nullptr;      // for the callbacks
   };
   struct Node {
@@ -54,32 +54,32 @@ class MemberHub {
    public:
     virtual ~Handle() = default;
     // The hub is locked while it calls the next three functions.
-    virtual void on_view(View view) = 0;  // the first one begins the life of the handle
+    virtual void on_view(View view) = 0;  // the first call is made when the handle is registered
     [[nodiscard]] virtual bool hears_failures() const = 0;
     virtual void refuse_proposals() = 0;
-    virtual std::size_t await_proposals(Deadline deadline) = 0;  // returns how many have not ended
+    virtual std::size_t await_proposals(Deadline deadline) = 0;  // returns how many proposals have not ended
     virtual void close(const std::string& why) = 0;              // ends all requests, and refuses later ones
-    virtual void wait_for_callbacks() = 0;                       // that are due
+    virtual void wait_for_callbacks() = 0;                       // waits for the callbacks queued so far
 
    private:
     friend MemberHub;
     std::uint64_t number_ = 0;
   };
 
-  // Without seams, the hub starts threads.
+  // Creates a hub. Without `seams`, the hub starts its own threads when the first handle is added.
   static std::shared_ptr<MemberHub> make(std::optional<Seams> seams = std::nullopt);
   MemberHub(const MemberHub&) = delete;
   MemberHub& operator=(const MemberHub&) = delete;
 
   // --- for the node ---
 
-  void open(Node node) { node_ = std::move(node); }  // before the first handle
+  void open(Node node) { node_ = std::move(node); }  // call it before the first handle is added
   void on_view(const std::string& group, GroupView view);
   [[nodiscard]] bool hears_failures();               // whether any handle has on_failed or on_change
-  void adopt_thread(bool runs_shard = false) const;  // the calling one, which works for the node
+  void adopt_thread(bool runs_shard = false) const;  // marks the calling thread as one that works for the node
   [[nodiscard]] bool is_shard_thread() const;
   [[nodiscard]] bool is_callback_thread() const;
-  [[nodiscard]] bool is_own_thread() const;  // that, or an adopted one
+  [[nodiscard]] bool is_own_thread() const;  // true on a callback thread, and on an adopted thread
   // Refuses proposals from now on, and waits for those in progress. Returns how many have not ended.
   [[nodiscard]] std::size_t drain(Deadline deadline);
   // Ends the work of all handles. Afterwards the hub does not use the node.
@@ -87,19 +87,19 @@ class MemberHub {
 
   // --- for the handles ---
 
-  // Makes a handle with `make`, when the threads run, and registers it. Errors: stopped, io.
+  // Starts the threads if necessary, creates a handle with `make`, and registers it. Errors: stopped, io.
   [[nodiscard]] Result<> add(const std::string& group, const std::function<std::shared_ptr<Handle>()>& make);
   void remove(const std::string& group, const Handle* handle);
   void complain(const std::string& text);
   [[nodiscard]] Random fork_random();
-  // The threads exist only in the process that has started them.
+  // True in a forked child process, which does not have the hub's threads.
   [[nodiscard]] bool is_in_child() const;
-  [[nodiscard]] static Error forked();  // the answer to all requests there
+  [[nodiscard]] static Error forked();  // the error for all requests in a forked child process
 
   [[nodiscard]] LocalPort& port() const { return *node_.port; }
   [[nodiscard]] node::Loop& loop() const { return *seams_.loop; }
   [[nodiscard]] node::Worker& pool() const { return *seams_.pool; }
-  [[nodiscard]] node::Network& network() const { return *seams_.network; }  // on the loop
+  [[nodiscard]] node::Network& network() const { return *seams_.network; }  // use it only on loop()
 
  private:
   struct Group {
@@ -123,7 +123,7 @@ class MemberHub {
   std::uint64_t last_handle_ = 0;
   bool is_draining_ = false;
   bool is_stopped_ = false;
-  std::unique_ptr<Threads> threads_;  // null: they have not started, or the hub was given its seams
+  std::unique_ptr<Threads> threads_;  // null until the threads start, and if the hub was given its seams
 };
 
 }  // namespace zraft::host

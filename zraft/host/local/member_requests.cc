@@ -99,7 +99,7 @@ struct MemberRequests::Barrier {
   Instant deadline;
   Done<raft::Index> done;
   node::TimerId timer = {};
-  std::string obstacle = {};  // the last refusal
+  std::string obstacle = {};  // the text of the last refusal, for the timeout error
 };
 
 void MemberRequests::read_barrier(Instant deadline, Done<raft::Index> done) {
@@ -155,7 +155,8 @@ void MemberRequests::metrics(Done<std::string> done) {
 
 // --- administration ---
 
-// The member tells its view before it answers the barrier.
+// Ends with a read barrier. The member publishes its view before it answers the barrier, so the view then shows the new
+// version.
 void MemberRequests::upgrade(Instant deadline, Done<void> done) {
   Done<void> then = tracked<void>([this, deadline, done = std::move(done)](const Result<>& raised) mutable {
     if (!raised) return done(raised);
@@ -198,7 +199,7 @@ void MemberRequests::transfer_leadership(std::string peer, Instant deadline, Don
   client::transfer_leadership(loop_, *client_, client_->group(), std::move(peer), deadline, tracked(std::move(done)));
 }
 
-// Only this node is asked: a later member elsewhere may have the same name and address.
+// Sends the request only to this node, because a later member on another node may have the same name and address.
 void MemberRequests::destroy_member(bool is_forced, Instant deadline, Done<void> done) {
   status([this, is_forced, deadline, done = std::move(done)](const Result<net::PeerStatus>& member) mutable {
     if (!member) return done(fail(member));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The requests of a LocalMember other than proposals: reads, the status, and the administration. They have a client of
-// their own, so that they outlast a group that is created again. local_member.h describes each.
+// The requests of a LocalMember other than proposals: reads, status and administration. They use a client of their own,
+// so that they survive when the group is created again. local_member.h describes each request.
 //
 // Runs on the loop of the hub. Each `done` is called once, at the latest by end().
 #pragma once
@@ -18,17 +18,18 @@
 
 namespace zraft::host {
 
-// A timeout of the program is positive, and no sum with it overflows.
+// Clamps a timeout from the program, so that it is positive and adding it to a time cannot overflow.
 [[nodiscard]] inline Duration within_limits(Duration timeout) {
   return std::clamp(timeout, Duration::nanoseconds(1), Duration::seconds(std::int64_t{365} * 24 * 3600));
 }
 
-// For the clients behind a handle. They have the rights of their node, and use the network only while it runs no
-// member.
+// Creates a client for the requests of a handle. The client has the rights of its node, and uses the network only while
+// the node runs no member of the group.
 [[nodiscard]] std::unique_ptr<client::AsyncClient> client_of_handle(node::Loop& loop, node::Network& network,
                                                                     std::shared_ptr<LocalRoute> route,
                                                                     const std::string& group, Random random);
-// A client asks its own member for the others. If that has failed, it must be told.
+// Gives the client the addresses of the other members if this node's member has failed. Normally the client learns them
+// from that member.
 void tell_hosts(const GroupView& view, client::AsyncClient& client);
 
 class MemberRequests {
@@ -39,7 +40,7 @@ class MemberRequests {
   // Requires: the hub outlives this object.
   MemberRequests(MemberHub& hub, const std::string& group);
 
-  void on_view(const GroupView& view);  // must get each view that begins or ends a failure
+  void on_view(const GroupView& view);  // call it with each view in which a failure begins or ends
   // Ends all requests with `stopped`. Only the destructor may follow.
   void end(const std::string& why);
 
@@ -47,7 +48,7 @@ class MemberRequests {
   void read_barrier(Instant deadline, Done<raft::Index> done);
   void status(Done<net::PeerStatus> done);
   void metrics(Done<std::string> done);
-  void upgrade(Instant deadline, Done<void> done);  // ends when the view has the new version
+  void upgrade(Instant deadline, Done<void> done);  // calls `done` once the view shows the new version
   void ensure_group(client::NewGroup group, Instant deadline, Done<void> done);
   void change_members(client::MemberChange change, Instant deadline, Done<void> done);
   void transfer_leadership(std::string peer, Instant deadline, Done<std::string> done);
@@ -55,7 +56,8 @@ class MemberRequests {
   void take_snapshot(Instant deadline, Done<void> done);
 
  private:
-  // The loop of the hub, but no task runs after this object has gone. The administration leaves timers behind.
+  // Wraps the loop of the hub, and drops the tasks that are due after this object is destroyed. The administrative
+  // operations need this, because they do not cancel their timers.
   class OwnLoop final : public node::Loop {
    public:
     explicit OwnLoop(node::Loop& loop) : loop_(loop) {}
@@ -83,8 +85,8 @@ class MemberRequests {
   Random random_;
   std::map<std::uint64_t, MoveOnlyFunction<void(const Error&)>> open_;
   std::uint64_t last_number_ = 0;
-  Result<> can_run_;                     // why the member's state machine cannot run
-  std::vector<std::uint64_t> ensuring_;  // the numbers of calls of ensure_group()
+  Result<> can_run_;                     // an error if the member's state machine cannot run
+  std::vector<std::uint64_t> ensuring_;  // the keys in `open_` of the calls of ensure_group()
   const std::unique_ptr<client::AsyncClient> client_;
 };
 

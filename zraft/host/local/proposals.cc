@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The proposals of a handle; see handle.h. The commands go to the loop of the group's shard. Their callbacks stay in
-// the handle, so it can end them without that loop, which the program may be holding up.
+// the handle, so the handle can end proposals even while the program blocks that loop.
 #include <algorithm>
 #include <utility>
 
@@ -12,12 +12,13 @@
 namespace zraft::host {
 namespace {
 
-// With 1,024 in flight, several batches of this size keep more threads busy than one of all.
+// With 1,024 proposals in flight, several batches of this size keep more threads busy than a single batch would.
 constexpr std::size_t batch_count_max = 256;
 constexpr std::size_t batch_bytes_max = std::size_t{32} << 10;
-constexpr Duration deadlines_apart_max = Duration::milliseconds(1);  // in a batch
-constexpr Duration gather_time_max = Duration::milliseconds(1);      // see pass_on()
-constexpr Duration shard_grace = Duration::milliseconds(250);        // see end_overdue()
+constexpr Duration deadlines_apart_max = Duration::milliseconds(1);  // between the proposals of one batch
+constexpr Duration gather_time_max = Duration::milliseconds(1);      // how long new proposals may collect in the inbox
+// How long after a proposal's deadline end_overdue() still waits for the shard to end the proposal.
+constexpr Duration shard_grace = Duration::milliseconds(250);
 constexpr const char* proposal_callback = "the callback of propose()";
 
 template <class T>
@@ -34,8 +35,8 @@ std::shared_ptr<const Error> unanswered(const std::string& why) {
 
 }  // namespace
 
-// The part of a handle that belongs to the loop of one shard, and to one life of the group. If the group comes to
-// another shard later, only the route is longer.
+// The part of a handle that runs on the loop of one shard, for one incarnation of the group. If the group later moves
+// to another shard, the pipeline stays, and its requests only take a longer route.
 struct LocalMember::State::Pipeline : std::enable_shared_from_this<Pipeline> {
   Pipeline(std::shared_ptr<State> its_handle, std::size_t its_shard, Random its_random)
       : handle(std::move(its_handle)),
@@ -51,17 +52,17 @@ struct LocalMember::State::Pipeline : std::enable_shared_from_this<Pipeline> {
     });
   }
 
-  std::shared_ptr<State> handle;  // null: the pipeline has ended
+  std::shared_ptr<State> handle;  // null once the pipeline has ended
   const std::size_t shard;
   node::Loop& loop;
   Random random;
-  std::shared_ptr<LocalRoute> route;  // null before the first proposal, like the next two
+  std::shared_ptr<LocalRoute> route;  // null until the first proposal, like `client` and `proposer`
   std::unique_ptr<client::AsyncClient> client;
   std::unique_ptr<client::Proposer> proposer;
   std::vector<Batch> taken;
-  std::uint64_t first = 0;  // the proposals from here to before `end` were taken, or have ended
+  std::uint64_t first = 0;  // the proposals [first, end) were taken from the inbox, or have ended
   std::uint64_t end = 0;
-  std::vector<Ended> ended;  // and not passed on yet
+  std::vector<Ended> ended;  // outcomes that pass_on() has not taken yet
   bool is_passing_posted = false;
   node::TimerId gather_timer;
 };
@@ -80,7 +81,7 @@ class LocalMember::State::Results final : public CallbackQueue::Series {
   [[nodiscard]] std::size_t size() const override { return callbacks_.size(); }
 
  private:
-  // The handle exists until a callback destroys it, and then runs the remaining ones itself.
+  // `handle_` is valid here: if a callback destroys the handle, the handle first runs the remaining callbacks itself.
   void run(std::size_t at) override {
     if (at == 0) handle_.count_out(bytes_, requests_);
     if (at + 1 == callbacks_.size()) {
@@ -141,7 +142,8 @@ void LocalMember::State::add_proposal(Bytes&& command, Instant deadline, Done<Pr
   if (!is_inbox_posted_ && (gathering_ == 0 || next_number_ - inbox_.front().first >= batch_count_max)) post_inbox();
 }
 
-// The command is copied, so its memory is freed by the thread that has allocated it, which is much faster.
+// Appends the command to the last batch, or returns false if it does not fit there. The command is copied, so the
+// thread that has allocated its memory also frees it, which is much faster.
 bool LocalMember::State::join_last_batch(BytesView command, Instant deadline) {
   if (command.size() > client::Proposer::batched_command_max) return false;
   Batch& batch = inbox_.back();
@@ -179,7 +181,8 @@ void LocalMember::State::show_view_to_pipeline() {
   });
 }
 
-// Ends the proposals that the pipeline has taken. The others go to the next one.
+// Ends the pipeline and the proposals that it has taken. The proposals in the inbox go to the next pipeline, or fail if
+// the handle is closed.
 void LocalMember::State::retire_pipeline(const std::string& why) {
   if (pipeline_ != nullptr) {
     std::exchange(pipeline_, nullptr)->post([why](State& handle, Pipeline& old) { handle.end_pipeline(old, why); });
@@ -193,7 +196,8 @@ void LocalMember::State::retire_pipeline(const std::string& why) {
   pass_on(ended, nullptr);
 }
 
-// The destructor of a context is code of the program, which must not run under the mutex.
+// Removes the first `count` batches, and destroys them in a callback. The destructor of a Binding's context is code of
+// the program, which must not run under the mutex.
 void LocalMember::State::drop_from_inbox(std::size_t count) {
   if (count == 0) return;
   const auto end = inbox_.begin() + static_cast<std::ptrdiff_t>(count);
@@ -202,7 +206,8 @@ void LocalMember::State::drop_from_inbox(std::size_t count) {
   queue_->add({.name = proposal_callback, .task = [dropped = std::move(dropped)]() mutable { dropped.clear(); }});
 }
 
-// After close(), if the loop of the shard does not get round to it. Then any proposal may still be applied.
+// Ends all proposals with an unknown outcome, because any of them may still be applied. Called after close() if the
+// loop of the shard does not end them in time.
 void LocalMember::State::abandon_proposals() {
   std::vector<Ended> ended{{first_number_, next_number_, unanswered("the handle was destroyed")}};
   pass_on(ended, nullptr);
@@ -216,7 +221,8 @@ void LocalMember::State::watch_shard() {
   });
 }
 
-// The Proposer ends proposals at their deadline. But the program may hold up its loop, and wait for one of them.
+// Ends the proposals whose deadline passed more than shard_grace ago. Normally the Proposer ends a proposal at its
+// deadline, but the program may block the Proposer's loop while it waits for that very proposal.
 void LocalMember::State::end_overdue() {
   const Instant late = hub_.loop().now() - shard_grace;
   const std::lock_guard lock(mutex_);
@@ -291,7 +297,8 @@ void LocalMember::State::begin_proposals(Pipeline& pipeline) {
   pipeline.proposer->flush();
 }
 
-// In an overload, the refusal does not wait for the results of earlier proposals.
+// Submits one proposal. If the Proposer is overloaded, the proposal gets its error at once, ahead of the results of
+// earlier proposals.
 void LocalMember::State::begin_one(Pipeline& pipeline, Batch& batch, std::uint64_t number, Bytes&& command) {
   if (batch.binding != nullptr) return propose_in_term(pipeline, batch);
   Result<> admitted = pipeline.proposer->admit(batch.deadline);
@@ -308,7 +315,8 @@ void LocalMember::State::begin_one(Pipeline& pipeline, Batch& batch, std::uint64
   on_ended(pipeline, number, std::move(admitted.error()));
 }
 
-// It takes the same route as the batches of the Proposer, so none of a later proposal overtakes it.
+// Submits a proposal that is bound to one term. It takes the same route as the batches of the Proposer, so no later
+// proposal overtakes it.
 void LocalMember::State::propose_in_term(Pipeline& pipeline, Batch& batch) {
   const std::size_t shard = hub_.port().shard_of(group_);
   const std::uint64_t number = batch.first;
@@ -351,7 +359,7 @@ void LocalMember::State::end_pipeline(Pipeline& pipeline, const std::string& why
   const std::shared_ptr<State> self = std::exchange(pipeline.handle, nullptr);
   pipeline.loop.cancel(pipeline.gather_timer);
   std::unique_lock lock(mutex_);
-  pipeline.ended.emplace_back(pipeline.first, pipeline.end, unanswered(why));  // for those of propose_in_term()
+  pipeline.ended.emplace_back(pipeline.first, pipeline.end, unanswered(why));  // ends what propose_in_term() has begun
   pass_on(pipeline.ended, nullptr);
   lock.unlock();
   pipeline.proposer.reset();
@@ -361,10 +369,11 @@ void LocalMember::State::end_pipeline(Pipeline& pipeline, const std::string& why
 
 // --- on any thread ---
 
-// Gives results to their callbacks, in the order of the proposals. Only the first result of a proposal counts.
+// Queues the callbacks for these outcomes, in the order of the proposals. Only the first outcome of a proposal counts.
 //
-// Callbacks often propose again. If the loop woke up for the first of these proposals, the batches would become smaller
-// in each round. So they wait until the last callback has run, but only for a moment: a callback may be slow.
+// Callbacks often propose again. If the shard's loop woke up for the first new proposal, the batches would become
+// smaller in each round. So new proposals collect in the inbox until the last callback has run, but at most for
+// gather_time_max, because a callback may be slow.
 void LocalMember::State::pass_on(std::vector<Ended>& ended, Pipeline* from) {
   std::vector<CallbackQueue::Callback> callbacks;
   const std::uint64_t before = first_number_;
@@ -419,7 +428,8 @@ void LocalMember::State::refuse_ahead(std::uint64_t number, Errors least, const 
   });
 }
 
-// Takes the next proposals before `end` that are of one batch. They free their share of its bytes.
+// Takes the callbacks of the next proposals, up to `end` or the end of their batch, and returns them as one series.
+// When the series runs, it releases their share of the batch's bytes.
 CallbackQueue::Callback LocalMember::State::take_callers(Ended& ended, std::uint64_t end) {
   Callers& callers = callers_.front();
   const std::span rest = std::span(callers.each).subspan(first_number_ - callers.first);
@@ -438,7 +448,8 @@ CallbackQueue::Callback LocalMember::State::take_callers(Ended& ended, std::uint
   return series;
 }
 
-// Unless a later one has begun.
+// Posts the proposals that have collected in the inbox. Also ends the gathering `number`, unless a later gathering has
+// begun.
 void LocalMember::State::end_gathering(std::uint64_t number) {
   const std::lock_guard lock(mutex_);
   if (gathering_ <= number) gathering_ = 0;
