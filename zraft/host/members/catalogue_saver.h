@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Holds a shard's catalogue, and writes its changes on a worker. Changes during a write share the next one.
+// Holds a shard's catalogue (its list of members on disk), and writes its changes on a worker. The changes that arrive
+// during a write are saved together in the next write.
 #pragma once
 
 #include <algorithm>
@@ -14,15 +15,16 @@ class CatalogueSaver {
  public:
   using Saved = MoveOnlyFunction<void(Result<>)>;
 
-  // `saved`: as it is on the disk. The other arguments outlive this object.
+  // `saved` is the catalogue as it is on the disk. Requires: `files` and `worker` outlive this object.
   CatalogueSaver(directories::Catalogue saved, storage::Files& files, node::Worker& worker)
       : catalogue_(std::move(saved)), files_(files), worker_(worker), changes_(catalogue_) {}
 
   [[nodiscard]] const directories::Catalogue& entries() const { return catalogue_; }
   void add(const directories::CatalogueEntry& entry) { catalogue_.push_back(entry); }
-  void mark_removed(raft::GroupId log) { find(log)->is_removed = true; }  // Requires: it is listed, like the next one
+  // mark_removed() and erase() require that the catalogue has an entry for `log`.
+  void mark_removed(raft::GroupId log) { find(log)->is_removed = true; }
   void erase(raft::GroupId log) { catalogue_.erase(find(log)); }
-  // Saves the entries in this file. What cannot be saved is tried again with the next change.
+  // Saves the entries that belong to the catalogue file with this number. If the write fails, the next save retries it.
   void save(std::uint32_t file, Saved done);
 
  private:
@@ -35,7 +37,7 @@ class CatalogueSaver {
   storage::Files& files_;
   node::Worker& worker_;
   directories::CatalogueChanges changes_;
-  std::vector<Saved> waiting_;  // for the next write
+  std::vector<Saved> waiting_;  // callbacks that wait for the next write
   bool is_writing_ = false;
   node::Lifetime lifetime_;
 };

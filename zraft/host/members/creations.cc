@@ -20,8 +20,8 @@ namespace {
 
 constexpr std::size_t group_name_bytes_max = 128;
 constexpr std::size_t undone_max = 1'000;
-// A later StartPeer is no request of the creation that was undone. It comes from a node that completes the group,
-// because the undo has not reached all members.
+// How long a StartPeer is refused after an UndoPeer. A later StartPeer does not belong to the creation that was undone.
+// It comes from a node that completes the group, because the undo has not reached all members.
 constexpr Duration undo_memory = Duration::seconds(30);
 // The highest index at which a restored log may start, so that an index never overflows.
 constexpr raft::Index first_index_max{std::uint64_t{1} << 62};
@@ -61,8 +61,8 @@ std::vector<raft::Record> end_of_sessions(raft::GroupId group, const raft::Snaps
   return entries;
 }
 
-// `began`: the end of the first log of a member that was restored. Only that member can become the first leader, and
-// its log then grows, so its term does not matter.
+// True if the member has nothing beyond its initial log. For a restored member, `began` is the last index of that log.
+// Its term is ignored: only that member can become the first leader, and its log grows if it does.
 bool may_be_undone(const net::PeerStatus& member, std::optional<raft::Index> began) {
   const raft::Position first = began ? raft::Position{member.term, *began} : client::first_entries;
   return client::check_deletion(member, {}, first).has_value();
@@ -192,7 +192,8 @@ Result<std::optional<directories::CatalogueEntry>> Creations::entry_of(const aut
   return entry;
 }
 
-// The creator of a group and the node itself may start the same member at the same time.
+// The creator of a group and the node itself may start the same member at the same time. The second request then waits
+// for the first.
 void Creations::on(const net::StartPeer& body, Answer answer) {
   if (body.is_incomplete)
     return answer(reply_of({Code::unsupported, "an empty disk never continues an earlier member"}));
@@ -224,12 +225,14 @@ void Creations::restore(const net::RestorePeer& body, Fetch fetch, Answer answer
   begin(**entry, body.membership, std::move(answer), std::move(then));
 }
 
-// Only the steps of its creation take a member out of Creating, so they may keep a reference to its row.
+// Adds the member's row, and calls `then` to continue the creation. Only the steps of the creation move a member out of
+// Creating, so they may keep a reference to the row.
 void Creations::begin(const directories::CatalogueEntry& entry, const raft::Membership& membership, Answer answer,
                       MoveOnlyFunction<void(MemberRow&)> then) {
   MemberRow& member = table_.add(entry);
   member.waiting.emplace_back([answer = std::move(answer)](const Error& how) mutable { answer(reply_of(how)); });
-  // Only the import of a cluster of etcd stages a snapshot. Such a group has a note that belongs to no member.
+  // Only the import of an etcd cluster has a staged snapshot to adopt. The membership of such a group has a note with
+  // an empty member id.
   if (!membership.notes.contains({})) return then(member);
   const auto adopt = [&files = shard_.seams.snapshot_files, entry] {
     return snapshots::adopt_staged(files, entry.group, entry.group_id, snapshots::snapshot_directory_of(entry.log));
@@ -281,7 +284,7 @@ void Creations::give_up(MemberRow& member, const Error& why) {
 void Creations::on(const net::UndoPeer& body, Answer answer) {
   if (waits_for_start(body, answer)) return;
   MemberRow* const member = table_.find(key_of(body));
-  // A member that does not run cannot show what it has.
+  // A member that does not run cannot report its log, so its creation is never undone, unless it is already ending.
   const bool may_undo =
       member == nullptr || member->is<members::Ending>() ||
       (member->group != nullptr && may_be_undone(member->status(shard_.loop.now()), member->restored_to));

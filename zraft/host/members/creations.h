@@ -17,7 +17,7 @@
 
 namespace zraft::host {
 
-// Whether the name of the group is valid, and the peer names this host. Errors: bad_request.
+// Checks that the name of the group is valid, and that the peer names this host. Errors: bad_request.
 [[nodiscard]] Result<> check_peer(const net::CheckPeer& wanted, const Options& options);
 [[nodiscard]] Result<> check_backend(const std::string& backend, const Backends& backends, const Options& options);
 
@@ -51,7 +51,7 @@ class Creations {
   ShardContext& shard_;
   MemberTable& table_;
   using Undone = std::pair<directories::PeerKey, Instant>;
-  std::vector<Undone> undone_;  // newest last; a late StartPeer for these is refused
+  std::vector<Undone> undone_;  // creations that were undone, newest last; a late StartPeer for them is refused
 };
 
 }  // namespace zraft::host

@@ -32,8 +32,8 @@ void LogReclaimer::free_some() {
   shard_.loop.wake_at(shard_.loop.now() + freeing_pause, while_alive(shard_.lifetime, [this] { free_some(); }));
 }
 
-// Frees a member's old space in the log. If no snapshot does that, the member's entries are rewritten instead: all of
-// them, or the next write would not continue from the last entry.
+// Frees a member's space in old segments of the log. If no snapshot can free it, rewrites the member's entries instead.
+// All entries must be rewritten, or the member's next write would not continue from its last entry.
 void LogReclaimer::free_log(MemberRow& member, raft::Index to) {
   if (Group* const group = member.group.get()) {
     const raft::LogWindow& log = group->node().core().log();

@@ -13,7 +13,8 @@ class LogReclaimer {
  public:
   LogReclaimer(ShardContext& shard, MemberTable& table) : shard_(shard), table_(table) {}
 
-  // Sets the logs that keep old segments. Replaces the members that are still waiting.
+  // Sets the members that keep old segments from being removed. Replaces those from the last call that still wait for
+  // their turn.
   void on_pinned(const storage::Pinned& pinned);
 
  private:

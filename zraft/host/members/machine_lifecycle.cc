@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See machine_lifecycle.h. A task may drop its reference on any thread, even after the shard has ended, so nothing
-// reports that. A timer looks at the counts instead.
+// See machine_lifecycle.h. A task may drop its reference to a machine on any thread, even after the shard has ended, so
+// there is no notification. A timer polls the reference counts instead.
 #include "zraft/host/members/machine_lifecycle.h"
 
 #include <algorithm>
@@ -15,7 +15,7 @@ constexpr Duration end_is_slow_after = Duration::seconds(10);
 }  // namespace
 
 MachineLifecycle::~MachineLifecycle() {
-  loop_.cancel(look_timer_);
+  loop_.cancel(poll_timer_);
   for (const auto& [group, machines] : groups_) loop_.cancel(machines.slow_timer);
 }
 
@@ -39,7 +39,7 @@ void MachineLifecycle::end_opening(const std::string& group, Machine machine) {
   --machines.opening;
   if (machine == nullptr) return go_on(group);
   machines.kept.push_back(std::move(machine));
-  look_later();
+  poll_later();
 }
 
 void MachineLifecycle::run(const std::string& group, const void* machine) {
@@ -65,18 +65,19 @@ void MachineLifecycle::close_unused(const std::string& group, Unsettled& machine
                 });
   }
   std::erase(machines.kept, nullptr);
-  if (!machines.kept.empty()) look_later();
+  if (!machines.kept.empty()) poll_later();
 }
 
-void MachineLifecycle::look_later() {
-  if (look_timer_ != node::TimerId{}) return;
-  look_timer_ = loop_.wake_at(loop_.now() + pause_between_counts, [this] {
-    look_timer_ = {};
+void MachineLifecycle::poll_later() {
+  if (poll_timer_ != node::TimerId{}) return;
+  poll_timer_ = loop_.wake_at(loop_.now() + pause_between_counts, [this] {
+    poll_timer_ = {};
     for (auto& [group, machines] : groups_) close_unused(group, machines);
   });
 }
 
-// A task may call any method, so the group is looked up again after each.
+// Runs the waiting tasks while the group is settled. A task may call any method, so the group is looked up again after
+// each task.
 void MachineLifecycle::go_on(const std::string& group) {
   for (auto found = groups_.find(group); found != groups_.end(); found = groups_.find(group)) {
     Unsettled& machines = found->second;

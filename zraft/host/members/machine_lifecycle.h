@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Orders the state machines of a shard: one machine of a group has ended before the next one is created. A program may
-// give all of them the same database, so the name of the group counts, and not its id or its member.
+// Orders the lifetimes of a shard's state machines: a group's machine has ended before the next one is created. A
+// program may give all machines of a group the same database, so they are ordered by the group's name, and not by its
+// id or its member.
 //
 //   begin_opening() --> end_opening() --> run() --> end() --> no task uses it --> destructor, on the worker
 //                            '---------- it never runs -------------^
@@ -26,40 +27,42 @@ class MachineLifecycle {
  public:
   using Machine = std::shared_ptr<const void>;
 
-  // The arguments must outlive this object. It logs a warning when a task has waited long for a machine to end.
+  // The arguments must outlive this object. A warning goes to `log_sink` when a task has waited long for a machine to
+  // end.
   MachineLifecycle(node::Loop& loop, node::Worker& worker, const LogSink& log_sink)
       : loop_(loop), worker_(worker), log_sink_(log_sink) {}
   ~MachineLifecycle();
 
-  // Calls `then` when the only machines of the group are those that run, possibly before this function returns. Tasks
-  // keep their order.
+  // Calls `then` once no machine of the group is being created or is ending, possibly before this function returns.
+  // Tasks keep their order.
   void when_settled(const std::string& group, node::Task then);
-  // A worker creates a machine. Call it in a task of when_settled().
+  // Records that a worker is creating a machine. Call it in a task of when_settled().
   void begin_opening(const std::string& group);
-  // `machine`: null if there is none. It ends unless run() follows before the last other reference is dropped.
+  // Records that the worker has finished. `machine` is null if the creation failed. The machine is destroyed, unless
+  // run() is called before the last other reference to it is dropped.
   void end_opening(const std::string& group, Machine machine);
   void run(const std::string& group, const void* machine);
-  // The member of this machine has ended.
+  // Called when the member of this machine has ended. The machine is destroyed on the worker once no task uses it.
   void end(const std::string& group, Machine machine);
 
  private:
   struct Unsettled {
     std::size_t opening = 0;
     std::vector<Machine> kept;
-    std::size_t closing = 0;  // destructors on the worker
+    std::size_t closing = 0;  // how many destructors are running on the worker
     Queue<node::Task> waiting;
     node::TimerId slow_timer;
   };
 
   void close_unused(const std::string& group, Unsettled& machines);
-  void look_later();
+  void poll_later();
   void go_on(const std::string& group);
 
   node::Loop& loop_;
   node::Worker& worker_;
   const LogSink& log_sink_;
   std::map<std::string, Unsettled> groups_;
-  node::TimerId look_timer_;
+  node::TimerId poll_timer_;
   node::Lifetime lifetime_;
 };
 

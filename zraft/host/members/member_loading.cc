@@ -10,12 +10,12 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::size_t starts_at_once = 64;  // a state machine may have much to read
+constexpr std::size_t starts_at_once = 64;  // limited, because each state machine may read much data at its start
 
 struct LoadingQueue {
   MemberTable& table;
   node::Task loaded;
-  Queue<std::pair<MemberRow*, raft::Recovered>> waiting = {};  // a member stays in the table while it is Loading
+  Queue<std::pair<MemberRow*, raft::Recovered>> waiting = {};  // the rows stay valid while they are Loading
   std::size_t in_flight = 0;
 };
 
@@ -60,8 +60,8 @@ Result<> load_members(ShardContext& shard, MemberTable& table, std::map<raft::Gr
       queue->waiting.push_back({member, std::move(log)});
     }
   }
-  // The remaining logs are from creations that did not finish or were undone. Their files go before new members can be
-  // created.
+  // The remaining logs are from creations that did not finish or were undone. Their files are removed before new
+  // members can be created.
   directories::KnownLogs known{.directory_id = shard.directory_id, .listed = table.catalogue(), .ended = {}};
   for (const auto& [log, recovered] : logs) {
     shard.wal->end_group(log, [](const Result<>&) {});

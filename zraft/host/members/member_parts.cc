@@ -12,7 +12,8 @@ namespace {
 // The largest command that fits into a message to another member. A longer command could never be committed.
 constexpr std::size_t sendable_bytes_max = net::frame_body_max - (std::size_t{64} << 10);
 
-// Only a snapshot frees the log. If the log were full before one is due, it would refuse commands for ever.
+// Lowers the snapshot threshold and the retained bytes if the log would be full before a snapshot is due. Only a
+// snapshot frees the log, so such a log would refuse commands for ever.
 void fit_snapshots_to_log(node::Node::Options& options) {
   raft::Config& core = options.core;
   std::uint64_t& due_after = options.snapshots.bytes;
@@ -102,8 +103,8 @@ std::unique_ptr<Group> start_group(ShardContext& shard, const directories::Catal
                                  std::move(callbacks));
 }
 
-// For a snapshot offer, first records where to fetch. The sender's address in the membership is preferred to its listen
-// address, which may be unreachable or missing from its certificate.
+// For a snapshot offer, first records the address from which to fetch. The sender's address in the membership is
+// preferred to its listen address, which may be unreachable or missing from its certificate.
 void deliver(Group& member, raft::Message message, const std::string& address, const std::string& bulk_address) {
   if (std::holds_alternative<raft::OfferSnapshot>(message.body)) {
     std::string source = bulk_address;

@@ -8,7 +8,7 @@
 
 namespace zraft::host {
 
-// `find` returns the member, or null if it no longer runs.
+// Starts a prepared member, and connects it to the shard. `find` returns that member, or null if it no longer runs.
 [[nodiscard]] std::unique_ptr<Group> start_group(ShardContext& shard, const directories::CatalogueEntry& entry,
                                                  PreparedPeer prepared, Group::Callbacks callbacks,
                                                  std::function<Group*()> find);
@@ -18,7 +18,7 @@ namespace zraft::host {
 [[nodiscard]] inline PeerFiles files_of(const ShardContext& shard) {
   return {.data = shard.seams.files, .snapshots = shard.seams.snapshot_files};
 }
-// Passes a message to the member. The sender's host has these addresses; each may be empty.
+// Passes a message to the member. `address` and `bulk_address` are those of the sender's host; each may be empty.
 void deliver(Group& member, raft::Message message, const std::string& address, const std::string& bulk_address);
 // Calls Options::on_member and Options::on_leadership.
 void tell_program(const ShardContext& shard, const MemberEvent& event);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The life of a member on its shard. next() is pure: it alone decides a member's next state, and MemberTable performs
+// The states of a member on its shard. next() is pure: it alone decides a member's next state, and MemberTable performs
 // the effects. A member begins as Creating, or after a restart as Loading or Removed.
 //
 //   Creating --.             .-- Remove --> Removed --.
@@ -20,24 +20,24 @@
 
 namespace zraft::host::members {
 
-struct Creating {};  // its first state and its catalogue entry are being written (creations.h)
+struct Creating {};  // the member's first state and its catalogue entry are being written (creations.h)
 struct Loading {};   // the host has started, and the member's state machine is not ready yet
-struct Running {};   // it has a node, which may have stopped
-struct Damaged {     // it cannot run, and waits for a repair (repair.h)
+struct Running {};   // the member has a node::Node, which may have stopped
+struct Damaged {     // the member cannot run, and waits for a repair (repair.h)
   Error why;
   bool is_restarting = false;
 };
-struct Removed {};           // from its group. Its data is kept until it is destroyed
-struct Ending {              // it has stopped, and its data goes once the catalogue is saved without it
+struct Removed {};           // the group has removed the member. Its data is kept until it is destroyed
+struct Ending {              // the member has stopped; its data is deleted once the catalogue is saved without it
   bool is_in_doubt = false;  // a save has failed, so the catalogue on the disk may or may not list the member
 };
 using State = std::variant<Creating, Loading, Running, Damaged, Removed, Ending>;
 
 struct Ready {};  // the member's state machine is prepared, and the catalogue on the disk lists the member
-struct Failed {   // its creation, its preparation or its node
+struct Failed {   // the member's creation, its preparation or its node::Node has failed
   Error why;
 };
-struct HandedOn {  // the failed node has completed its log, and has returned it
+struct HandedOn {  // the failed node::Node has made its log durable, and has returned it
   Error why;
 };
 struct RetryIsDue {};
@@ -51,25 +51,25 @@ using Event = std::variant<Ready, Failed, HandedOn, RetryIsDue, Remove, Destroy,
 
 enum class Effect : std::uint8_t {
   log_creation,
-  run,             // starts the node, and ends the repair
-  report_failure,  // to the program, and to the log if the member has not run
-  drop_fetch,      // of a snapshot
-  hand_on,         // asks the failed node for its log; HandedOn follows
+  run,             // starts the node::Node, and ends any repair
+  report_failure,  // notifies the program, and logs the failure if the member was not running
+  drop_fetch,      // cancels the download of a snapshot
+  hand_on,         // takes the log back from the failed node::Node; HandedOn follows
   repair,          // begins or continues the repair; RetryIsDue follows
   prepare,         // creates the state machine again; Ready or Failed follows
-  keep_log,        // of a removed member, because the shared log may have to rewrite its entries
-  stop,            // ends the node or the repair
-  tell_view,       // to the program
+  keep_log,        // keeps a removed member's entries, because the shared log may have to rewrite them
+  stop,            // ends the node::Node or the repair
+  tell_view,       // reports the member's GroupView to the program
   list_as_removed,
   unlist,
-  save,        // the catalogue; Unlisted or SaveFailed follows
-  save_later,  // the same after a pause
+  save,        // saves the catalogue; Unlisted or SaveFailed follows
+  save_later,  // like `save`, but after a pause
   delete_data,
-  answer,  // the requests that wait for the member's creation or end, with the error of the event
+  answer,  // answers the requests that wait for the member's creation or end, with the event's error
 };
 
 struct Transition {
-  std::optional<State> state;        // empty: the member is gone
+  std::optional<State> state;        // nullopt if the member no longer exists
   std::vector<Effect> effects = {};  // to perform in this order, in the new state
 };
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See member_table.h. An event that a member's node or repair causes is posted, because it may destroy its caller.
+// See member_table.h. An event from a member's node::Node or Repair is posted, because handling it may destroy the
+// object that has raised it.
 #include "zraft/host/members/member_table.h"
 
 #include <algorithm>
@@ -122,8 +123,8 @@ Group* MemberTable::running(directories::PeerKey key) const {
   return found != by_key_.end() && found->first == key ? found->second : nullptr;
 }
 
-// If several members of a group are here, prefers the leader, and then the one with the latest term. Another one may
-// have been removed from the group without knowing it, and would name a former leader.
+// If several members of a group are here, prefers the leader, and then the member with the latest term. Any other
+// member may have been removed from the group without knowing it, and would name a former leader.
 Group* MemberTable::running(const std::string& group) const {
   const auto named = by_name_.find(group);
   if (named == by_name_.end()) return nullptr;
@@ -152,7 +153,7 @@ void MemberTable::step(MemberRow& member, const members::Event& event, PreparedP
 }
 
 void MemberTable::post(const MemberRow& member, members::Event event, PreparedPeer prepared) {
-  // On the heap, because GCC 12 takes a moved variant for uninitialized.
+  // The event is on the heap, because GCC 12 wrongly warns that a moved variant is uninitialized.
   auto later = [this, event = std::make_unique<members::Event>(std::move(event)),
                 prepared = std::move(prepared)](MemberRow& it) mutable {
     // After a failure of the log, the host stops, and no member starts again.
@@ -272,7 +273,8 @@ void MemberTable::report_failure(MemberRow& member, const Error& why, bool lacks
 
 void MemberTable::hand_on(MemberRow& member, const Error& why) {
   member.group->node().hand_on(with_member(member, [this, why](MemberRow& it, Result<raft::Recovered> log) {
-    if (log) post(it, members::HandedOn{why}, {.recovered = std::move(*log), .problem = why});  // else the host stops
+    // An error means that the log has failed. The host then stops.
+    if (log) post(it, members::HandedOn{why}, {.recovered = std::move(*log), .problem = why});
   }));
 }
 
@@ -323,13 +325,14 @@ void MemberTable::stop(MemberRow& member) {
   forget_roles(name);
 }
 
-// A member that has stopped no longer hears of changes of the roles.
+// Reports the roles as unknown if no member of `_roles` runs here any more. A stopped member does not learn of changes.
 void MemberTable::forget_roles(const std::string& group) {
   if (group != roles::roles_group || (running(group) != nullptr && !running(group)->node().stopped())) return;
   shard_.events.roles_read({.state = roles::KnownRoles::State::unknown});
 }
 
-// A member of the same group that runs here comes first. The end of a removed member is no news if it has a successor.
+// Reports the group's view to the program. If a member of the same group runs here, reports that member's view instead.
+// Does not report the end of a removed member that has a successor.
 void MemberTable::tell_view(const MemberRow& member) {
   const std::string& name = member.entry.group;
   if (!shard_.seams.on_view || (member.kept && member.is<members::Ending>() && !ids_of(name).empty())) return;
@@ -359,7 +362,8 @@ void MemberTable::save(MemberRow& member) {
 void MemberTable::delete_data(MemberRow& member) {
   const directories::CatalogueEntry& entry = member.entry;
   if (!member.waiting.empty()) shard_.say(LogLevel::info, entry, " and its data were destroyed");
-  // Clears the roles only with the last member of their group here: a removed member may have a successor.
+  // Clears the roles only when the last member of `_roles` on this node is deleted: a removed member may have a
+  // successor.
   if (entry.group == roles::roles_group && ids_of(entry.group).empty()) {
     shard_.events.roles_read({.group = entry.group_id});
   }

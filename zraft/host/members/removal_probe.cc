@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See removal_probe.h. Like Core::finds_itself_removed(), it believes a removal only after a long time without a
-// leader.
+// See removal_probe.h. Like Core::finds_itself_removed(), the probe accepts a notice of removal only after it has heard
+// no leader for a long time.
 #include "zraft/host/members/removal_probe.h"
 
 #include <algorithm>
@@ -13,10 +13,12 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::int64_t timeouts_until_removed = 10;     // without a leader
-constexpr std::int64_t timeouts_between_asks_max = 32;  // each request keeps an idle group awake for a few
+constexpr std::int64_t timeouts_until_removed = 10;  // election timeouts without a leader, after a notice of removal
+// The longest pause between two requests, in election timeouts. Each request keeps an idle group awake for a few
+// timeouts.
+constexpr std::int64_t timeouts_between_asks_max = 32;
 
-// No leader says that the sender was removed if it names this membership.
+// A membership index beyond any real one. If a request names it, no leader replies that the sender was removed.
 constexpr raft::Index future_membership{UINT64_MAX};
 
 // The term of a failed member may not be durable, so the request names none.
@@ -44,10 +46,11 @@ RemovalProbe::RemovalProbe(node::Loop& loop, node::Transport& transport, raft::N
       pause_(election_timeout) {
   if (is_joining()) return;
   ask();
-  look_after(pause_);
+  check_after(pause_);
 }
 
-// The group may not have added this member yet, and would then say that it was removed.
+// True if the group may not have added this member yet. The probe then stays silent, because the group would reply that
+// the member was removed.
 bool RemovalProbe::is_joining() const {
   return membership().find(self_) == nullptr && !raft::was_removed(membership(), self_);
 }
@@ -56,12 +59,12 @@ void RemovalProbe::receive(const raft::Message& message) {
   if (raft::is_of_leader(message)) {
     leader_heard_ = loop_.now();
     leader_ = message.from;
-    told_.reset();
+    notified_at_.reset();
   }
   const auto* const removal = std::get_if<raft::Removed>(&message.body);
-  if (removal == nullptr || removal->membership < newest_.index || is_joining() || told_) return;
-  told_ = loop_.now();
-  look_after(election_timeout_);
+  if (removal == nullptr || removal->membership < newest_.index || is_joining() || notified_at_) return;
+  notified_at_ = loop_.now();
+  check_after(election_timeout_);
 }
 
 void RemovalProbe::ask() {
@@ -69,17 +72,18 @@ void RemovalProbe::ask() {
   if (leader_ && membership().find(*leader_) == nullptr) ask_for_leader(transport_, self_, *leader_, newest_.index);
 }
 
-void RemovalProbe::look_after(Duration pause) {
+void RemovalProbe::check_after(Duration pause) {
   loop_.cancel(timer_);
-  timer_ = loop_.wake_at(loop_.now() + pause, [this] { look(); });
+  timer_ = loop_.wake_at(loop_.now() + pause, [this] { check(); });
 }
 
-// A removal may be forged. So the leader is woken in each timeout, and refutes it with its heartbeats.
-void RemovalProbe::look() {
-  if (told_ && election_timeout_ * timeouts_until_removed <= loop_.now() - *told_) return removed_();
+// A notice of removal may be forged. So after a notice, the probe wakes the leader once per election timeout, and the
+// leader's heartbeats refute a false notice.
+void RemovalProbe::check() {
+  if (notified_at_ && election_timeout_ * timeouts_until_removed <= loop_.now() - *notified_at_) return removed_();
   if (election_timeout_ <= loop_.now() - leader_heard_) ask();
   pause_ = std::min(pause_ * 2, election_timeout_ * timeouts_between_asks_max);
-  look_after(told_ ? election_timeout_ : pause_);
+  check_after(notified_at_ ? election_timeout_ : pause_);
 }
 
 }  // namespace zraft::host

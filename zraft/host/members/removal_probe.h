@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Stands in for a member that has failed while its node lives. The beats of the node go on, so an idle group would not
-// notice the failure, and the member would never learn that it was removed. So a probe asks the other members for a
-// leader, like a member that cannot campaign (Core::look_for_leader): at once, and then ever more rarely. The request
-// wakes them, and changes no term. A probe promises nothing, so it needs no disk.
+// Acts for a member that has failed while its node keeps running. The node's beats (the periodic messages between two
+// hosts) go on, so an idle group would not notice the failure, and the member would never learn that it was removed. So
+// the probe asks the other members for a leader, like a member that cannot campaign (Core::look_for_leader): at once,
+// and then at growing intervals. The request wakes the members, and changes no term. A probe promises nothing, so it
+// needs no disk.
 //
 // All methods run on the loop of the shard.
 #pragma once
@@ -36,8 +37,8 @@ class RemovalProbe {
  private:
   [[nodiscard]] bool is_joining() const;
   void ask();
-  void look_after(Duration pause);
-  void look();
+  void check_after(Duration pause);
+  void check();
 
   node::Loop& loop_;
   node::Transport& transport_;
@@ -46,8 +47,8 @@ class RemovalProbe {
   const Duration election_timeout_;
   const std::function<void()> removed_;
   Instant leader_heard_;
-  std::optional<raft::NodeId> leader_;  // the last one that was heard; it may be newer than the membership
-  std::optional<Instant> told_;         // when it was told of its removal, since it last heard a leader
+  std::optional<raft::NodeId> leader_;  // the last leader that was heard; `newest_` may not list it yet
+  std::optional<Instant> notified_at_;  // when a notice of removal arrived; reset when a leader is heard
   Duration pause_;
   node::TimerId timer_;
 };

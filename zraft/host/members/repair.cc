@@ -17,7 +17,7 @@ namespace {
 
 constexpr Duration pause_min = Duration::seconds(1);
 constexpr Duration pause_max = Duration::seconds(10);
-constexpr Duration patience_with_gap = Duration::seconds(10);
+constexpr Duration gap_timeout = Duration::seconds(10);
 constexpr std::uint64_t term_step_max = std::uint64_t{1} << 32;  // the same as in raft::Core
 
 // The newest membership in the log.
@@ -70,8 +70,8 @@ void Repair::suspend() {
   lacks_snapshot_ = is_writing_ = false;
 }
 
-// The group may be quiesced, so that no member sends anything. A pre-vote request with an empty log changes nothing and
-// is always answered.
+// Prompts the other members to send a message, so that receive() can fetch a snapshot. In a quiesced group, no member
+// sends anything by itself. A pre-vote request with an empty log changes nothing, and is always answered.
 void Repair::ask() {
   timer_ = loop_.wake_at(loop_.now() + pause_min, [this] { ask(); });
   if (snapshots_ != nullptr && snapshots_->is_served()) return;
@@ -87,7 +87,7 @@ void Repair::ask() {
   }
 }
 
-// The store cannot tell who else may read it.
+// Only the nodes of members may fetch, because the damaged store cannot check the rights of other callers.
 bool Repair::may_offer(raft::NodeId to, const node::Principal* caller) const {
   const raft::Member* const asker = membership().find(to);
   return lacks_snapshot_ && asker != nullptr && (caller == nullptr || is_node_of(*asker, *caller));
@@ -106,15 +106,16 @@ void Repair::receive(const raft::Message& message, const std::string& host, cons
   if (is_writing_) return;
   // A snapshot from a later term than that of the log would be refused, so the new term is written first.
   if (snapshots_ == nullptr || term < message.term) return fetch(message, address);
-  // Another member may have another snapshot, so that the transfer would begin again.
+  // Keeps the current source: another member may have a different snapshot, which would restart the transfer.
   if (snapshots_->is_served()) return led_since_.reset();
   if (raft::is_of_leader(message) && storage::has_gap(recovered_)) {
     if (!led_since_) led_since_ = loop_.now();
-    if (patience_with_gap <= loop_.now() - *led_since_) return give_up_gap();
+    if (gap_timeout <= loop_.now() - *led_since_) return give_up_gap();
   }
-  // What has arrived may have repaired this member's own snapshot.
+  // If the rest of the snapshot is damaged at the sender, restarts the member: the chunks received so far may have
+  // repaired its own snapshot.
   if (snapshots_->is_stuck()) return retry_soon();
-  // The member that was asked before may be gone, or have no snapshot that reaches the log.
+  // Switches to this sender, because the previous source may be down, or have no snapshot that reaches the log.
   snapshots_->learn(message.from, address);
   snapshots_->fetch({.from = message.from, .last = {}, .term = recovered_.hard_state.term}, {});
 }
@@ -144,7 +145,8 @@ void Repair::fetch(const raft::Message& message, const std::string& address) {
   log_->write(std::move(write), node::Durability::durable, while_alive(lifetime_, written));
 }
 
-// The leader has all committed entries. The write also lets the log remove the damaged files.
+// Discards the entries of a log with a gap, which is safe because the leader has all committed entries. The write also
+// lets the log remove the damaged files.
 void Repair::give_up_gap() {
   recovered_.hard_state.is_incomplete = true;
   recovered_.later.clear();
@@ -164,7 +166,7 @@ void Repair::release_gap() {
   shard_.wal->log_of(entry_.log)->write({.hard_state = state}, node::Durability::durable, [](const Result<>&) {});
 }
 
-// Posted, because the caller may be the member's transport or its snapshots.
+// Posted, because the retry may destroy the caller, which can be the member's transport or its snapshots.
 void Repair::retry_soon() { loop_.post(while_alive(lifetime_, retry_)); }
 
 }  // namespace zraft::host

@@ -9,10 +9,11 @@
 //                              '------------------------- fails again ---------------------------- start again <-'
 //
 // A member with a gap in its log may wait for a snapshot that never comes, because the lost entries were not committed.
-// So if a leader is there and sends none, the member gives up its entries, and is incomplete (raft/lost_entries.cc).
+// So if a leader is present and sends no snapshot, the member discards its entries, and marks itself as incomplete
+// (raft/lost_entries.cc).
 //
-// A damaged member still sends its snapshot to the other members, so that those that are damaged in different places
-// repair each other. All methods run on the loop of the shard.
+// A damaged member still sends its snapshot to the other members, so that members whose snapshots are damaged in
+// different places can repair each other. All methods run on the loop of the shard.
 #pragma once
 
 #include "zraft/host/members/removal_probe.h"
@@ -24,12 +25,12 @@ namespace zraft::host {
 class Repair {
  public:
   // Calls `retry` when the member should start again, and `removed` when its group has removed it. Neither may destroy
-  // this object. resume() must follow.
+  // this object. Call resume() after the constructor.
   Repair(ShardContext& shard, directories::CatalogueEntry entry, const PreparedPeer& failed,
          std::function<void()> retry, std::function<void()> removed);
   ~Repair() { shard_.loop.cancel(timer_); }
 
-  // Called after each failure. Requires: failed.problem.
+  // Continues the repair after each failure of the member. Requires: `failed.problem` is set.
   void resume(PreparedPeer failed);
   // Called before the member starts again.
   void suspend();
@@ -39,13 +40,14 @@ class Repair {
   void release_gap();
 
   [[nodiscard]] const raft::Recovered& log() const { return recovered_; }
-  [[nodiscard]] const raft::Membership& membership() const { return probe_->membership(); }  // the newest one
+  [[nodiscard]] const raft::Membership& membership() const { return probe_->membership(); }  // the newest known
   [[nodiscard]] std::optional<snapshots::SnapshotFetcher::Progress> fetching() const {
     return snapshots_ == nullptr ? std::nullopt : snapshots_->fetching();
   }
-  // True if the member's snapshots may be sent to `to`, although they are damaged. `caller`: see net::Request.
+  // True if the member's snapshots may be sent to `to`, although they are damaged. `caller` is the certificate of the
+  // requester, and may be null.
   [[nodiscard]] bool may_offer(raft::NodeId to, const node::Principal* caller) const;
-  // The tasks that may still use the member's files; null: there are none.
+  // Returns the tasks that may still use the member's files, or null if there are none.
   [[nodiscard]] std::shared_ptr<snapshots::TaskQueue> tasks() const {
     return snapshots_ == nullptr ? nullptr : snapshots_->tasks();
   }
@@ -61,15 +63,15 @@ class Repair {
   const directories::CatalogueEntry entry_;
   const std::function<void()> retry_;
   raft::Recovered recovered_;
-  std::vector<raft::Position> damaged_;  // snapshots
+  std::vector<raft::Position> damaged_;  // the positions of the damaged snapshots
   bool lacks_snapshot_ = false;
   raft::Index snapshot_min_;
-  std::optional<Instant> led_since_;        // when it first heard a leader while no member sent it a snapshot
-  std::optional<raft::NodeId> last_heard_;  // the gap may hide every membership
+  std::optional<Instant> led_since_;        // since when a leader has been heard while no member sends a snapshot
+  std::optional<raft::NodeId> last_heard_;  // the last sender of a message; a gap in the log may hide all memberships
   Duration pause_;                          // before the next attempt
   Instant next_;                            // the earliest time of the next attempt
-  bool is_writing_ = false;                 // a new term is written before a snapshot is fetched
-  std::unique_ptr<node::GroupLog> log_;     // while fetching, like the next one
+  bool is_writing_ = false;                 // a write to the log is in progress, such as the new term before a fetch
+  std::unique_ptr<node::GroupLog> log_;     // `log_` and `snapshots_` are created when a fetch begins
   std::unique_ptr<snapshots::PeerSnapshots> snapshots_;
   std::unique_ptr<node::Transport> transport_;
   std::unique_ptr<RemovalProbe> probe_;
