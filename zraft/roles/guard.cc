@@ -9,7 +9,7 @@
 namespace zraft::roles {
 namespace {
 
-constexpr std::uint64_t refusals_per_second = 10;  // in the log, so that a client cannot fill it
+constexpr std::uint64_t refusals_per_second = 10;  // the limit on logged refusals, so that a client cannot fill the log
 constexpr Duration start_pause = Duration::milliseconds(10);
 constexpr Right of_all_keys = right_of(Port::listen, "SessionWrites");
 
@@ -86,11 +86,12 @@ Result<Verdict> Guard::admit(const Caller& caller, net::RequestBody& request, In
     if (!lease_keys) return refuse(caller, lease_keys.error(), now);
     verdict.lease_keys = std::move(*lease_keys);
     is_of_front_end ? open_sessions_to_admin(rights, request) : sign(rights, &client->certificate, request);
-    // The client may have been an admin only in the past. The roles then end when all their members are destroyed.
+    // While the roles are unknown, the client may be only a former admin. So it cannot declare the whole group
+    // destroyed, and the roles end only when every member of `_roles` has been destroyed.
     auto* const destruction = std::get_if<net::DestroyPeer>(&request);
     if (destruction != nullptr && rights.kind == Rights::Kind::repairs) destruction->ends_group = false;
   }
-  // The front end is about to send this request to another node, which checks its effect on the roles.
+  // The front end is about to forward this request to another node, so that node checks the effect on the roles.
   if (is_of_front_end && caller.sender() == nullptr && group_of(request) != roles_group) return verdict;
   const Result<> harmless = check_effect_on_roles(known, client == nullptr ? nullptr : &client->certificate, request);
   if (!harmless) return fail(harmless);
@@ -101,7 +102,8 @@ Result<> Guard::admit_to_snapshot(const Caller& caller, Instant now) {
   if (const Result<> open = check_peers_only(caller); !open) return refuse(caller, open.error(), now);
   for (const auto& client : caller.requesters()) {
     KnownRoles known = *roles();
-    // A group must repair itself while the roles are unknown. For that, the newest ones on the disk count, if any.
+    // A damaged member must be able to fetch a snapshot while the roles are unknown. So another node is checked against
+    // the newest roles on this node's disk, if there are any.
     if (client->way == Way::link_of_node && !known.roles.empty()) known.state = KnownRoles::State::known;
     const Result<> allowed = check_snapshot_access(rights_of(known, *client), &client->certificate);
     if (!allowed) return refuse(caller, allowed.error(), now);

@@ -2,9 +2,10 @@
 //
 // The one place that decides what the roles allow, and the audit log. Invariants:
 //   1. A host serves no request without its Caller.
-//   2. Whoever executes a request, or sends it to another node, asks the guard at that moment, and again after a wait.
-//   3. A front end may ask earlier, so that it can refuse a request at once. Rule 2 still holds for that request.
-//   4. While the roles are unknown, the answer is `loading`.
+//   2. Code that executes a request, or sends it to another node, checks it with the guard at that moment, and again
+//      after any wait.
+//   3. A front end may check earlier, so that it can refuse a request at once. Rule 2 still holds for that request.
+//   4. While the roles are unknown, the guard returns the error `loading`.
 //
 // The audit log says which client requested what, and the outcome. Only clients with a certificate have names, so there
 // is no audit log without TLS. Any thread may call any method.
@@ -56,13 +57,13 @@ class Caller {
 
 // The guard's decision that a request is allowed.
 struct Verdict {
-  // Not empty: the request is allowed only if the keys of its leases have these prefixes. Only the store knows those
-  // keys, so the prefixes must reach it as kv::Caller::lease_keys.
+  // If not empty, the request is allowed only if the keys attached to its leases have these prefixes. Only the store
+  // knows those keys, so the prefixes must reach the store as kv::Caller::lease_keys.
   std::vector<kv::KeyPrefix> lease_keys = {};
-  std::shared_ptr<const KnownRoles> roles = {};  // the roles at that time; null: they did not matter
+  std::shared_ptr<const KnownRoles> roles = {};  // as of the decision; null if it did not depend on roles
 };
 
-// Takes the outcome of a request, for the audit log. Null: the log does not include this request.
+// A callback that writes the outcome of a request to the audit log. Null if the request is not audited.
 using Audited = MoveOnlyFunction<void(const Error& outcome)>;
 
 class Guard {
@@ -70,7 +71,7 @@ class Guard {
   struct Settings {
     std::string node = {};  // the name of this node
     bool serves_only_peers = false;
-    bool logs_changes = false;  // of groups, members and roles; and refusals
+    bool logs_changes = false;  // log changes of groups, members and roles, and refused requests
     bool logs_writes = false;
     LogSink log = {};
   };
@@ -81,27 +82,29 @@ class Guard {
 
   // --- decisions. Errors: denied, loading, and those of access.h ---
 
-  // `keys` finds the keys in a command of the group's state machine, or says why this node cannot. If the request is
-  // about a session, admit() writes into it the client to whose sessions it is limited.
+  // Decides whether the request is allowed. `keys` finds the keys in a command of the group's state machine, or holds
+  // the reason why this node cannot. If the request concerns a session, admit() adds the client's name to the request,
+  // which limits the request to the sessions of that client.
   [[nodiscard]] Result<Verdict> admit(const Caller& caller, net::RequestBody& request, Instant now,
                                       const Result<KeyFinder>& keys = kv::key_finder());
-  // Decides a FetchSnapshot of a caller that has no member of the group.
+  // Decides whether a caller that has no member of the group may fetch a snapshot of it (FetchSnapshot).
   [[nodiscard]] Result<> admit_to_snapshot(const Caller& caller, Instant now);
   // Checks that a verdict still holds after a wait. Errors: busy, so that the client sends the request again.
   [[nodiscard]] Result<> confirm(const Verdict& verdict, const net::Requesters& clients) const;
 
   // --- for front ends ---
 
-  // Refuses a request that admit() would refuse now. While the host starts or forms its first group, the request
-  // passes, because it can wait until the roles are known.
+  // Refuses a request that admit() would refuse now. Exception: while the host starts or forms its first group, a
+  // request is not refused with `loading`, because it can wait until the roles are known.
   [[nodiscard]] Result<> refuse_early(const net::Requesters& clients, net::RequestBody request, Instant now);
   // True while all reads and writes outside of the group `_roles` are allowed, and none of them is logged.
   [[nodiscard]] bool is_open() const { return is_open_; }
-  // True if the client may write every key of the group, so that its requests can be joined with those of others.
+  // True if the client may write every key of the group, so that its requests can be batched with those of others.
   [[nodiscard]] bool may_write_all(const net::Requester& client, const std::string& group) const;
-  // Decides whether the client may use a route or a call; see roles::check_right(). A route that needs only rights for
-  // keys passes, because admit() decides its request. Calls `then` at once, unless the host has just started and is
-  // still asking the other nodes for the roles. Requires: the guard outlives the tasks of the loop.
+  // Decides whether the client may use an HTTP route or a gRPC call; see roles::check_right(). A route that needs only
+  // rights for keys passes here, because admit() checks its request later. Calls `then` at once, unless the host has
+  // just started and is still polling the other nodes for the roles. Requires: the guard outlives the tasks of the
+  // loop.
   void admit_route(node::Loop& loop, std::shared_ptr<const net::Requester> client, const Right& right,
                    std::string group, MoveOnlyFunction<void(const Result<>&)> then);
 
@@ -121,7 +124,7 @@ class Guard {
   mutable std::mutex mutex_;  // guards the members below
   std::shared_ptr<const KnownRoles> roles_ = std::make_shared<KnownRoles>(KnownRoles::State::unknown);
   Instant second_end_;
-  std::uint64_t logged_ = 0;  // refusals in this second
+  std::uint64_t logged_ = 0;  // the refusals counted in the current second
   std::uint64_t unreported_ = 0;
 };
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The right that each message, route and call needs. A request must have both: the role of zraft (roles.h), once one is
-// set, and the user of etcd, while its authentication is on.
+// The rights that each message, HTTP route and gRPC call needs. A request must meet two requirements: it needs the
+// zraft role (roles.h) once any role is set, and the etcd user while etcd's authentication is on.
 //
-// A message without a row does not compile (access.cc). A route or a call without one stops its port from starting, and
-// so fails every test of that port. test/host/roles_test.cc writes docs/rights.md from this table, and the careless
-// operator tries the rows of that page.
+// A message without a row does not compile (access.cc). A route or a call without a row stops its port from starting,
+// so every test of that port fails. test/host/roles_test.cc generates docs/rights.md from this table, and the suite
+// test/suites/careless tests the rows of that page.
 #pragma once
 
 #include <cstdint>
@@ -15,17 +15,18 @@
 
 namespace zraft::roles {
 
-// Up to `write_part`, the request that reaches the group is checked, with its keys. The others do not depend on the
-// request, so the port checks them before the handler runs.
+// The zraft role that a request needs. The values up to `write_part` are checked when the request reaches the group,
+// together with its keys. The later values do not depend on the request's content, so the port checks them before the
+// handler runs.
 enum class Need : std::uint8_t {
   nothing,
   read_keys,
-  write_keys,  // and `read` for the conditions; also for the keys of each lease that the request names
-  write_part,  // any part of the group; only the client's own sessions
+  write_keys,  // also `read` for the keys in conditions; applies to the keys of each named lease too
+  write_part,  // `write` for any part of the group; limited to the client's own sessions
   read_group,
   write_group,
-  read_all,  // of all groups
-  repair,    // admin. Concerns only this node's own member, and is possible while the group `_roles` has no leader
+  read_all,  // `read` for all groups
+  repair,    // `admin`, for requests about this node's own member; works even while `_roles` has no leader
   admin,
 };
 [[nodiscard]] constexpr bool is_checked_by_port(Need need) { return need > Need::write_part; }
@@ -33,10 +34,10 @@ enum class Need : std::uint8_t {
 enum class User : std::uint8_t {
   nobody,
   any,
-  permitted,    // for the keys
-  own_or_root,  // a user may ask for itself and its roles
+  permitted,    // a user with a permission for the keys
+  own_or_root,  // root, or a user who asks about itself or its own roles
   root,
-  refused,  // this port knows no users
+  refused,  // always refused while authentication is on, because the port does not support users
 };
 
 enum class Port : std::uint8_t { listen, admin, etcd };
@@ -73,8 +74,9 @@ inline constexpr Right rights_table[] = {
     {Port::listen, "EnsureGroup", Need::repair, User::root},
     {Port::listen, "ChangeMembers", Need::admin, User::root},
     {Port::listen, "TransferLeadership", Need::admin, User::root},
-    {Port::listen, "PauseSpare", Need::admin, User::nobody},    // concerns no store, and so none of its users
-    {Port::listen, "UpgradeGroup", Need::admin, User::nobody},  // etcd upgrades by itself when all members are new
+    {Port::listen, "PauseSpare", Need::admin, User::nobody},  // concerns no store, so etcd's users do not apply
+    // Needs no user, because etcd too upgrades by itself when all members run the new version.
+    {Port::listen, "UpgradeGroup", Need::admin, User::nobody},
 
     {Port::admin, "GET /", Need::nothing, User::nobody},
     {Port::admin, "GET /livez", Need::nothing, User::nobody},
@@ -136,7 +138,7 @@ inline constexpr Right rights_table[] = {
     {Port::etcd, "Maintenance/Snapshot", Need::read_group, User::root},
     {Port::etcd, "Maintenance/Hash", Need::read_group, User::root},
     {Port::etcd, "Maintenance/HashKV", Need::read_group, User::root},
-    {Port::etcd, "Maintenance/Defragment", Need::read_group, User::root},  // it is a SaveSnapshot
+    {Port::etcd, "Maintenance/Defragment", Need::read_group, User::root},  // implemented as a SaveSnapshot
     {Port::etcd, "KV/Compact", Need::write_group, User::root},
     {Port::etcd, "Maintenance/Alarm", Need::write_group, User::root},
     {Port::etcd, "Maintenance/Downgrade", Need::admin, User::root},
@@ -158,7 +160,7 @@ inline constexpr Right rights_table[] = {
     {Port::etcd, "Auth/RoleRevokePermission", Need::admin, User::root},
 };
 
-// Requires: the table has this row. So the name must not come from a client.
+// Returns the row with this port and name. Requires: the row exists, so the name must not come from a client.
 [[nodiscard]] constexpr const Right& right_of(Port port, std::string_view name) {
   for (const Right& row : rights_table) {
     if (row.port == port && row.name == name) return row;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The open streams of a port, which must hear at once when their clients lose a right. Not thread-safe.
+// Notifies the open streams of a port when the roles change, so that a stream can react at once if its client has lost
+// a right. Not thread-safe.
 #pragma once
 
 #include <functional>
@@ -13,14 +14,15 @@
 
 namespace zraft::roles {
 
-// Describes one change of the roles, for the clients of a front end. Any thread may call it.
+// Returns true if the client of a front end has lost a right in one change of the roles. Any thread may call it.
 using HasLost = std::function<bool(const node::Principal& client)>;
 
 class RoleFollowers {
  public:
   using Follower = std::function<void(const HasLost&)>;
 
-  // The follower is told as long as the result lives. The result may outlive this object.
+  // Calls `follower` after each change of the roles, until the returned subscription is destroyed. The subscription may
+  // outlive this object.
   [[nodiscard]] std::shared_ptr<void> add(Follower follower) {
     const auto place = all_->emplace(all_->end());
     std::shared_ptr<Follower> made(new Follower(std::move(follower)), [all = all_, place](const Follower* gone) {
@@ -30,7 +32,7 @@ class RoleFollowers {
     *place = made;
     return made;
   }
-  // A follower may end any stream.
+  // Calls all subscribers. Iterates over a copy of the list, because a subscriber may end any subscription.
   void tell(const HasLost& has_lost) const {
     for (const std::weak_ptr<Follower>& one : std::vector(all_->begin(), all_->end())) {
       if (const auto follower = one.lock()) (*follower)(has_lost);
