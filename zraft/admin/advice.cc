@@ -9,7 +9,7 @@
 
 namespace zraft::client {
 
-// An argument that begins with a dash must follow `--`, and so must all others then.
+// If an argument begins with a dash, the options come first, then `--`, then all arguments.
 CommandWords command_of(const std::string& host, const std::string& verb, const CommandWords& arguments,
                         const CommandWords& options) {
   CommandWords words{"zraft"};

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What an error, a log line, `zraft health` or the page /readyz tells an operator: why a member cannot do its part, and
-// the commands of `zraft` that help. An operator can run them as they stand. Before a rolling restart continues with
-// the next node, no member may have such a problem: the group could lose its majority.
+// Texts for operators, used in errors, log lines, `zraft health` and the page /readyz: why a member cannot serve, and
+// which `zraft` commands fix that. An operator can run the commands unchanged. A rolling restart must not continue with
+// the next node while any member has one of these problems, because the group could lose its majority.
 #pragma once
 
 #include <algorithm>
@@ -16,28 +16,30 @@ namespace zraft::client {
 
 using CommandWords = std::vector<std::string>;
 
-// `host`: a node that knows the group; empty: the command needs none, or the operator has just named some.
+// Builds a `zraft` command line. `host` is a node that knows the group, and becomes --hosts. Pass an empty `host` if
+// the command needs no node, or if the operator has just given --hosts.
 [[nodiscard]] CommandWords command_of(const std::string& host, const std::string& verb, const CommandWords& arguments,
                                       const CommandWords& options = {});
-// Gives the node of `peer` a working member again. It leaves a member alone that works.
+// Returns the command that gives the node of `peer` a working member again. The command skips a member that works.
 [[nodiscard]] CommandWords renewal_of(const std::string& host, const std::string& group, const std::string& peer);
-// Deletes the copy of one member, if the group does not need it.
+// Returns the command that deletes one member's data, provided that the group does not need the data.
 [[nodiscard]] CommandWords deletion_of(const std::string& host, const std::string& group, const std::string& peer,
                                        const CommandWords& options = {});
 // Quotes the words for a shell where necessary.
 [[nodiscard]] std::string shell_line(const CommandWords& words);
 
-// Returns an empty text if the member serves and is in contact with a leader. Requires: the member was not removed.
+// Returns why the member cannot serve, or an empty text if it serves and is in contact with a leader.
+// Requires: the member was not removed.
 [[nodiscard]] std::string problem_of(const net::PeerStatus& member);
 
 // Describes a member that the group lists, but that is missing from its running node.
 [[nodiscard]] std::string problem_of_lost(const std::string& group, const std::string& peer, bool has_leader);
-// For a member whose node cannot hold the store. `needed`: net::PeerStatus::memory_needed.
+// Describes a member whose node has too little memory for the store. `needed` is net::PeerStatus::memory_needed.
 [[nodiscard]] std::string problem_of_small(const std::string& peer, std::uint64_t needed);
-// For a node with net::PeerStatus::lacks_reserve.
+// Describes a node whose groups' quotas exceed its memory (net::PeerStatus::lacks_reserve).
 [[nodiscard]] std::string problem_of_reserve(const std::string& node);
 
-// --- how far the transfer of a snapshot is ---
+// --- progress of a snapshot transfer ---
 
 // Rounded down: 100 means that all bytes have arrived.
 [[nodiscard]] inline std::uint64_t percent_of(const net::SnapshotProgress& progress) {
@@ -46,7 +48,7 @@ using CommandWords = std::vector<std::string>;
                                     static_cast<double>(progress.bytes_total));
 }
 
-// At the present rate; none: the transfer does not move.
+// Estimates the remaining time at the current rate. Returns nullopt if the transfer is stalled.
 [[nodiscard]] inline std::optional<std::uint64_t> seconds_left(const net::SnapshotProgress& progress) {
   if (progress.bytes_per_second == 0) return std::nullopt;
   const std::uint64_t left = progress.bytes_total - std::min(progress.bytes, progress.bytes_total);

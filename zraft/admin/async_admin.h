@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The administration of groups, on an event loop. `done` is called on the loop. For threads: client.h, which also
-// describes the errors.
+// Asynchronous administration of groups, on an event loop. Each `done` callback runs on that loop. client.h has the
+// blocking versions, and describes the errors.
 //
-// To create a group, all hosts are asked first whether they can run the peer, and then the peers are started. If one
-// cannot be started, the others are removed again, unless they have had a leader. The error names where data remains.
+// Creating a group first checks that every host can run its peer, and then starts the peers. If a peer cannot be
+// started, the others are removed again, unless they have had a leader. The error lists the hosts where data remains.
 //
-// A change of members reads the membership from the leader, does the next step, and repeats this. So it continues after
-// a change of the leader or a lost answer, and an interrupted change can be repeated.
+// A membership change reads the membership from the leader, performs the next step, and repeats. It therefore survives
+// a leader change or a lost reply, and an interrupted change can be run again.
 #pragma once
 
 #include <algorithm>
@@ -30,72 +30,74 @@ class Client;
 
 // --- create_group.cc, ensure_group.cc ---
 
-// See Client::create_group().
+// Creates a group on all its peers. Asynchronous version of Client::create_group().
 void create_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instant deadline, Random random,
                   MoveOnlyFunction<void(Result<>)> done);
 
-// The first membership of the group. `id_of` gets each peer. Errors: bad_request, too_large.
+// Builds the initial membership of the group. `id_of` returns the id for each peer. Errors: bad_request, too_large.
 [[nodiscard]] Result<raft::Membership> membership_of(const NewGroup& group,
                                                      const std::function<raft::NodeId(const net::PeerName&)>& id_of);
-// Any number but 0, because it selects the shard.
+// Returns a random group id other than 0. The id selects the shard, so it can be any other number.
 [[nodiscard]] inline raft::GroupId draw_group_id(Random& random) { return {std::max<std::uint64_t>(random.next(), 1)}; }
 
-// Nodes of different clusters refuse each other, so they cannot have members of the same group. Requires: all `hosts`
-// ("host:port") have answered a request of this client. Errors: wrong_owner.
+// Checks that all `hosts` ("host:port") belong to one cluster. Nodes of different clusters refuse each other, so they
+// cannot share a group. Requires: every host has answered a request of this client. Errors: wrong_owner.
 [[nodiscard]] Result<> check_clusters(AsyncClient& session, const std::vector<std::string>& hosts);
 
-// See Client::ensure_group(). With `node`, the name of the node at the client's home: see LocalMember::ensure_group().
+// Forms the group unless it exists, and waits for a leader, like Client::ensure_group(). A client that runs inside a
+// node passes that node's name as `node`, and gets the behavior of LocalMember::ensure_group().
 void ensure_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instant deadline, Random random,
                   MoveOnlyFunction<void(Result<>)> done, std::string node = {});
 
 // Starts the first peer of a group with an initial state. Calls `done` when the peer is durable, or with an error if
-// nothing remains of it.
+// the start has failed and left nothing of the peer behind.
 using Bring = MoveOnlyFunction<void(const net::RestorePeer& first, MoveOnlyFunction<void(Result<>)> done)>;
 
 // Creates a group with an initial state. `bring` starts the first peer; the others start empty and receive the state
-// from it. `timeout` does not include `bring`. `term`: of the last entry in that state. `digest`: of that state;
-// unless it is 0, it becomes the upper half of the group's id. Errors: those of create_group().
+// from it. `timeout` excludes the time that `bring` takes. `term` is the term of the state's last entry. `digest` is a
+// digest of the state; unless it is 0, it becomes the upper half of the group id. Errors: those of create_group().
 void restore_group(node::Loop& loop, AsyncClient& session, NewGroup group, Bring bring, Duration timeout, Random random,
                    MoveOnlyFunction<void(Result<>)> done, raft::Term term = {}, std::uint32_t digest = 0);
 
 // --- gather_status.cc ---
 
-// A host whose member was removed from the group can name one that is still in it.
+// A host whose member was removed from the group may name a current member in its reply. This enum says whether
+// gather_status() ignores that hint (is_the_end) or also queries the named member (leads_on).
 enum class Former : std::uint8_t { is_the_end, leads_on };
 
-// Errors: bad_request (it is empty).
+// Errors: bad_request (the name is empty).
 [[nodiscard]] Result<> check_group_name(const std::string& group);
 
 struct AllGroups {};
 using Scope = std::variant<AllGroups, std::string>;  // all groups, or those with this name
-// An empty Settings::group has always meant all groups, for the status only.
+// An empty Settings::group means all groups. This holds only for status requests.
 [[nodiscard]] inline Scope scope_of(const Settings& settings) {
   return settings.group.empty() ? Scope(AllGroups{}) : settings.group;
 }
 
-// Collects the status of all members, sorted by peer. Starts with `hosts`, and continues with the members that they
-// name. An empty name gives one row, with the error of check_group_name().
+// Collects the status of all members, sorted by peer. Queries `hosts` first, and then the members that their replies
+// list. An empty group name gives a single row, with the error of check_group_name().
 void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::string> hosts, const Scope& group,
                    Instant deadline, MoveOnlyFunction<void(std::vector<MemberStatus>)> done,
                    Former former = Former::is_the_end);
 
-// A node that has answered.
+// The report of a node that has answered a status request.
 struct NodeReport {
   std::string name = {};
   net::NodeStatus status = {};
-  std::set<std::string> deleted = {};  // groups without a leader, of which an operator has deleted this node's member
+  std::set<std::string> deleted = {};  // leaderless groups whose member on this node an operator has deleted
 };
 struct ClusterStatus {
   std::vector<MemberStatus> members = {};
   std::map<std::string, NodeReport> nodes = {};  // by address; only with Reach::cluster
   std::vector<std::string> hosts = {};           // the addresses that the caller has named
 };
-// With `cluster`, the spares in the settings of the nodes are asked too, because they may have the newest copy. A spare
-// that does not answer has a row like a member.
+// Which nodes a status request reaches. `cluster` adds the spares listed in the nodes' settings, because a spare may
+// have the newest data. A spare that does not answer gets a row, like a member.
 enum class Reach : std::uint8_t { members, cluster };
 
-// Collects the status of a group, or of all, again and again. It remembers the hosts that have answered, in case that
-// those in the settings fail later.
+// Collects the status of one group or of all groups, repeatedly. Remembers the hosts that have answered, in case the
+// configured hosts fail later.
 class StatusReader {
  public:
   explicit StatusReader(std::vector<std::string> hosts = {}, Scope group = AllGroups{}, Reach reach = Reach::members)
@@ -110,39 +112,43 @@ class StatusReader {
   std::set<std::string> met_;
 };
 
-// A gathering gives a silent node up after about a second. It may only be slow, so this one asks until the deadline.
-// `before`: the result of the previous round. Requires: `reader` lives until `done` was called.
+// Repeats reader.gather() until no node is silent or the deadline has passed. A single round gives up on a silent node
+// after about a second, but that node may only be slow. `before` is the result of the previous round.
+// Requires: `reader` lives until `done` was called.
 void gather_patiently(node::Loop& loop, AsyncClient& session, StatusReader& reader, Instant deadline,
                       MoveOnlyFunction<void(ClusterStatus)> done, ClusterStatus before = {});
-// The same with Reach::cluster, for a thread. `settings`: those of the client. Requires: the thread may block.
+// Blocking version of gather_patiently(), with Reach::cluster. `settings` are the settings of `client`.
+// Requires: the calling thread may block.
 [[nodiscard]] ClusterStatus examine_cluster(Client& client, const Settings& settings, Duration timeout);
-// Of the members that have answered.
+// Returns the statuses of the members that have answered.
 [[nodiscard]] std::vector<net::PeerStatus> statuses_in(const std::vector<MemberStatus>& rows);
-// For the rows of one name. Errors: conflict (groups with different ids have leaders).
+// Checks that `rows`, which all have the same group name, show at most one group with a leader.
+// Errors: conflict (groups with different ids have leaders).
 [[nodiscard]] Result<> check_one_group(const std::vector<MemberStatus>& rows);
 
 // --- members.cc ---
 
-// See Client::change_members().
+// Adds, removes, promotes or demotes members. Asynchronous version of Client::change_members().
 void change_members(node::Loop& loop, AsyncClient& session, MemberChange change, Instant deadline, Random random,
                     Progress progress, MoveOnlyFunction<void(Result<>)> done, net::Requesters requesters = {});
 
-// See Client::transfer_leadership().
+// Makes `peer` the leader. Asynchronous version of Client::transfer_leadership().
 void transfer_leadership(node::Loop& loop, AsyncClient& session, std::string group, std::string peer, Instant deadline,
                          MoveOnlyFunction<void(Result<std::string>)> done, net::Requesters requesters = {});
 
 // --- destroy_group.cc ---
 
-// See Client::destroy().
+// Stops members and deletes their data. Asynchronous version of Client::destroy().
 void destroy(node::Loop& loop, AsyncClient& session, Destruction wanted, Instant deadline,
              MoveOnlyFunction<void(Result<std::vector<std::string>>)> done);
 
 struct DeletionOptions {
-  bool is_checked = true;  // by copy_gate.h
+  bool is_checked = true;  // refuse the deletion unless check_deletion() of copy_gate.h allows it
   bool is_dry_run = false;
-  bool ends_group = false;  // see net::DestroyPeer
+  bool ends_group = false;  // the whole group is being destroyed; see net::DestroyPeer
 };
-// Deletes the member of one row, which has answered. May call `done` at once. Errors: conflict, and those of its node.
+// Deletes the member that the row `copy` describes. May call `done` before it returns. Requires: the member has
+// answered the status request. Errors: conflict, and any error that the member's node returns.
 void destroy_copy(AsyncClient& client, const std::vector<MemberStatus>& rows, const MemberStatus& copy,
                   DeletionOptions options, Instant deadline, MoveOnlyFunction<void(Result<>)> done,
                   net::Requesters requesters = {});

@@ -17,7 +17,7 @@
 namespace zraft::client {
 namespace {
 
-constexpr std::uint64_t random_bits = UINT32_MAX;  // of the id of a successor
+constexpr std::uint64_t random_bits = UINT32_MAX;  // mask for the random part of a successor's id
 
 bool is_to_vote(const raft::Membership& membership, const raft::Member* member) {
   return member != nullptr && membership.will_vote(member->id);
@@ -38,7 +38,7 @@ std::vector<std::string> staying_in(const MemberChange& change) {
   return peers;
 }
 
-// True if the members are the expected ones, or what this change makes of them, step by step.
+// True if the current members are the expected ones (`old`), or the result of some or all steps of this change.
 bool is_expected(const ChangePlan& plan, const std::vector<std::string>& old, const raft::Membership& now) {
   const std::vector<std::string>& wanted = plan.change.voters;
   if (now.members.size() == wanted.size() && are_members(now, wanted)) return true;
@@ -51,8 +51,8 @@ bool is_expected(const ChangePlan& plan, const std::vector<std::string>& old, co
   return std::ranges::all_of(now.members, is_named) && std::ranges::all_of(old, is_there);
 }
 
-// For a peer to remove that is no member. It is more likely a typing error if the group has never removed anybody, or
-// has a member with its name or its address.
+// For a peer that is to be removed but is not a member: guesses whether an earlier attempt has removed it. A typo is
+// more likely if the group has never removed a member, or has a member with the same name or address.
 bool was_removed_before(const ChangePlan& plan, const raft::Membership& now, const std::string& peer) {
   const auto is_similar = [&](const raft::Member& member) {
     return !plan.is_to_stay(member.peer) &&
@@ -83,7 +83,7 @@ Result<> check_named_members(const ChangePlan& plan, const raft::Membership& now
   return {};
 }
 
-// The same node can have several addresses, so only the name shows that it would become a member twice.
+// Refuses to add a node that is already a member. Compares names, because one node can have several addresses.
 Result<> check_new_names(const MemberChange& change, const raft::Membership& now) {
   for (const std::string& peer : staying_in(change)) {
     const auto namesake = std::ranges::find_if(now.members, [&](const raft::Member& member) {
@@ -97,7 +97,8 @@ Result<> check_new_names(const MemberChange& change, const raft::Membership& now
   return {};
 }
 
-// See MemberChange::keeps_kinds.
+// Implements MemberChange::keeps_kinds: voters stay voters, and the replacement of a single member inherits that
+// member's kind (voter or learner) and priority.
 void keep_kinds(MemberChange& change, const raft::Membership& now) {
   const raft::Member* const model = change.gone.size() == 1 ? member_at(now, change.gone.front()) : nullptr;
   const std::vector<std::string> peers = staying_in(change);
@@ -120,7 +121,7 @@ void find_renewals(ChangePlan& plan, const raft::Membership& now) {
     plan.renewed.emplace(peer, old == nullptr ? raft::NodeId{} : old->id);
     if (old == nullptr) continue;
     change.priorities.try_emplace(peer, old->priority);
-    // A member for etcd introduces itself again.
+    // Keeps the note, except in a group that serves etcd's API, where the new member publishes its own.
     if (now.notes.contains(old->id) && !now.notes.contains({})) change.notes.try_emplace(peer, now.notes.at(old->id));
   }
   std::erase_if(change.gone, [&plan](const std::string& peer) { return plan.renewed.contains(peer); });
@@ -263,13 +264,14 @@ bool is_successor(raft::NodeId id, raft::NodeId old, bool is_to_vote) {
 
 raft::Membership with_successor(raft::Membership now, raft::NodeId lost, raft::Member successor) {
   const raft::NodeId id = successor.id;
-  now.outgoing.clear();  // a survivor undoes the promotion of the lost member
+  now.outgoing.clear();  // if joint: the surviving voter undoes the promotion of the lost member
   if (is_to_vote(now, now.find(lost))) let_catch_up(now, id);
   successor.priority = now.find(lost)->priority;
   if (const auto note = now.notes.extract(lost)) now.notes[id] = note.mapped();
   erase_member(now, lost);
   now.members.insert(std::ranges::lower_bound(now.members, id, {}, &raft::Member::id), std::move(successor));
-  // The successor may have been the only one that is allowed to lead. It stays the preferred one.
+  // The successor may be the only member with a priority above 0. Then add 1 to the priority of each voter, so that it
+  // may lead, and to that of the successor, so that it stays the preferred leader.
   if (std::ranges::none_of(now.voters, [&now](raft::NodeId voter) { return now.find(voter)->priority > 0; })) {
     for (raft::Member& member : now.members) member.priority += now.is_voter(member.id) || member.id == id ? 1U : 0U;
   }

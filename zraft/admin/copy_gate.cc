@@ -17,13 +17,13 @@ namespace {
 using net::MemberRole;
 using Reports = std::vector<net::PeerStatus>;
 
-// A member that does not run cannot show that.
+// True if the member provably holds no client write. A member that is not running cannot prove that.
 bool has_no_writes(const net::PeerStatus& copy, const Reports& rows, raft::Position first) {
   if (copy.is(MemberRole::loading, MemberRole::damaged, MemberRole::stopped, MemberRole::removed)) return false;
   if (copy.term <= first.term && copy.last <= first.index) return true;
   if (copy.self == founder_id_of(copy.group_id, copy.peer, copy.term)) return true;  // it has begun no election
   if (!has_no_log_to_lead(copy) || rows.empty()) return false;
-  // An empty voter may still be needed for the majority of another one that has a log.
+  // An empty voter may still be needed to give a majority to another voter that has a log.
   const auto has_log = [&copy](const auto& row) { return row.group_id == copy.group_id && !has_no_log_to_lead(row); };
   return copy.is(MemberRole::incomplete) || std::ranges::none_of(rows, has_log);
 }
@@ -53,7 +53,7 @@ bool is_running(const Reports& rows, raft::GroupId group, raft::NodeId id) {
   });
 }
 
-// A voter that runs, but that the leader does not reach, is of no use.
+// A voter that runs, but that the leader does not reach, does not count as working.
 bool is_working(const Reports& rows, raft::GroupId group, raft::NodeId id) {
   std::optional<raft::Term> led;
   for (const net::PeerStatus& row : rows) {
@@ -100,13 +100,14 @@ bool is_beyond_recovery(const net::PeerStatus& copy, const Reports& rows) {
 
 bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row) {
   if (row.group_id != copy.group_id) return raft::continues(row.membership, copy.group_id);
-  // A joint membership follows a committed one, and removes nobody.
+  // A joint membership follows a committed one and removes nobody, so the removals that it lists are committed.
   return (row.membership_index <= row.commit || row.membership.is_joint()) &&
          raft::was_removed(row.membership, copy.self);
 }
 
 bool is_left_over(const net::PeerStatus& copy, const Reports& rows) {
-  // A recovery may lack writes of the copy. One that has a leader may get more, and one that does not run shows none.
+  // A recovered group may be missing writes of this member, so the member's status must show all of them. It does not
+  // if the member has a leader, which may send more writes, or if the member is not running.
   const bool shows_all_writes = copy.leader.empty() && !copy.is(MemberRole::loading, MemberRole::damaged);
   const auto has_left_out = [&](const net::PeerStatus& row) {
     return was_left_out(copy, row) && (row.group_id == copy.group_id || shows_all_writes);
@@ -132,11 +133,11 @@ Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows, raft::
   }
   const net::PeerStatus* const best = best_informed(rows, copy.group_id);
   const auto remains = [&](raft::NodeId id) { return id != copy.self && is_working(rows, copy.group_id, id); };
-  // An only voter that has never heard of this member's vote is an old image.
+  // If `best` is the only voter and has never heard that this member votes, it was restored from an old disk image.
   const bool is_outdated = best != nullptr && best->membership.voters.size() == 1 &&
                            best->membership_index < copy.membership_index && copy.membership.voters.size() > 1;
   if (best != nullptr && !is_outdated && raft::is_quorum(best->membership, remains)) {
-    // The leader may give it a vote at any moment.
+    // The leader may promote a learner at any moment, so also check the majority after that promotion.
     raft::Membership later = best->membership;
     if (copy.is(MemberRole::learner) && std::ranges::count(later.promoting, copy.self) != 0)
       later.voters.push_back(copy.self);
@@ -161,7 +162,7 @@ Result<> check_recovery(const net::PeerStatus& copy, const std::vector<raft::Nod
   const auto refuse = [&copy](const std::string& why) {
     return fail(Code::conflict, "a recovery from " + copy.peer + " could lose acknowledged writes: " + why);
   };
-  // The least destructive way comes first.
+  // The checks are ordered so that the least destructive advice comes first.
   Reports own;
   for (const net::PeerStatus& row : rows) {
     if (row.is(MemberRole::removed) || raft::continues(copy.membership, row.group_id)) continue;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Decides whether one member's data, its copy, may be deleted, or may replace the whole group. Whatever deletes a copy
-// asks check_deletion() first: a command, the undo of a creation, and a member that gives way. Only `destroy GROUP` and
-// a forced command do not. All functions are pure. Their evidence is what the nodes report of all groups with that
-// name. A group is known by its id.
+// Decides whether one member's data (its "copy") may be deleted, or may be used to rebuild the whole group. Commands,
+// the rollback of a group's creation, and a member that gives way to another group all call check_deletion() before
+// they delete a copy. Only `destroy GROUP` and forced commands skip the check. All functions are pure. They decide from
+// the statuses (`rows`) that the nodes report for all groups with one name, and tell these groups apart by id.
 #pragma once
 
 #include <vector>
@@ -14,51 +14,54 @@
 
 namespace zraft::client {
 
-// True if the row is that of a node that has no member yet (host/forming/forming.h).
+// True if the row comes from a node that is forming the group and has no member yet (host/forming/forming.h).
 [[nodiscard]] bool is_candidate(const net::PeerStatus& row);
 
-// True if the member has no data, and at most some of the entries that its founder began with.
+// True if the member has no data: its log is empty, or has only some of the initial entries of the group's founder.
 [[nodiscard]] bool has_no_log_to_lead(const net::PeerStatus& row);
 // True if the member runs with its whole log, and is not about to be destroyed.
 [[nodiscard]] bool can_vote(const net::PeerStatus& member);
-// True if a row shows that this member can vote, or fetches what it has lost.
+// True if a row shows that the member `id` can vote, or is fetching entries that its disk has lost.
 [[nodiscard]] bool is_running(const std::vector<net::PeerStatus>& rows, raft::GroupId group, raft::NodeId id);
 // True if a row shows that this member can vote, and follows the leader if there is one.
 [[nodiscard]] bool is_working(const std::vector<net::PeerStatus>& rows, raft::GroupId group, raft::NodeId id);
 // True if a majority of these voters is working.
 [[nodiscard]] bool has_majority(const std::vector<net::PeerStatus>& rows, raft::GroupId group,
                                 const raft::Membership& of);
-// True if this member and `lost` are the only voters, and it can replace `lost` without a leader (raft/replacement.cc).
+// True if `member` and `lost` are the only voters, and `member` can replace `lost` without a leader
+// (raft/replacement.cc).
 [[nodiscard]] bool can_go_on_alone(const net::PeerStatus& member, raft::NodeId lost);
 
-// True if `member` would win an election against `other`. Nodes before version 13 tell only the length of the log.
+// True if `member` would win an election against `other`. Nodes before version 13 report only the length of the log.
 [[nodiscard]] bool has_newer_log(const net::PeerStatus& member, const net::PeerStatus& other);
-// The member of this group that knows most: the leader of the latest term, or the one with the newest log. Null: none
-// of them shows a membership.
+// Returns the most up-to-date member of `group`: the leader of the latest term, or else the member with the newest log.
+// Returns null if no row of the group has a membership.
 [[nodiscard]] const net::PeerStatus* best_informed(const std::vector<net::PeerStatus>& rows, raft::GroupId group);
 
-// True if another row shows that the group was recovered from an older or a shorter log than that of this copy. A
-// longer log of an earlier term may have acknowledged writes, if the other members have returned from old images.
+// True if another row shows that the group was recovered from a log that is older or shorter than the log of `copy`.
+// Even a longer log of an earlier term may hold acknowledged writes, if the other members were restored from old disk
+// images.
 [[nodiscard]] bool is_beyond_recovery(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
-// True if `row` shows a committed removal of this copy, or a group that continues the one of this copy.
+// True if `row` shows a committed removal of `copy`, or belongs to a group that was recovered from the group of `copy`.
 [[nodiscard]] bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row);
-// True if another row shows that the group has gone on without this copy, and has all its writes.
+// True if another row shows that the group continues without the member `copy`, and has all writes of that member.
 [[nodiscard]] bool is_left_over(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
-// True if the copy is left over from a recovery, and `row` shows where the recovered log ended, which a recovery before
-// release 0.6.0 has not noted.
+// True if `copy` is left over from a recovery, and `row` records where the recovered log ended. Recoveries before
+// release 0.6.0 did not record that position.
 [[nodiscard]] bool is_within_recovery(const net::PeerStatus& copy, const net::PeerStatus& row);
-// True if the copy has never taken a write, or is left over, or was removed. A removed copy that shows itself among the
-// members may have been stopped by a recovery, so that alone is no evidence. `first`: where the log of the group began,
-// if the caller knows it. Only an election raises its term.
+// True if the group cannot need the data of `copy`: the member has never taken a write, is left over (is_left_over()),
+// or was removed. The role `removed` alone proves nothing while the member's own membership still lists it, because a
+// recovery may have stopped the member. `first` is the position at which the group's log began, if the caller knows it.
+// Only an election raises the term beyond `first.term`.
 [[nodiscard]] bool is_needless(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows,
                                raft::Position first = first_entries);
-// A copy may go if it is needless, or if a majority of the voters works without it: that majority has every
-// acknowledged write. `rows` include the copy, or are empty if nobody was asked. Errors: conflict.
+// Allows the deletion of `copy` if is_needless() holds, or if a majority of the voters works without it, because that
+// majority has every acknowledged write. `rows` include `copy`, or are empty if no node was queried. Errors: conflict.
 [[nodiscard]] Result<> check_deletion(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows,
                                       raft::Position first = first_entries);
 
-// A group may be rebuilt from a stopped copy unless the running members show a better way. `stopped`: the voters whose
-// intact copies could be started too. Errors: conflict.
+// Allows rebuilding the group from the stopped member `copy`, unless the running members (`rows`) show a safer way.
+// `stopped` lists the voters that have intact data and could also be started. Errors: conflict.
 [[nodiscard]] Result<> check_recovery(const net::PeerStatus& copy, const std::vector<raft::NodeId>& stopped,
                                       const std::vector<net::PeerStatus>& rows);
 

@@ -29,7 +29,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
       : loop_(loop), client_(client), wanted_(std::move(wanted)), deadline_(deadline), done_(std::move(done)) {}
 
   // Waits for the statuses for a third of the remaining time, so that a silent node leaves time for the deletions.
-  void look() {
+  void find_members() {
     std::vector<std::string> hosts = given_;
     if (wanted_.peer) hosts.push_back(net::parse_peer(*wanted_.peer)->address);  // the members may not know it
     for (const MemberStatus& row : rows_) hosts.push_back(row.address);
@@ -38,7 +38,8 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   }
 
  private:
-  // The nodes that the caller has named come last, so that a repeated call finds the remaining members through them.
+  // Deletes the members on the nodes that the caller has named last, so that a repeated call can still find the
+  // remaining members through those nodes.
   void take(Rows rows) {
     rows_ = std::move(rows);
     std::vector<const MemberStatus*> first;
@@ -59,7 +60,8 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
 
   void destroy(const std::vector<const MemberStatus*>& members) {
     under_way_ = members.size() + 1;
-    // A node that loses only its own member of the roles stays guarded.
+    // When all of `_roles` is destroyed, every request sets `ends_group`, because a node that has lost only its own
+    // member of `_roles` keeps enforcing the roles.
     const bool is_last = (!first_error_ && last_.empty()) || wanted_.group == "_roles";
     const DeletionOptions options{.is_checked = wanted_.peer && !wanted_.is_forced,
                                   .is_dry_run = wanted_.is_dry_run,
@@ -76,7 +78,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
     if (--under_way_ == 0) last_.empty() ? finish() : destroy(std::exchange(last_, {}));
   }
 
-  // A member may answer at several addresses. The one that the caller has named counts.
+  // Returns the row of `member`. If it answers at several addresses, prefers an address that the caller has named.
   [[nodiscard]] const MemberStatus& row_of(const net::PeerStatus& member) const {
     return *std::ranges::max_element(rows_, {}, [&](const MemberStatus& row) {
       const bool is_same = row.error.code == Code::ok && row.status.group_id == member.group_id &&
@@ -87,7 +89,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   [[nodiscard]] bool is_meant(const MemberStatus& row) const {
     return !wanted_.peer || row.peer == *wanted_.peer || is_at_new_address(row);
   }
-  // True if the peer names the row's node by its new address, while the membership still has the old address.
+  // True if `wanted_.peer` names the row's node by its new address, while the membership still has the old address.
   [[nodiscard]] bool is_at_new_address(const MemberStatus& row) const {
     const auto at = net::parse_peer(*wanted_.peer);
     return at->address == row.address && (row.error.code != Code::ok || at->name == row.host);
@@ -103,7 +105,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
     if (first_error_) return;
     first_error_ = why.code == Code::conflict ? why : Error{why.code, row.peer + ": " + why.text};
     if (why.code == Code::conflict || why.code == Code::denied) return;
-    // The id keeps the command from deleting a later group with this name.
+    // The suggested command gets --id, so that it cannot delete a later group with the same name.
     const auto lists_it = std::ranges::find_if(rows_, [&row](const MemberStatus& one) {
       return std::ranges::count(one.status.membership.members, row.peer, &raft::Member::peer) != 0;
     });
@@ -115,14 +117,14 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   }
 
   void finish() {
-    if (std::exchange(has_met_loading_node_, false) && loop_.now() < last_look_) {
+    if (std::exchange(has_met_loading_node_, false) && loop_.now() < last_search_) {
       first_error_.reset();
-      loop_.wake_at(loop_.now() + pause_for_start, [self = shared_from_this()] { self->look(); });
+      loop_.wake_at(loop_.now() + pause_for_start, [self = shared_from_this()] { self->find_members(); });
       return;
     }
     Destroyed done = std::exchange(done_, nullptr);
     if (first_error_ && !peers_.empty() && !wanted_.is_dry_run) {
-      // These codes would tell the caller that nothing was changed.
+      // timeout and all_failed would tell the caller that nothing was changed, so report io instead.
       if (first_error_->code == Code::timeout || first_error_->code == Code::all_failed) first_error_->code = Code::io;
       first_error_->text += ". Other members were destroyed";
     }
@@ -140,11 +142,11 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   const Destruction wanted_;
   const Instant deadline_;
   // No search for members begins after this time, because the deletions need the rest of the time.
-  const Instant last_look_ = deadline_ - ((deadline_ - loop_.now()) / 3) - pause_for_start;
+  const Instant last_search_ = deadline_ - ((deadline_ - loop_.now()) / 3) - pause_for_start;
   Destroyed done_;
   Rows rows_;
   std::vector<const MemberStatus*> last_;
-  std::set<std::string> peers_;  // whose copies are gone
+  std::set<std::string> peers_;  // members whose data has been deleted
   std::size_t under_way_ = 0;
   bool was_destroyed_ = false;
   bool has_met_loading_node_ = false;  // during the current search for members
@@ -153,11 +155,11 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
 
 }  // namespace
 
-// A node of version 13 asks the other members itself, and so notices another deletion at the same time.
+// Since version 13, the node checks the deletion itself with the other members, and so notices a concurrent deletion.
 void destroy_copy(AsyncClient& client, const Rows& rows, const MemberStatus& copy, DeletionOptions options,
                   Instant deadline, MoveOnlyFunction<void(Result<>)> done, net::Requesters requesters) {
   const net::PeerStatus& member = copy.status;
-  // The node may not know where the group is that has gone on without it.
+  // Skip the check for a left-over member: its node may not know where to find the group that continues without it.
   options.is_checked = options.is_checked && !is_left_over(member, statuses_in(rows));
   const bool is_judged_here =
       options.is_dry_run || member.version_newest < versions::v13 || is_beyond_recovery(member, statuses_in(rows));
@@ -182,7 +184,7 @@ void destroy(node::Loop& loop, AsyncClient& session, Destruction wanted, Instant
   const auto peer = wanted.peer ? net::parse_peer(*wanted.peer) : net::PeerName();
   const Result<> good = peer ? check_group_name(wanted.group) : fail(peer);
   if (!good) return loop.post([good, done = std::move(done)]() mutable { done(fail(good)); });
-  std::make_shared<Destroying>(loop, session, std::move(wanted), deadline, std::move(done))->look();
+  std::make_shared<Destroying>(loop, session, std::move(wanted), deadline, std::move(done))->find_members();
 }
 
 }  // namespace zraft::client

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// ensure_group() of async_admin.h. The nodes form the group by themselves (host/forming/forming.h). This reads their
-// status in rounds, and sends net::EnsureGroup to each node whose member knows no leader, until the group has a leader.
-// NewGroup::if_unlisted says what happens if the group has no member on the caller's node.
+// Implements ensure_group() of async_admin.h. The nodes form the group by themselves (host/forming/forming.h). This
+// code polls their status, and sends net::EnsureGroup to each node whose member knows no leader, until the group has a
+// leader. NewGroup::if_unlisted says what happens if the group has no member on the caller's node.
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -51,7 +51,7 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     }
     // Only a voter of `first_` can found the group. A joining node must not, even if the members lose their disks.
     if (does(IfUnlisted::join)) std::erase(first_.voters, first_id_of({}, node_));
-    look();
+    poll_nodes();
   }
 
  private:
@@ -67,8 +67,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     return std::min(deadline_, loop_.now() + session_.attempt_timeout() * attempts);
   }
 
-  // One round. `rows_` has the best row of each node that answers.
-  void look() {
+  // Starts one round of polling. `rows_` gets one row for each node that answers, if possible not of a removed member.
+  void poll_nodes() {
     rows_.clear();
     missing_ = peers_.size();
     for (const auto& [address, peer] : peers_) {
@@ -98,7 +98,7 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
                              group_.founds_with_majority,
                              is_own_host(address),
                              may_begin_again_ || (is_own_host(address) && is_first_round_)};
-    // The node answers when it has asked the others, which may be silent.
+    // Allows three attempt timeouts, because the node first queries the other nodes, which may be silent.
     session_.ask(address, std::move(desired), soon(3), [self = shared_from_this(), address](const net::Reply& answer) {
       if (self->loop_.now() < self->deadline_ || !self->answers_.contains(address))
         self->answers_[address] = answer.error;
@@ -120,11 +120,11 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       has_seen_member_ = exists;
       if (why_.code == Code::ok)
         why_ = {Code::timeout, "no peer has a member to join; start the first ones without join"};
-      return exists ? look() : look_again();
+      return exists ? poll_nodes() : poll_again();
     }
     is_new_ |= !exists;
-    // The others did not know yet what the node at home has answered.
-    if (std::exchange(is_first_round_, false) && may_begin_again_ && !node_.empty()) return look();
+    // The first round's requests to the other nodes did not yet carry `may_begin_again_`, so repeat the round at once.
+    if (std::exchange(is_first_round_, false) && may_begin_again_ && !node_.empty()) return poll_nodes();
     if (Result<> good = weigh_answers(exists); !good) return finish(std::move(good));
     const bool may_create = !exists && !does(IfUnlisted::join);
     if (may_create && has_earlier_node_ && rows_.size() == peers_.size()) return create();
@@ -137,47 +137,48 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
                   });
     }
     if (is_there_ && !awaits_voter()) return finish({});
-    look_again();
+    poll_again();
   }
 
-  // True if a node has no leader, and has refused to found or join the group for a reason that will not pass.
-  [[nodiscard]] static bool is_final(const MemberStatus& row, const Error& told) {
-    return !is_led(row) && told.code != Code::ok && !may_pass(told);
+  // True if a node has no leader, and has refused to found or join the group with a permanent error.
+  [[nodiscard]] static bool is_final(const MemberStatus& row, const Error& answer) {
+    return !is_led(row) && answer.code != Code::ok && !may_pass(answer);
   }
 
-  // Fails if an answer ends the call. Otherwise keeps in `why_` the best reason to give at the deadline.
+  // Fails if a node's answer is fatal for the call. Otherwise stores in `why_` the error to report at the deadline.
   [[nodiscard]] Result<> weigh_answers(bool exists) {
     std::vector<std::string> hosts;
     for (const auto& [address, row] : rows_) {
       hosts.push_back(address);
-      const Error& told = answers_[address];
-      const bool is_last = is_final(row, told);
-      // A node that an operator has left out goes on running until the deadline, so that it can be added again.
-      const bool ends_call = is_last && told.code != Code::not_found && (is_own_host(address) || !exists);
-      if (ends_call) return fail(told.code, name_at(address) + told.text);
-      if (!is_led(row) && !told.text.empty() &&
+      const Error& answer = answers_[address];
+      const bool is_last = is_final(row, answer);
+      // not_found (an operator has left the node out) is not fatal: the node runs until the deadline, and can be added.
+      const bool ends_call = is_last && answer.code != Code::not_found && (is_own_host(address) || !exists);
+      if (ends_call) return fail(answer.code, name_at(address) + answer.text);
+      if (!is_led(row) && !answer.text.empty() &&
           (why_.code == Code::ok || is_own_host(address) || (is_last && !exists))) {
         const bool lacks_node = !is_last && !exists && rows_.size() < peers_.size();
-        why_ = {lacks_node ? Code::all_failed : told.code, name_at(address) + told.text};
+        why_ = {lacks_node ? Code::all_failed : answer.code, name_at(address) + answer.text};
       }
     }
     return exists ? Result<>() : check_clusters(session_, hosts);
   }
 
-  // True if a node runs, and will vote in a moment.
+  // True if a running node is about to become a voter, so that the call should wait for it.
   [[nodiscard]] bool awaits_voter() {
     return std::ranges::any_of(rows_, [this](const auto& one) {
       const auto& [address, row] = one;
-      const Error& told = answers_[address];
+      const Error& answer = answers_[address];
       const bool votes = is_led(row) && !row.status.is_joining() && !row.status.is(net::MemberRole::incomplete);
-      if (is_new_ && !is_final(row, told) && !votes && (is_member(row) || told.code != Code::ok)) return true;
+      if (is_new_ && !is_final(row, answer) && !votes && (is_member(row) || answer.code != Code::ok)) return true;
       const bool is_quick =
           row.status.is(net::MemberRole::learner, net::MemberRole::follower) && row.status.fetching.bytes_total == 0;
       return is_own_host(address) && is_quick && row.status.is_joining();
     });
   }
 
-  // For the node at home: its own member has a leader, or belongs to a group that has one, or it needs no member.
+  // True if the group has a leader. If the caller's node has or needs a member, the leader must be in the same group as
+  // that member, and must not have removed it.
   [[nodiscard]] bool has_leader() {
     const auto own_host = node_.empty() ? rows_.end() : rows_.find(session_.own_host());
     if (!node_.empty() && own_host == rows_.end()) return false;
@@ -196,15 +197,15 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     return std::ranges::any_of(status.membership.members, is_own);
   }
 
-  // True if the caller's node must have a member, but has no member whose own membership lists the node. A member that
-  // is not listed may be catching up, or be left from an interrupted join. Only the leader's membership tells which.
+  // True if the caller's node must have a member, but has no member whose own membership lists the node. An unlisted
+  // member may be catching up, or be left over from an interrupted join. Only the leader's membership shows which.
   [[nodiscard]] bool lacks_listed_member() const {
     const auto own_host = rows_.find(session_.own_host());
     return (does(IfUnlisted::fail) || does(IfUnlisted::join)) &&
            (own_host == rows_.end() || !lists_own_host(own_host->second.status));
   }
 
-  // Returns the leader's status, or null if the leader has not answered. Then adds its address to `peers_`.
+  // Returns the leader's status. If the leader has not answered, adds its address to `peers_` and returns null.
   [[nodiscard]] const net::PeerStatus* find_leader() {
     const net::PeerStatus* found = nullptr;
     for (const auto& [address, row] : rows_) {
@@ -253,21 +254,21 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     return by_peer;
   }
 
-  // Nodes before version 13 do not form a group by themselves.
+  // Creates the group from the client, because nodes before version 13 do not form a group by themselves.
   void create() {
     create_group(loop_, session_, group_, deadline_, random_.fork(), [self = shared_from_this()](Result<> created) {
       const Code code = created ? Code::ok : created.error().code;
       const bool goes_on = code == Code::ok || code == Code::already_present || code == Code::busy;
-      goes_on ? self->look_again() : self->finish(std::move(created));
+      goes_on ? self->poll_again() : self->finish(std::move(created));
     });
   }
 
-  void look_again() {
+  void poll_again() {
     const Duration pause = std::clamp((loop_.now() - begun_) / 8, round_pause_min, round_pause_max);
     const Instant next = loop_.now() + Duration::nanoseconds(random_.between(pause.ns / 2, pause.ns));
     if (next < deadline_) {
       last_why_ = std::exchange(why_, {});
-      loop_.wake_at(next, [self = shared_from_this()] { self->look(); });
+      loop_.wake_at(next, [self = shared_from_this()] { self->poll_nodes(); });
       return;
     }
     Error why = why_.code == Code::ok || loop_.now() >= deadline_ ? last_why_ : why_;
@@ -289,13 +290,16 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
   Random random_;
   MoveOnlyFunction<void(Result<>)> done_;
   const std::string node_;
-  bool may_begin_again_ = node_.empty();  // for a program, its own node decides
-  bool has_seen_member_ = false;          // with IfUnlisted::join: some peer has shown a member
+  // Whether the nodes may form the group although it was destroyed there. If the client runs inside a node, that node's
+  // answer decides.
+  bool may_begin_again_ = node_.empty();
+  bool has_seen_member_ = false;  // with IfUnlisted::join: some peer has shown a member
   bool is_first_round_ = true;
   raft::Membership first_;
-  std::map<std::string, std::string> peers_;  // by the address at which they are asked; empty: at home, and no peer
+  // Maps each address to poll to its peer. The peer is empty for the caller's node if that node is not among the peers.
+  std::map<std::string, std::string> peers_;
   std::map<std::string, MemberStatus> rows_;
-  std::map<std::string, Error> answers_;  // to the wish
+  std::map<std::string, Error> answers_;  // each node's answer to net::EnsureGroup, by address
   std::size_t missing_ = 0;
   Error why_;
   Error last_why_;

@@ -34,7 +34,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
 
  private:
   void take(const std::string& address, net::Reply reply) {
-    // Only a host whose member was removed names another one.
+    // `reply.leader` is set only by a host whose member was removed. It names a current member to query.
     if (const auto other = net::parse_peer(reply.leader); other && former_ == Former::leads_on) ask(other->address);
     const auto* status = std::get_if<net::Status>(&reply.body);
     if (reply.error.code == Code::ok && status != nullptr) {
@@ -88,10 +88,11 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
                  });
   }
 
-  // A node tells of a deletion only when it is asked for that group.
+  // Queries the nodes that are missing their member of a leaderless group, to learn whether an operator has deleted it.
+  // A node reports a deletion only in reply to a request that names the group.
   void ask_for_deletions() {
     std::set<std::string> led;
-    std::set<std::pair<std::string, std::string>> present;  // groups and addresses, like the next one
+    std::set<std::pair<std::string, std::string>> present;  // (group, address) pairs, as is `absent`
     std::set<std::pair<std::string, std::string>> absent;
     for (const MemberStatus& row : rows_) {
       if (!row.status.leader.empty()) led.insert(row.status.group);
@@ -133,7 +134,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
         }
       }
     }
-    // Compares all fields that can differ, because clang cannot compile stable_sort of this standard library.
+    // Sorts by all fields that can differ, because clang cannot compile std::stable_sort of this standard library.
     std::ranges::sort(rows_, {}, [](const MemberStatus& row) {
       return std::tuple(row.status.group, row.peer, row.host, row.error.text);
     });
@@ -197,7 +198,7 @@ void StatusReader::gather(node::Loop& loop, AsyncClient& session, Instant deadli
     for (const MemberStatus& row : found.members) {
       if (row.error.code == Code::ok) met_.insert(row.address);
     }
-    // A host that fails, and that no member names any more, concerns nobody.
+    // Drop the rows of hosts that failed, unless a member still lists them or the caller has named them.
     std::erase_if(found.members, [this](const MemberStatus& row) {
       const bool is_unnamed = row.error.code != Code::ok && row.peer == row.address;
       return is_unnamed && std::ranges::find(given_, row.address) == given_.end();
@@ -215,7 +216,7 @@ void gather_patiently(node::Loop& loop, AsyncClient& session, StatusReader& read
     const auto silent = std::ranges::count_if(found.members, &MemberStatus::is_silent);
     if (silent == 0) return done(std::move(found));
     if (loop.now() < deadline) return gather_patiently(loop, session, reader, deadline, std::move(done), found);
-    // The deadline may have cut this round short.
+    // The deadline may have cut this round short, so prefer the previous round unless more of its nodes were silent.
     const bool was_better =
         !before.members.empty() && std::ranges::count_if(before.members, &MemberStatus::is_silent) <= silent;
     done(was_better ? before : found);

@@ -20,25 +20,25 @@
 namespace zraft::client {
 namespace {
 
-constexpr Duration pause_between_looks = Duration::milliseconds(50);
-constexpr int refusals_max = 3;  // of a deletion, or of a start
+constexpr Duration poll_interval = Duration::milliseconds(50);
+constexpr int refusals_max = 3;  // attempts at deleting or starting a member that its node refuses
 
 using Rows = std::vector<MemberStatus>;
 
 // Reads the status of the group and does the next step, until the operation is complete or its deadline has passed.
-class Looking : public std::enable_shared_from_this<Looking> {
+class Polling : public std::enable_shared_from_this<Polling> {
  public:
-  Looking(node::Loop& loop, AsyncClient& session, std::string group, Instant deadline)
+  Polling(node::Loop& loop, AsyncClient& session, std::string group, Instant deadline)
       : loop_(loop), session_(session), group_(std::move(group)), deadline_(deadline) {}
-  virtual ~Looking() = default;
+  virtual ~Polling() = default;
 
   void act_for(net::Requesters requesters) { requesters_ = std::move(requesters); }
-  void look() {
-    const Instant patience = std::min(deadline_, loop_.now() + Duration::seconds(1));
+  void poll_status() {
+    const Instant round_deadline = std::min(deadline_, loop_.now() + Duration::seconds(1));
     std::vector<std::string> hosts = session_.hosts();
     hosts.insert(hosts.end(), more_hosts_.begin(), more_hosts_.end());
     gather_status(
-        loop_, session_, std::move(hosts), group_, patience,
+        loop_, session_, std::move(hosts), group_, round_deadline,
         [self = shared_from_this()](const Rows& rows) { self->take(rows); }, Former::leads_on);
   }
 
@@ -46,14 +46,14 @@ class Looking : public std::enable_shared_from_this<Looking> {
   virtual void on_leader(const Rows& rows, const MemberStatus& leader) = 0;
   virtual void end(Error why) = 0;
 
-  void look_again(const std::string& why, Duration pause = pause_between_looks) {
+  void poll_again(const std::string& why, Duration pause = poll_interval) {
     if (deadline_ <= loop_.now() + pause) {
       return end({Code::timeout, "not complete in time: " + why + "; it may still complete"});
     }
-    loop_.wake_at(loop_.now() + pause, [self = shared_from_this()] { self->look(); });
+    loop_.wake_at(loop_.now() + pause, [self = shared_from_this()] { self->poll_status(); });
   }
 
-  // This object lives until `then` was called.
+  // Sends a request to `address`, and keeps this object alive until `then` was called.
   void ask(const std::string& address, net::RequestBody body, std::function<void(const net::Reply&)> then) {
     session_.ask(
         address, std::move(body), deadline_,
@@ -68,7 +68,8 @@ class Looking : public std::enable_shared_from_this<Looking> {
   std::vector<std::string> more_hosts_;  // addresses to ask in addition to those that the client knows
 
  private:
-  // The only known node may be the one to be removed. It then no longer names the others.
+  // Remembers the addresses of all members. The only node that the client knows may be the one being removed, and after
+  // its removal that node no longer lists the others.
   void learn_members(const Rows& rows) {
     for (const MemberStatus& row : rows) {
       for (const raft::Member& member : row.status.membership.members) {
@@ -90,17 +91,17 @@ class Looking : public std::enable_shared_from_this<Looking> {
     });
     if (rows.empty() || is_unknown)
       return end({Code::not_found, "none of the nodes has a member of the group " + group_});
-    look_again(is_anybody_there ? "no member leads" : "no node answers: " + rows.front().error.text);
+    poll_again(is_anybody_there ? "no member leads" : "no node answers: " + rows.front().error.text);
   }
 };
 
 // --- members ---
 
-class Changing final : public Looking {
+class Changing final : public Polling {
  public:
   Changing(node::Loop& loop, AsyncClient& session, ChangePlan plan, Instant deadline, Random random, Progress progress,
            MoveOnlyFunction<void(Result<>)> done)
-      : Looking(loop, session, plan.change.group, deadline),
+      : Polling(loop, session, plan.change.group, deadline),
         plan_(std::move(plan)),
         random_(random),
         progress_(std::move(progress)),
@@ -139,7 +140,7 @@ class Changing final : public Looking {
         if (member == nullptr && !started_.contains(peer)) return check_and_start(leader, peer);
       }
     }
-    // A node that has moved without its data is never listed twice.
+    // If a node has moved without its data, drop its old member in this step, so that the node is never listed twice.
     raft::Membership before = now;
     for (const auto& [old, peer] : plan_.moves) {
       const raft::Member* member = member_at(now, old);
@@ -148,7 +149,7 @@ class Changing final : public Looking {
     }
     const raft::Membership wanted = next_towards_goal(change_, before, started_);
     if (wanted != now) return change_voters(rows, leader, wanted);
-    // A learner of another change may never catch up.
+    // Waits only for the new voters of this change, because a learner of another change may never catch up.
     const auto catches_up = [&now](const std::string& peer) {
       return is_among(now.promoting, member_at(now, peer)->id);
     };
@@ -158,7 +159,8 @@ class Changing final : public Looking {
     confirm(rows, leader);
   }
 
-  // Both replacements together would add a voter.
+  // Undoes this change and fails, because another change has replaced the same member by `rival`. Both replacements
+  // together would leave the group with an extra voter.
   void give_way(const Rows& rows, const MemberStatus& leader, const std::string& rival) {
     raft::Membership wanted = without_new_voters(plan_, leader.status.membership);
     if (wanted != leader.status.membership) return change_voters(rows, leader, std::move(wanted));
@@ -174,14 +176,15 @@ class Changing final : public Looking {
         if (row == rows.end() || row->error.code == Code::ok || change_.only_if) continue;
         const std::string text = peer + " is already a member, but " + row->error.text;
         if (row->error.code == Code::not_found) return end({Code::not_found, text});
-        return look_again(text + "; start its node, or see zraft health");
+        return poll_again(text + "; start its node, or see zraft health");
       }
     }
     confirm(rows, leader);
   }
 
-  // The status may be that of a deposed leader, or have a membership that is never committed. The answer to a change
-  // that changes nothing needs a quorum. A client without the right to send one goes by the terms of a quorum.
+  // Confirms the final membership, because the status may come from a deposed leader, or show a membership that is
+  // never committed. Sends a no-op ChangeMembers, which succeeds only with a quorum. If the client is not allowed to
+  // send that request, it accepts a committed membership whose quorum reports the leader's term.
   void confirm(const Rows& rows, const MemberStatus& leader) {
     const net::PeerStatus& status = leader.status;
     const bool is_committed = status.membership_index <= status.commit;
@@ -195,12 +198,12 @@ class Changing final : public Looking {
     ask(leader.address, net::ChangeMembers{group_, status.membership_index, status.membership},
         [this, is_shown](const net::Reply& reply) {
           const Code code = reply.error.code;
-          code == Code::ok || (code == Code::denied && is_shown) ? finish({}) : look_again(reply.error.text);
+          code == Code::ok || (code == Code::denied && is_shown) ? finish({}) : poll_again(reply.error.text);
         });
   }
 
-  // If the node at the new address has the data of the member, only its address in the membership changes. If it has no
-  // data, this returns false, and it joins as a new member.
+  // Handles a node that has moved to `peer`. If the node at the new address has the member's data, changes only the
+  // address in the membership. If it has no data, returns false, and the node then joins as a new member.
   bool move(const Rows& rows, const MemberStatus& leader, const raft::Member& member, const std::string& peer) {
     const std::string address = net::address_in(peer);
     for (const MemberStatus& row : rows) {
@@ -218,8 +221,8 @@ class Changing final : public Looking {
     return false;
   }
 
-  // The copies at the node of `peer` that stand in the way of a new member. An interrupted change may have started that
-  // member already.
+  // Returns the old data on the node of `peer` that must be deleted before a new member can start there. Excludes the
+  // new member itself, which an interrupted change may have started already.
   [[nodiscard]] static std::vector<const MemberStatus*> old_copies(const Rows& rows, const MemberStatus& leader,
                                                                    const std::string& peer, raft::NodeId id) {
     const raft::Membership& now = leader.status.membership;
@@ -233,8 +236,8 @@ class Changing final : public Looking {
     return copies;
   }
 
-  // Makes a member anew: its data is deleted, its successor is started, it stops voting, and the successor takes its
-  // place. `id` 0: an earlier attempt has removed it.
+  // Recreates the member `id` empty: deletes its data, starts its successor, demotes the old member, and replaces it by
+  // the successor. `id` is 0 if an earlier attempt has already removed the old member.
   void renew(const Rows& rows, const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     const raft::Membership& now = leader.status.membership;
     const raft::Member* const listed = member_at(now, peer);
@@ -262,60 +265,61 @@ class Changing final : public Looking {
 
   void end_renewal(const std::string& peer) {
     plan_.renewed.erase(peer);
-    look();
+    poll_status();
   }
 
   void hand_over(const MemberStatus& leader) {
-    tell({"transferring the leadership", {}});
+    report_progress({"transferring the leadership", {}});
     ask(leader.address, net::TransferLeadership{group_, {}}, [this](const net::Reply& reply) {
       if (reply.error.code == Code::denied) return end(reply.error);
-      look_again(reply.error.code == Code::ok ? "the new leader is being elected" : reply.error.text);
+      poll_again(reply.error.code == Code::ok ? "the new leader is being elected" : reply.error.text);
     });
   }
 
-  // A refusal may pass, because an election or another deletion is just ending.
+  // Deletes the data of `copy`. Retries a refusal, which may be due to an election or another deletion that is ending.
   void delete_copy(const Rows& rows, const MemberStatus& leader, const MemberStatus& copy) {
     const raft::Membership& now = leader.status.membership;
-    // Of two voters, the majority needs both.
+    // With two voters, the majority needs both, so remove the member from the group before deleting its data.
     if (copy.status.group_id == leader.status.group_id && now.is_voter(copy.status.self) && now.voters.size() == 2) {
       raft::Membership without = now;
       erase_member(without, copy.status.self);
       return change_voters(rows, leader, std::move(without));
     }
-    tell({"deleting the old data of " + copy.peer, {}});
+    report_progress({"deleting the old data of " + copy.peer, {}});
     destroy_copy(
         session_, rows, copy, {.is_checked = !change_.is_forced}, deadline_,
         [self = shared_from_this(), this, peer = copy.peer](const Result<>& gone) {
           has_taken_step_ = has_taken_step_ || gone.has_value();
-          if (gone) return look();
+          if (gone) return poll_status();
           const Code code = gone.error().code;
           if (code == Code::conflict && ++refusals_ < refusals_max) {
-            const Duration pause = Duration::nanoseconds(random_.between(0, pause_between_looks.ns * 4));
-            if (loop_.now() + pause < deadline_) return look_again(gone.error().text, pause);
+            const Duration pause = Duration::nanoseconds(random_.between(0, poll_interval.ns * 4));
+            if (loop_.now() + pause < deadline_) return poll_again(gone.error().text, pause);
           }
           if (code == Code::conflict || code == Code::denied) return end(gone.error());
-          look_again(peer + ": " + gone.error().text);
+          poll_again(peer + ": " + gone.error().text);
         },
         requesters_);
   }
 
-  // A node that forms the group by itself would start the old member again.
+  // Makes the node record that the member `id` was destroyed. Otherwise a node that forms the group by itself would
+  // start the old member again.
   void keep_empty(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     const net::DestroyPeer body{.group = group_, .group_id = leader.status.group_id, .self = id, .is_checked = true};
     ask(net::address_in(peer), body, [this, peer](const net::Reply& reply) {
       if (reply.error.code == Code::denied) return end(reply.error);
-      if (reply.error.code != Code::ok) return look_again(peer + ": " + reply.error.text);
+      if (reply.error.code != Code::ok) return poll_again(peer + ": " + reply.error.text);
       emptied_.push_back(peer);
-      look();
+      poll_status();
     });
   }
 
-  // The cluster of the node is known when it has answered a request.
+  // Queries the node's status before starting `peer`, because check_clusters() needs a reply from the node.
   void check_and_start(const MemberStatus& leader, const std::string& peer) {
-    tell({"starting " + peer, {}});
+    report_progress({"starting " + peer, {}});
     const std::string address = net::address_in(peer);
     ask(address, net::GetStatus{group_}, [this, leader, peer, address](const net::Reply& reply) {
-      if (may_pass(reply.error)) return look_again(peer + ": " + reply.error.text);
+      if (may_pass(reply.error)) return poll_again(peer + ": " + reply.error.text);
       const Result<> good = check_clusters(session_, {leader.address, address});
       if (!good) return end(good.error());
       const auto* status = std::get_if<net::Status>(&reply.body);
@@ -329,7 +333,8 @@ class Changing final : public Looking {
     });
   }
 
-  // The copy is from before a recovery. If all nodes have moved, its own node cannot find the recovered group.
+  // Deletes data from before a recovery, if the recovered group has all its writes. The client decides this, because
+  // the node that has the old data cannot find the recovered group if all nodes have moved.
   void delete_former_copy(const MemberStatus& leader, const MemberStatus& copy) {
     if (copy.status.is(net::MemberRole::loading)) return wait(copy.peer + " is loading its data");
     if (is_within_recovery(copy.status, leader.status)) return delete_copy({leader, copy}, leader, copy);
@@ -339,8 +344,8 @@ class Changing final : public Looking {
              shell_line(command_of(copy.address + "," + leader.address, "health", {}))});
   }
 
-  // An interrupted change may have started this peer without adding it to the group. It keeps its id. Otherwise each
-  // attempt draws a new id, because an earlier attempt may have reached another directory of the node.
+  // Returns the id for the new member. If an interrupted change has started the peer without adding it, reuses its id.
+  // Otherwise each attempt draws a new id, because an earlier attempt may have reached another directory of the node.
   [[nodiscard]] raft::NodeId id_for(const net::Status& status, const MemberStatus& leader, const std::string& peer) {
     const raft::NodeId old = plan_.renewed.contains(peer) ? plan_.renewed.at(peer) : raft::NodeId{};
     for (const net::PeerStatus& there : status.peers) {
@@ -351,13 +356,13 @@ class Changing final : public Looking {
     return successor_of(old, is_among(change_.voters, peer), random_.next());
   }
 
-  // The node refuses a peer with another name than its own. Whether it has the peer already is left to StartPeer, which
-  // accepts the retry of a lost request.
+  // Sends CheckPeer first, with which the node refuses a peer whose name is not its own. Ignores the error that the
+  // node has the peer already: StartPeer decides that, and accepts the retry of a lost request.
   void start_peer(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     ask(net::address_in(peer), net::CheckPeer{.group = group_, .peer = peer, .backend = leader.status.backend},
         [this, leader, peer, id](const net::Reply& reply) {
           if (reply.error.code == Code::bad_request) return end(reply.error);
-          if (may_pass(reply.error)) return look_again(peer + ": " + reply.error.text);
+          if (may_pass(reply.error)) return poll_again(peer + ": " + reply.error.text);
           start_checked(leader, peer, id);
         });
   }
@@ -374,24 +379,25 @@ class Changing final : public Looking {
       const Code code = reply.error.code;
       if (code == Code::ok) {
         started_[peer] = id;
-        return look();
+        return poll_status();
       }
       // The node itself, or another attempt, may just have started a member that this change can use.
       const bool may_be_usable = code == Code::already_present && ++refused_starts_ < refusals_max;
       const std::string text = peer + ": " + reply.error.text;
-      if (may_pass(reply.error) || may_be_usable) return look_again(text);
+      if (may_pass(reply.error) || may_be_usable) return poll_again(text);
       end({code, text});
     });
   }
 
-  // The leader checks this too, but counts on a voter for an election timeout after its last answer.
+  // Proposes `wanted` only if a majority of its voters works. The leader checks this too, but it counts a voter as
+  // alive for an election timeout after the voter's last reply.
   void change_voters(const Rows& rows, const MemberStatus& leader, raft::Membership wanted) {
     const bool is_safe = wanted.voters == leader.status.membership.voters || would_work(wanted, leader.status, rows);
     is_safe ? change_to(leader, std::move(wanted)) : wait("too few of the remaining voters work; see zraft health");
   }
 
   void change_to(const MemberStatus& leader, raft::Membership wanted) {
-    tell({"changing the members", {}});
+    report_progress({"changing the members", {}});
     has_changed_ = true;
     const bool removes = std::ranges::any_of(change_.gone, [&](const std::string& peer) {
       return member_at(leader.status.membership, peer) != nullptr && member_at(wanted, peer) == nullptr;
@@ -403,11 +409,11 @@ class Changing final : public Looking {
           has_taken_step_ = has_taken_step_ || may_hold;
           has_removed_ = has_removed_ || (removes && (may_hold || code == Code::leader_changed));
           has_committed_ = code == Code::ok;
-          if (code == Code::ok) return look();
+          if (code == Code::ok) return poll_status();
           const bool is_final =
               code == Code::bad_request || code == Code::unsupported || code == Code::stopped || code == Code::denied;
           if (is_final) return end(reply.error);
-          look_again(reply.error.text);
+          poll_again(reply.error.text);
         });
   }
 
@@ -422,12 +428,12 @@ class Changing final : public Looking {
   }
 
   void wait(const std::string& what, std::vector<Waiting::Fetching> fetching = {}) {
-    tell({what, std::move(fetching)});
-    look_again(what);
+    report_progress({what, std::move(fetching)});
+    poll_again(what);
   }
-  void tell(const Waiting& waiting) {
-    if (waiting == told_) return;
-    told_ = waiting;
+  void report_progress(const Waiting& waiting) {
+    if (waiting == reported_) return;
+    reported_ = waiting;
     if (progress_) progress_(waiting);
   }
   void end(Error why) override {
@@ -445,22 +451,22 @@ class Changing final : public Looking {
   int refusals_ = 0;
   int refused_starts_ = 0;
   bool has_removed_ = false;          // this operation may have removed a peer of `gone`
-  bool has_changed_ = false;          // this operation has asked for a change of the membership
-  bool has_committed_ = false;        // the last one has succeeded
-  bool has_taken_step_ = false;       // one may have taken effect, or it has deleted data
+  bool has_changed_ = false;          // this operation has requested a membership change
+  bool has_committed_ = false;        // the last requested membership change has succeeded
+  bool has_taken_step_ = false;       // a membership change may have taken effect, or data was deleted
   std::vector<std::string> emptied_;  // peers whose nodes will not start the old member again
   IdsOfPeers started_;
   std::vector<std::string> taken_in_;  // peers that have become members
-  Waiting told_;
+  Waiting reported_;
 };
 
 // --- the leader ---
 
-class Transferring final : public Looking {
+class Transferring final : public Polling {
  public:
   Transferring(node::Loop& loop, AsyncClient& session, std::string group, std::string peer, Instant deadline,
                MoveOnlyFunction<void(Result<std::string>)> done)
-      : Looking(loop, session, std::move(group), deadline), peer_(std::move(peer)), done_(std::move(done)) {}
+      : Polling(loop, session, std::move(group), deadline), peer_(std::move(peer)), done_(std::move(done)) {}
 
  private:
   void on_leader(const Rows&, const MemberStatus& leader) override {
@@ -468,16 +474,16 @@ class Transferring final : public Looking {
     if (!peer_.empty() && target == nullptr) return end({Code::bad_request, peer_ + " is not a member of " + group_});
     const bool is_done = peer_.empty() ? is_asked_ && leader.peer != first_leader_ : leader.peer == peer_;
     if (is_done && target != nullptr && !has_transferred_ && leader.status.version >= versions::v14) {
-      // The leader must learn that it was chosen, or it may hand over for the balance of the nodes.
+      // The target leads already. Send the request anyway, so that it does not hand over to balance the nodes' leaders.
       return ask(leader.address, net::TransferLeadership{group_, target->id}, [this](const net::Reply& reply) {
         const bool may_move = reply.error.code == Code::busy || reply.error.code == Code::not_leader;
-        may_move ? look_again(reply.error.text) : std::exchange(done_, nullptr)(peer_);
+        may_move ? poll_again(reply.error.text) : std::exchange(done_, nullptr)(peer_);
       });
     }
     if (is_done) return std::exchange(done_, nullptr)(leader.peer);
     const raft::Membership& members = leader.status.membership;
     if (target != nullptr && is_among(members.promoting, target->id))
-      return look_again(peer_ + " has not caught up yet");
+      return poll_again(peer_ + " has not caught up yet");
     if (!is_asked_ && members.voters.size() == 1 && !members.is_joint()) {
       return end({Code::bad_request, leader.peer + " is the only voter of " + group_ + ": no other member can lead"});
     }
@@ -488,10 +494,10 @@ class Transferring final : public Looking {
           const Code code = reply.error.code;
           if (code == Code::bad_request || code == Code::denied) return end(reply.error);
           has_transferred_ = code == Code::ok;
-          if (has_transferred_) return look_again("the new leader is being elected");
-          // The leader takes no writes during an attempt, so it gets time for them before the next one.
+          if (has_transferred_) return poll_again("the new leader is being elected");
+          // The leader accepts no writes during a transfer. After a timeout, pause so that it can serve writes.
           const Duration pause = code == Code::timeout ? (loop_.now() - asked) * 3 : Duration{};
-          look_again(reply.error.text, std::max(pause, pause_between_looks));
+          poll_again(reply.error.text, std::max(pause, poll_interval));
         });
   }
   void end(Error why) override { std::exchange(done_, nullptr)(std::unexpected(std::move(why))); }
@@ -521,7 +527,7 @@ void change_members(node::Loop& loop, AsyncClient& session, MemberChange change,
   auto changing = std::make_shared<Changing>(loop, session, std::move(*plan), deadline, random, std::move(progress),
                                              std::move(done));
   changing->act_for(std::move(requesters));
-  loop.post([changing] { changing->look(); });
+  loop.post([changing] { changing->poll_status(); });
 }
 
 void transfer_leadership(node::Loop& loop, AsyncClient& session, std::string group, std::string peer, Instant deadline,
@@ -529,7 +535,7 @@ void transfer_leadership(node::Loop& loop, AsyncClient& session, std::string gro
   auto transferring =
       std::make_shared<Transferring>(loop, session, std::move(group), std::move(peer), deadline, std::move(done));
   transferring->act_for(std::move(requesters));
-  loop.post([transferring] { transferring->look(); });
+  loop.post([transferring] { transferring->poll_status(); });
 }
 
 }  // namespace zraft::client

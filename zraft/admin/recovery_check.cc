@@ -16,7 +16,7 @@ namespace {
 
 constexpr Duration connect_timeout = Duration::seconds(1);
 
-// The kernel accepts a connection even for a process that is suspended.
+// True if a process listens at `address`, even a suspended one, because the kernel still accepts its connections.
 bool is_listening(const std::string& address) {
   struct Probe final : node::LinkHandler {
     explicit Probe(net::EventLoop& its_loop) : loop(its_loop) {}

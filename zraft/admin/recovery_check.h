@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Asks the other members of a group before it is rebuilt from a stopped copy.
+// Queries the other members of a group, to check that it is safe to rebuild the group from a stopped member's data.
 #pragma once
 
 #include <vector>
@@ -11,9 +11,9 @@
 
 namespace zraft::client {
 
-// Blocks. Asks the nodes in `settings`, and those that the membership of the copy names, and judges their answers with
-// check_recovery() of copy_gate.h. A node that cannot be reached counts as lost. One that refuses the question, for
-// example for lack of a certificate, may have anything. Errors: conflict, bad_request (unusable certificates).
+// Queries the nodes in `settings` and the members that `copy` lists, and passes their statuses to check_recovery() of
+// copy_gate.h. An unreachable node counts as lost. A node that refuses the request, for example because a certificate
+// is missing, may have newer data, so the check fails. Blocks. Errors: conflict, bad_request (unusable certificates).
 [[nodiscard]] Result<> ask_before_recovery(const net::PeerStatus& copy, const std::vector<raft::NodeId>& stopped,
                                            Settings settings, Duration timeout);
 
