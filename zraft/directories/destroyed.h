@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The members that an operator has destroyed on this node, by the name of their group. With them, a node tells a member
-// that is gone on purpose from one that it has lost (host/forming/forming.h). They are spread over the files of the
-// folder `zraft.destroyed`, so that a change writes only a few. Layout: docs/log_format.md, "Destroyed members".
+// Records the members that an operator has destroyed on this node, by group name. With these records, a node can
+// distinguish a member that was deleted on purpose from one that it has lost (host/forming/forming.h). The records are
+// spread over the files of the folder `zraft.destroyed`, so that a change rewrites only a few records.
+// Layout: docs/log_format.md, "Destroyed members".
 #pragma once
 
 #include <array>
@@ -17,13 +18,13 @@ namespace zraft::directories {
 class Destroyed {
  public:
   static constexpr std::size_t file_count = 64;
-  static constexpr std::size_t entries_in_file = 1'024;  // then the oldest one is forgotten
+  static constexpr std::size_t entries_in_file = 1'024;  // a full file drops its oldest entry
 
   // Blocks. A damaged file counts as empty, and adds a line to `story`. Errors: io.
   [[nodiscard]] static Result<Destroyed> read(storage::Files& files, std::vector<std::string>& story);
 
   [[nodiscard]] std::optional<PeerKey> find(const std::string& group) const;
-  [[nodiscard]] bool is_recent(const std::string& group) const;  // it was set after read()
+  [[nodiscard]] bool is_recent(const std::string& group) const;  // true if the group's entry was set after read()
 
   // The new content of one file.
   struct Change {
@@ -31,7 +32,8 @@ class Destroyed {
     Bytes bytes = {};
     [[nodiscard]] Result<> write(storage::Files& files) const;  // blocks
   };
-  // Remembers the member, or forgets the group. Changes must be written in their order.
+  // Records `member` as destroyed, or forgets the group if `member` is nullopt. Returns the file to write. The caller
+  // must write the changes in the order of the calls.
   [[nodiscard]] Change set(const std::string& group, std::optional<PeerKey> member);
 
  private:

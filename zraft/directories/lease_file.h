@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A member that grants leases promises to elect no other leader for its election timeout. That must hold after a
-// restart with a shorter timeout too. So the file `lease` has the longest promise that may still bind the members of a
-// shard: an i64 of nanoseconds, and its CRC32C. A shard that has never granted leases has no such file.
+// A member that grants leases promises to elect no other leader for one election timeout. The promise must also hold
+// after a restart with a shorter timeout. The file `lease` therefore stores the longest promise that may still bind the
+// members of a shard: an i64 of nanoseconds, and its CRC32C. A shard that has never granted leases has no such file.
 #pragma once
 
 #include "zraft/base/time.h"
@@ -10,7 +10,7 @@
 
 namespace zraft::directories {
 
-// 0: there is no file. Blocking. Errors: corrupt, io.
+// Returns the stored promise, or 0 if there is no file. Blocking. Errors: corrupt, io.
 [[nodiscard]] Result<Duration> read_lease_file(storage::Files& files);
 // Blocking. Errors: io, no_space.
 [[nodiscard]] Result<> write_lease_file(storage::Files& files, Duration promise);

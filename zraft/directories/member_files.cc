@@ -20,7 +20,8 @@ namespace {
 
 constexpr std::uint64_t log_hash_mask = (std::uint64_t{1} << 24) - 1;
 
-// Replaces the low bits. This is a stored format: see docs/log_format.md.
+// Returns `bits` with its low 24 bits replaced by a hash of the other bits and `directory_id`. This is a stored format:
+// see docs/log_format.md.
 raft::GroupId with_log_hash(std::uint64_t bits, std::uint64_t directory_id) {
   const std::uint64_t high = bits & ~log_hash_mask;
   return {high | (crc32c(storage::hex(directory_id) + storage::hex(high)) & log_hash_mask)};
@@ -34,7 +35,7 @@ bool is_beside_snapshots(const std::string& name) {
 struct MemberFolders {
   storage::Files& files;
   const char* path;
-  bool (*is_own)(const std::string& name);  // for the entries of a member's folder
+  bool (*is_own)(const std::string& name);  // true for the files in a member's folder that zraft may remove
 
   [[nodiscard]] Result<> remove(raft::GroupId log) const {
     return storage::remove_own(files, storage::join(path, storage::hex(log.value)), is_own);
@@ -52,14 +53,15 @@ void note_failure(const Result<>& done, std::vector<std::string>& lines) {
   lines.push_back("cannot remove the files of former members: " + done.error().text + "; the next start tries again");
 }
 
-// A member that was removed from its group keeps its data, but never starts, and so cannot remove these itself.
+// Removes the partial and temporary snapshots of a member that was removed from its group. The member keeps its data
+// but never starts again, so it cannot remove them itself.
 Result<> remove_unfinished(storage::Files& files, raft::GroupId log) {
   const std::string directory = snapshots::snapshot_directory_of(log);
   const auto names = names_if_there(files, directory);
   if (!names) return fail(names);
   for (const std::string& name : *names) {
     if (!storage::is_partial_name(name) && !storage::is_temporary_name(name)) continue;
-    // It may be a snapshot whose renaming is not durable yet.
+    // Sync first: the file may be a snapshot whose rename is not durable yet.
     if (Result<> synced = files.sync_directory(directory); !synced) return synced;
     if (Result<> removed = storage::remove_tree(files, storage::join(directory, name)); !removed) return removed;
   }

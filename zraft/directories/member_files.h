@@ -2,13 +2,14 @@
 //
 // Decides which folders belong to members, and removes them. Each member has up to three, named after the id of its
 // log: snapshots/<log>, machines/<log> and sessions/<log>. Other programs and operators may keep files beside them,
-// even with names of 16 hex digits. So the id of a log shows which data directory has drawn it:
+// even with names of 16 hex digits. So the id of a log shows which data directory has generated it:
 //
 //   bits 63 to 24   random
 //   bits 23 to 0    a hash of these bits and of the id in zraft.id
 //
-// A start removes a folder only if no catalogue entry names it, and if either this hash or the log knows its name. The
-// ids of earlier releases are all random. No removal follows a symbolic link. The functions that take files block.
+// At startup, a folder is removed only if no catalogue entry names it, and if its name either has this hash or occurs
+// in the write-ahead log. Ids from earlier releases are entirely random. No removal follows a symbolic link. The
+// functions that take storage::Files block.
 #pragma once
 
 #include <cstdint>
@@ -24,26 +25,27 @@ namespace zraft::directories {
 
 // Returns an id for the log of a new member. No entry of `catalogue` has it.
 [[nodiscard]] raft::GroupId draw_log(Random& random, std::uint64_t directory_id, const Catalogue& catalogue);
-// Returns nothing unless the name has exactly 16 hex digits, in lower case.
+// Parses a folder name as a log id. Returns nullopt unless the name is exactly 16 lower-case hex digits.
 [[nodiscard]] std::optional<raft::GroupId> log_named(const std::string& folder);
 
-// Removes the folder of the state machine with all its content, and zraft's files in the two other folders. One of
-// those stays if it contains anything else. Errors: io, busy.
+// Removes the state machine's folder with all its content, and zraft's files in the member's snapshot and session
+// folders. Each of these two folders stays if it contains any other file. Errors: io, busy.
 [[nodiscard]] Result<> remove_member_files(storage::Files& data, storage::Files& snapshot_files, raft::GroupId log);
 
 struct KnownLogs {
   std::uint64_t directory_id = 0;
   Catalogue listed;
-  std::vector<raft::GroupId> ended;  // the write-ahead log has them, but the catalogue does not
+  std::vector<raft::GroupId> ended;  // logs that occur in the write-ahead log, but not in the catalogue
 };
 
 // Removes the files of members that were destroyed or never completed, staged snapshots, and the unfinished snapshots
-// of removed members. Returns lines for the log about what it could not remove, or has left because it is not sure.
+// of removed members. Returns log lines about files that it could not remove, or has kept because their owner is
+// unknown.
 // Requires: no member is being created.
 [[nodiscard]] std::vector<std::string> remove_left_over(storage::Files& data, storage::Files& snapshot_files,
                                                         const KnownLogs& known);
 
-// The names in a directory; none if it does not exist.
+// Returns the names in a directory, or an empty list if the directory does not exist.
 [[nodiscard]] Result<std::vector<std::string>> names_if_there(storage::Files& files, const std::string& directory);
 
 }  // namespace zraft::directories
