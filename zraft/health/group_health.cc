@@ -85,7 +85,7 @@ class GroupHealth {
   [[nodiscard]] bool is_continued(raft::GroupId id) const {
     return std::ranges::any_of(reports_, [id](const auto& row) { return raft::continues(row.membership, id); });
   }
-  // True for a store that has never had a key.
+  // True if the leader of the group `id` shows a store that has never had a key.
   [[nodiscard]] bool is_unused(raft::GroupId id) const {
     const auto is_empty = [](const net::PeerStatus& row) {
       return row.has_revisions && row.data_bytes == 0 && row.history_bytes == 0;
@@ -95,7 +95,7 @@ class GroupHealth {
     };
     return std::ranges::any_of(reports_, shows_it);
   }
-  // The group of the highest member is the one that the name stands for.
+  // Ranks the members of all groups with this name. The group of the highest-ranked member is treated as the real one.
   [[nodiscard]] std::tuple<bool, bool, bool, bool, raft::Index, raft::GroupId> rank(const net::PeerStatus& row) const {
     const bool is_needed = !row.leader.empty() || !client::is_needless(row, reports_);
     const bool works = !row.leader.empty() || client::has_majority(reports_, row.group_id, row.membership);
@@ -106,14 +106,14 @@ class GroupHealth {
         members_, [&](const MemberStatus* row) { return row->status.group_id == id_ && row->status.self == self; });
     return found == members_.end() ? nullptr : *found;
   }
-  // Null: the node of this member answers.
+  // Returns the row with the error if the node of `member` does not answer, or null if it answers.
   [[nodiscard]] const MemberStatus* silence_of(const raft::Member& member) const {
     const auto found = failed_.find(member.peer);
     const bool answers = found == failed_.end() || found->second->error.code == Code::not_found;
     return answers || find(member.id) != nullptr ? nullptr : found->second;
   }
 
-  // Returns true if the operator must settle which group to keep, before anything else.
+  // Reports members of other groups with the same name. Returns true if the operator must first decide which to keep.
   bool check_other_groups() {
     std::set<raft::GroupId> told;
     for (const MemberStatus* row : members_) {
@@ -134,7 +134,8 @@ class GroupHealth {
     return !told.empty();
   }
 
-  // The gate for deleting needs the report of the group that has gone on.
+  // Returns the --hosts value for a command that deletes `copy`. It includes a node of the group that continues,
+  // because check_deletion() needs that group's status.
   [[nodiscard]] std::string hosts_for(const MemberStatus& copy) const {
     return led_ == nullptr || led_->address == copy.address ? copy.address : copy.address + "," + led_->address;
   }
@@ -146,7 +147,7 @@ class GroupHealth {
     tell(text + "run: " + client::shell_line(line), {Remedy::run, row.peer, line});
   }
 
-  // The copy is from before a recovery, and may have writes that the recovered group lacks.
+  // Reports a member from before a recovery. It may have writes that the recovered group does not have.
   void tell_former(const MemberStatus& row) {
     const std::string text = row.peer + ": its group was rebuilt without it, and ";
     if (!row.status.is(MemberRole::damaged)) return tell(text + "it stops when it hears of that", {Remedy::wait});
@@ -159,7 +160,7 @@ class GroupHealth {
     return client::command_of(at.address, "destroy", {name_}, {"--id", std::to_string(at.status.group_id.value)});
   }
 
-  // What a person needs to know of a group to choose.
+  // Describes the group `id`, so that an operator can choose between two groups with the same name.
   [[nodiscard]] std::string description_of(raft::GroupId id) const {
     std::set<std::string> peers;
     const net::PeerStatus* newest = nullptr;
@@ -178,7 +179,8 @@ class GroupHealth {
     return "is at " + with_commas(peers) + ", " + (is_led ? "takes writes" : "has no leader") + ", and " + data;
   }
 
-  // Even a group without a key is not for a script to delete: it may get one before the command runs.
+  // Reports a second group with the same name, and leaves the choice to an operator. A script must not delete even a
+  // group without keys, because the group may get a key before the command runs.
   void tell_rival(const MemberStatus& row) {
     const MemberStatus& own = **std::ranges::find(members_, id_, [](const auto* one) { return one->status.group_id; });
     const bool do_both_lead = led_ != nullptr && !row.status.leader.empty();
@@ -205,7 +207,7 @@ class GroupHealth {
     if (std::ranges::any_of(forming_, [this](const MemberStatus* row) { return can_join(*row); })) {
       return tell(text + "nodes are about to join it", {Remedy::wait});
     }
-    // After a start or a failure, an election takes a moment. Nobody should think of zraft recover then.
+    // An election takes a moment after a start or a failure, so do not suggest `zraft recover` while one can succeed.
     if (std::ranges::any_of(members_, is_loading) || (!membership_.voters.empty() && can_elect(will_vote))) {
       return tell_election(text);
     }
@@ -260,7 +262,8 @@ class GroupHealth {
          rebuild);
   }
 
-  // A majority of the voters runs. Waiting helps only if they reach each other.
+  // Reports a group that has no leader although a majority of its voters runs. Waiting helps only if the voters can
+  // reach each other.
   void tell_election(const std::string& text) {
     std::set<std::string> moved;
     bool has_stayed = false;
@@ -273,7 +276,7 @@ class GroupHealth {
       has_stayed = has_stayed || row->address == net::address_in(listed->peer);
       moved.insert(listed->peer + " answers at " + row->address);
     }
-    // The others call a member that has stayed, which then knows their addresses.
+    // One voter at its listed address is enough: the others connect to it, and it learns their new addresses.
     if (!has_stayed && moved.size() > 1) {
       return tell(text + "its nodes have other addresses than the group lists: " + with_commas(moved) +
                   ". Give them the listed addresses again, or follow \"If all addresses have changed\" in the manual");
@@ -286,7 +289,7 @@ class GroupHealth {
          {Remedy::wait});
   }
 
-  // The voters whose nodes remember that an operator has deleted their copies.
+  // Returns the members, separated by commas, whose nodes have recorded that an operator has deleted their data.
   [[nodiscard]] std::string deleted_at() const {
     std::set<std::string> peers;
     for (const raft::Member& member : membership_.members) {
@@ -296,7 +299,7 @@ class GroupHealth {
     return with_commas(peers);
   }
 
-  // The member for which a node without data would get a successor. Null: there is none.
+  // Returns the listed member that the empty node `forming` would replace, or null if there is none.
   [[nodiscard]] const raft::Member* member_for(const MemberStatus& forming) const {
     const auto found = std::ranges::find_if(membership_.members, [&](const raft::Member& member) {
       const bool has_its_name = !has_etcd_flags_ && net::name_in(member.peer) == net::name_in(forming.peer);
@@ -305,7 +308,8 @@ class GroupHealth {
     return found == membership_.members.end() ? nullptr : &*found;
   }
 
-  // Without a leader, a node without data gets a member only in a new group, or from the other one of two voters.
+  // True if the empty node `forming` can get a member although the group has no leader. That is possible only if the
+  // group is new, or if the node replaces one of two voters and the other voter has survived.
   [[nodiscard]] bool can_join(const MemberStatus& forming) const {
     const raft::Member* const lost = member_for(forming);
     if (lost == nullptr) return false;
@@ -318,7 +322,8 @@ class GroupHealth {
            std::ranges::any_of(reports_, is_survivor);
   }
 
-  // In a group of two, a member that has lost its data counts as well (raft/quorum.h).
+  // True if the voters for which `will_vote` holds can elect a leader. In a group of two, a member that has lost
+  // entries counts as well (raft/quorum.h).
   [[nodiscard]] bool can_elect(const auto& will_vote) const {
     const auto is_incomplete = [this](raft::NodeId id) {
       return find(id) != nullptr && find(id)->status.is(MemberRole::incomplete);
@@ -329,7 +334,7 @@ class GroupHealth {
 
   void check_member(const MemberStatus& row) {
     const net::PeerStatus& member = row.status;
-    // Its node did not run when it was removed, and so it cannot know.
+    // A member that was removed while its node was down does not know of the removal, so check the group's membership.
     const bool has_joined =
         member.membership.find(member.self) != nullptr || raft::was_removed(membership_, member.self);
     const bool is_left_over = has_joined && member.leader.empty() && membership_.find(member.self) == nullptr;
@@ -358,14 +363,16 @@ class GroupHealth {
     }
   }
 
-  // A node that is killed while it loads its store has not told anybody how little memory it has.
+  // Returns a hint on how much memory the store needs, for a node that does not answer. The node may have been killed
+  // while it loaded the store, before it could report that it has too little memory.
   [[nodiscard]] std::string with_memory() const {
     const net::PeerStatus* const best = client::best_informed(reports_, id_);
     if (best == nullptr || best->memory_needed < notable_memory_bytes) return {};
     return ", with at least " + std::to_string(best->memory_needed >> 20) + " MiB of memory";
   }
 
-  // The leader's condition is that of the group. If the leader does not answer, a follower knows that of the store.
+  // Reports what stops the group's reads or writes, from the leader's condition. If the leader does not answer, uses
+  // the condition of a follower, which knows at least the limits of the store.
   void check_conditions() {
     const MemberStatus* decisive = led_;
     for (const MemberStatus* row : members_) {
@@ -377,7 +384,7 @@ class GroupHealth {
       Problem& told = tell_condition(*decisive, may_pass ? Remedy::wait : Remedy::decide);
       told.stops = condition.can_read ? Stops::writes : Stops::everything;
     }
-    // A leader that is short of space counts on another one, but does not know the disks of the others.
+    // A leader that is short of disk space expects to hand over, but cannot see whether another voter has space.
     const bool has_any_room = std::ranges::any_of(membership_.voters, [this](raft::NodeId id) {
       return find(id) == nullptr || !node::is_of_disk(find(id)->status.condition.obstacle);
     });
@@ -389,7 +396,8 @@ class GroupHealth {
     }
   }
 
-  // check_member() has told the obstacle already if it is the member's problem.
+  // Adds the obstacle of `row` to the problems, and returns that problem. Reuses the problem if check_member() has
+  // already reported the same text.
   Problem& tell_condition(const MemberStatus& row, Remedy remedy) {
     const node::Condition& condition = row.status.condition;
     const bool is_shared = node::is_of_store(condition.obstacle);
@@ -401,7 +409,8 @@ class GroupHealth {
     return *told;
   }
 
-  // A new member would fail too if the cause is the disk or the program, so a person must read the cause.
+  // Reports a damaged member, and leaves the repair to an operator: if the disk or the program is the cause, a new
+  // member would fail too.
   void tell_damaged(const MemberStatus& row) {
     const std::string text = row.peer + ": " + row.status.problem;
     if (row.status.fetching.bytes_total > 0) return tell(text + ". It fetches a snapshot", {Remedy::wait, row.peer});
@@ -413,7 +422,8 @@ class GroupHealth {
     tell(text + others + "run: " + client::shell_line(line), {Remedy::decide, row.peer, line});
   }
 
-  // The node says what it waits for. With etcd's flags, only it knows the arguments of the command that adds it.
+  // Reports what a node without a member is waiting for. If the node was started with etcd's flags, the command that
+  // adds it comes from its status, because only the node knows the arguments.
   void check_forming(const MemberStatus& row) {
     const std::string& problem = row.status.problem;
     Advice advice{Remedy::wait, row.peer};
@@ -450,7 +460,7 @@ class GroupHealth {
       return row->address == net::address_in(member.peer) && row->status.group_id != id_ &&
              !client::is_needless(row->status, reports_);
     });
-    if (has_other_group) return;  // which was told
+    if (has_other_group) return;  // check_other_groups() has reported that group
     const Line line = client::renewal_of(can_replace ? led_->address : "", name_, member.peer);
     tell(member.peer + ": " +
              (can_replace ? client::problem_of_lost(name_, member.peer, true) : "its node has no data for it"),
@@ -463,7 +473,7 @@ class GroupHealth {
     return waits ? ". No spare replaces it until you run: zraft spares resume" : "";
   }
 
-  // Members can be changed only with a leader.
+  // Returns advice on how to replace `member` if it is lost. Empty without a leader, which a membership change needs.
   [[nodiscard]] std::string if_lost(const raft::Member& member) const {
     if (led_ == nullptr) return {};
     if (!has_etcd_flags_) {
@@ -480,8 +490,8 @@ class GroupHealth {
   const Evidence& evidence_;
   const std::map<std::string, const MemberStatus*>& failed_ = evidence_.failed;
   std::vector<Problem>& problems_;
-  const std::size_t first_ = problems_.size();  // of this group
-  std::vector<const MemberStatus*> members_;    // of any group with the name
+  const std::size_t first_ = problems_.size();  // index of this group's first problem
+  std::vector<const MemberStatus*> members_;    // the members of all groups with this name
   std::vector<const MemberStatus*> forming_;
   std::vector<net::PeerStatus> reports_;  // of members_
   raft::GroupId id_;
@@ -492,7 +502,7 @@ class GroupHealth {
 
 }  // namespace
 
-// A node must not be without the roles.
+// A member of `_roles` is replaced and not only deleted, because every node needs the roles.
 std::string how_to_give_up(const MemberStatus& copy) {
   if (copy.status.serves_only_peers) return rejoining_of_etcd;
   const std::string& group = copy.status.group;

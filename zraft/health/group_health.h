@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Checks all that the nodes report under the name of one group, and the group `_roles` in particular.
+// Health checks for all members that the nodes report under one group name, and additional checks for `_roles`.
 #pragma once
 
 #include <map>
@@ -18,7 +18,7 @@ constexpr const char* rejoining_of_etcd =
   return row.error.code == Code::ok && !row.status.is(net::MemberRole::removed);
 }
 
-// What the checks of all groups share.
+// The input that the checks of all groups share.
 struct Evidence {
   const client::ClusterStatus& cluster;
   std::map<std::string, const client::MemberStatus*> failed;  // the rows with an error, by peer
@@ -26,7 +26,7 @@ struct Evidence {
   EtcdNotes notes;
 };
 
-// The group that a name stands for.
+// The result of check_group(). If several groups have the same name, it describes the one that is treated as real.
 struct CheckedGroup {
   raft::Membership membership;
   const client::MemberStatus* led = nullptr;  // a member that knows a leader; null: none does
@@ -35,11 +35,11 @@ struct CheckedGroup {
 // Appends to `problems`. `present`: the rows with this name for which is_present() holds.
 CheckedGroup check_group(const std::string& name, const std::vector<const client::MemberStatus*>& present,
                          const Evidence& evidence, std::vector<Problem>& problems);
-// Appends what is wrong with `_roles` in relation to the other groups (roles_health.cc). Call check_group() first.
+// Appends the problems that the group `_roles` causes for the other groups (roles_health.cc). Call check_group() first.
 void check_roles(const std::vector<client::MemberStatus>& rows, const CheckedGroup& of_roles,
                  std::vector<Problem>& problems);
 
-// How to delete a copy that may have writes that its group lacks.
+// Returns the command or instruction that deletes a member's data although it may have writes that the group has lost.
 [[nodiscard]] std::string how_to_give_up(const client::MemberStatus& copy);
 
 }  // namespace zraft::health

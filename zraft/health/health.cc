@@ -22,7 +22,8 @@ using net::MemberRole;
 using Remedy = Advice::Action;
 using Line = client::CommandWords;
 
-// Such a member stops as soon as it hears of the recovery, and then counts as removed.
+// Reports members whose log is newer or longer than the log from which their group was recovered. Includes members with
+// the role `removed`, because a member stops and takes that role as soon as it hears of the recovery.
 void add_copies_beyond_recovery(const std::vector<MemberStatus>& rows, std::vector<Problem>& to) {
   std::map<std::string, std::vector<net::PeerStatus>> by_name;
   for (const MemberStatus& row : rows) {
@@ -41,7 +42,8 @@ void add_copies_beyond_recovery(const std::vector<MemberStatus>& rows, std::vect
   }
 }
 
-// `zraft recover` is refused while any node that it asks hangs, also one of another group.
+// If `zraft recover` is advised, first advises to start all nodes that do not answer. The command refuses to run while
+// any node that it queries hangs, even a node of another group.
 void start_nodes_before_recovery(const std::map<std::string, const MemberStatus*>& failed,
                                  std::vector<Problem>& problems) {
   const auto action_of = [](const Problem& problem) { return problem.advice.action; };
@@ -58,8 +60,9 @@ void start_nodes_before_recovery(const std::map<std::string, const MemberStatus*
   }
 }
 
-// A paused spare is no problem: an operator waits for `zraft health` during the maintenance for which it is paused.
-// `members`: of all groups. A spare among them has been checked already.
+// Reports the problems of spares. A paused spare is not a problem, because an operator waits for `zraft health` during
+// the maintenance for which the spare is paused. `members` holds the members of all groups, and the spares are added to
+// it. A spare that is also a member has been checked already.
 void add_spares(const Evidence& evidence, const std::map<std::string, CheckedGroup>& groups,
                 std::set<std::string>& members, std::vector<Problem>& to) {
   for (const Spare& spare : evidence.spares) {
@@ -90,7 +93,8 @@ void add_spares(const Evidence& evidence, const std::map<std::string, CheckedGro
   }
 }
 
-// Clients do not ask the spares, so they cannot find a group that only a spare has.
+// Reports groups that have no member on any node in --hosts. Clients do not query the spares, so they cannot find a
+// group that runs only on spares.
 void add_groups_beyond_hosts(const client::ClusterStatus& cluster, const std::map<std::string, CheckedGroup>& groups,
                              std::vector<Problem>& to) {
   const auto leads_nowhere = [&cluster](const std::string& host) {
@@ -111,7 +115,7 @@ void add_groups_beyond_hosts(const client::ClusterStatus& cluster, const std::ma
   }
 }
 
-// If the groups have problems, those explain better why a node is not ready.
+// Reports nodes that are not ready, but only if no other problem was found, which would explain the cause better.
 void add_unready_nodes(const client::ClusterStatus& cluster, std::vector<Problem>& to) {
   if (!to.empty()) return;
   for (const auto& [address, node] : cluster.nodes) {
@@ -123,7 +127,8 @@ void add_unready_nodes(const client::ClusterStatus& cluster, std::vector<Problem
   }
 }
 
-// For nodes of which none has a member. An idle spare knows no group, so it cannot tell whether clients are served.
+// Reports that no node has a member of any group. If only idle spares were queried, reports that instead: they know no
+// group, so they cannot show whether clients are served.
 void add_lack_of_groups(const Evidence& evidence, std::vector<Problem>& to) {
   const auto is_spare = [&evidence](const auto& node) {
     return std::ranges::count(evidence.spares, node.second.name,
@@ -172,7 +177,7 @@ std::vector<Problem> problems_of(const client::ClusterStatus& cluster, const Etc
     for (const raft::Member& member : group.membership.members) members_of_all.insert(member.peer);
     if (name != roles::roles_group) continue;
     check_roles(rows, group, problems);
-    std::ranges::rotate(problems, problems.begin() + before);  // other advice works only if the roles are known
+    std::ranges::rotate(problems, problems.begin() + before);  // `_roles` first: other advice needs known roles
   }
   add_spares(evidence, checked, members_of_all, problems);
   add_groups_beyond_hosts(cluster, checked, problems);

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The findings of `zraft health` and of the dashboard, from what the nodes report. Whether a member can serve is its
-// own verdict (node/condition.h); this layer adds what only the reports of all nodes together show.
+// Computes the findings of `zraft health` and of the dashboard from the nodes' status reports. Each member decides for
+// itself whether it can serve (node/condition.h). This layer adds the problems that only the reports of all nodes
+// together show.
 //
-// Advice is the next step for the state that the reports show. A command for scripts deletes only what
-// admin/copy_gate.h lets go. Where that does not settle it, a person decides.
+// Advice is the next step to take in the reported state. A command that is offered to scripts deletes only data that
+// admin/copy_gate.h allows to delete. In all other cases, an operator decides.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +16,7 @@
 
 namespace zraft::health {
 
-// docs/cli.md, "Advice for scripts", describes the actions.
+// The next step that resolves a problem. docs/cli.md, "Advice for scripts", describes the actions.
 struct Advice {
   enum class Action : std::uint8_t { decide, wait, start, run, run_stopped, restart_with };
   Action action = Action::decide;
@@ -27,31 +28,32 @@ struct Advice {
 enum class Stops : std::uint8_t { nothing, writes, everything };
 
 struct Problem {
-  std::string group;  // empty: of a node, and not of one of its groups
+  std::string group;  // empty if the problem concerns a node, and not one of its groups
   std::string text;   // what is wrong, and what to do
   Advice advice = {};
   Stops stops = Stops::nothing;
   node::Obstacle cause = node::Obstacle::none;
 };
 
-// Reads what the API of etcd keeps in the notes of a membership (etcd/group/notes.h). Null: there are no such notes.
+// Functions that read the values which the etcd API stores in a membership's notes (etcd/group/notes.h). They are null
+// if there are no such notes.
 struct EtcdNotes {
   raft::Term (*first_term)(const net::PeerStatus& member) = nullptr;
   std::uint64_t (*public_id)(const raft::Membership& membership, raft::NodeId id) = nullptr;
 };
 
-// Empty: there are groups, and all are healthy.
+// Returns all problems of the cluster. The result is empty only if at least one group exists and all are healthy.
 [[nodiscard]] std::vector<Problem> problems_of(const client::ClusterStatus& cluster, const EtcdNotes& notes = {});
 
 struct Spare {
   enum class State : std::uint8_t { ready, paused, unreachable, misnamed };
   std::string peer;  // as the settings of a node name it
   State state = State::ready;
-  std::string why = {};   // it is unreachable or misnamed
-  std::size_t votes = 0;  // the groups in which it is a voter, and so is no spare
+  std::string why = {};   // the reason, if the state is unreachable or misnamed
+  std::size_t votes = 0;  // number of groups in which the node is a voter, and so no longer a spare
 };
 [[nodiscard]] const char* name_of(Spare::State state);
-// Sorted by peer.
+// Returns the spares that the nodes' settings list, sorted by peer.
 [[nodiscard]] std::vector<Spare> spares_of(const client::ClusterStatus& cluster);
 
 }  // namespace zraft::health

@@ -16,7 +16,7 @@ using client::MemberStatus;
 using Remedy = Advice::Action;
 using Line = client::CommandWords;
 
-// A node without a member of the group `_roles` refuses its clients.
+// Reports nodes that have no member of the group `_roles`, because such a node refuses its clients.
 void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const CheckedGroup& of_roles,
                              std::vector<Problem>& to) {
   std::set<std::string> told;
@@ -37,7 +37,8 @@ void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const Checke
   }
 }
 
-// Nodes that restart while `_roles` has no majority refuse all clients, even if their own groups work.
+// Reports if `_roles` tolerates fewer failures than another group. Nodes that restart while `_roles` has no majority
+// refuse all clients, even if their own groups work.
 void add_weak_roles(const std::vector<MemberStatus>& rows, const CheckedGroup& of_roles, std::vector<Problem>& to) {
   const raft::Membership& own = of_roles.membership;
   const auto failures_of = [](const raft::Membership& group) { return (std::ssize(group.voters) - 1) / 2; };
@@ -56,7 +57,8 @@ void add_weak_roles(const std::vector<MemberStatus>& rows, const CheckedGroup& o
   }
 }
 
-// An operator expects that a node without a vote in another group can be switched off.
+// Reports if the majority of `_roles` depends on nodes that vote in no other group, because an operator expects that
+// such nodes can be switched off.
 void add_roles_on_former_nodes(const std::vector<MemberStatus>& rows, const CheckedGroup& of_roles,
                                std::vector<Problem>& to) {
   std::set<std::string> in_use;
