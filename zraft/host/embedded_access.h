@@ -28,10 +28,10 @@ class EmbeddedAccess {
 
   // Calls the listener after each change of the roles.
   void listen(std::function<void(const roles::HasLost&)> listener);
-  // Reads the metrics of the group's member on this host. `then` gets nothing if no such member runs here.
+  // Reads the metrics of the group's member on this host. `then` gets nullopt if no such member runs here.
   void read_load(std::string group, MoveOnlyFunction<void(std::optional<monitoring::MemberLoad>)> then);
 
-  // What the whole host has measured, and its lag (Host::read_lag()).
+  // Receives the measurements of the whole host, and the largest lag of its members in entries (Host::read_lag()).
   using TakeLoad = MoveOnlyFunction<void(monitoring::Load load, std::optional<std::uint64_t> lag)>;
   void read_host_load(TakeLoad then);
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What all parts of a host share: the seams, the settings, and the form of an answer. The host owns the context, which
-// outlives every part. Its constant fields may be read on any loop.
+// What all parts of a host share: the seams (its interfaces to network, disk and threads), the settings, and the type
+// of a reply callback. The host owns the context, which outlives every part. Any loop may read the constant fields.
 #pragma once
 
 #include <functional>
@@ -36,21 +36,23 @@ struct ShardSeams {
   node::Worker& worker;      // tasks that one group or request waits for: batches for a state machine, the catalogue
   node::Worker& snapshot_worker;   // long tasks; may be the same as `worker` if there is no limit to the threads
   storage::Files& files;           // the directory of the catalogue
-  storage::Files& log_files;       // the directory of the log; may be the same
-  storage::Files& snapshot_files;  // the directory of the snapshots; may be the same
-  // Gets the view of a group whenever it may have changed. May be null.
+  storage::Files& log_files;       // the directory of the log; may be the same as `files`
+  storage::Files& snapshot_files;  // the directory of the snapshots; may be the same as `files`
+  // Called with the view of a group whenever the view may have changed. May be null.
   std::function<void(const std::string& group, GroupView view)> on_view = nullptr;
-  std::uint64_t snapshot_overhead = 0;  // see node::Node::Options; for the simulator, whose states are small
-  bool names_nodes = false;             // each link of the network has a node::Principal, so roles have an effect
+  // Bytes added to the size of a snapshot when the cost of its transfer is estimated (node::Node::Options). For the
+  // simulator, whose states are small.
+  std::uint64_t snapshot_overhead = 0;
+  bool names_nodes = false;  // true if each connection has a node::Principal, so that roles are enforced
 };
 
 struct HostContext {
-  const std::vector<ShardSeams> seams;  // one for each shard. The host runs on the first
+  const std::vector<ShardSeams> seams;  // one for each shard; the host runs on the loop of the first
   const Options options;
   const Backends backends;
   const LogSink log_sink;
   Watcher* const watcher = nullptr;                  // may be null
-  const std::shared_ptr<SharedRoom> room = nullptr;  // of all stores; null: the host has no quota
+  const std::shared_ptr<SharedRoom> room = nullptr;  // memory shared by all stores; null if the host has no quota
   const std::shared_ptr<roles::Guard> guard =
       std::make_shared<roles::Guard>(roles::Guard::Settings{.node = options.name,
                                                             .serves_only_peers = options.serves_only_peers,
@@ -69,20 +71,20 @@ struct HostContext {
 
 using Answer = MoveOnlyFunction<void(net::Reply)>;
 
-// Those who take this host for a member of their cluster.
+// The other nodes that connect to this host because they consider it a member of their cluster.
 struct Callers {
-  std::vector<std::string> hosts = {};  // the addresses of those that are connected
-  std::string etcd = {};                // from where a member of etcd has connected just now; empty: none has
+  std::vector<std::string> hosts = {};  // addresses of the connected zraft hosts
+  std::string etcd = {};                // address from which an etcd member has just connected; empty if none has
 };
 
-// What a part of a host may ask of the host as a whole, on the host's loop.
+// Services that the host offers to its parts. Call them on the host's loop.
 class HostServices {
  public:
   virtual ~HostServices() = default;
   // Serves one request from the network or from this process. The receiver of the reply sets its id.
   // Watches need a connection.
   virtual void serve(net::Request&& request, const roles::Caller& caller, Answer answer) = 0;
-  [[nodiscard]] virtual std::string address() const = 0;  // on which the host listens, with the actual port
+  [[nodiscard]] virtual std::string address() const = 0;  // the listen address, with the actual port
   [[nodiscard]] virtual net::Hello hello() const = 0;
   [[nodiscard]] virtual Callers callers() const = 0;
   [[nodiscard]] virtual std::unique_ptr<client::AsyncClient> new_client() = 0;  // for requests to other hosts

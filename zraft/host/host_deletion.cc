@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The steps of a DestroyPeer at the host: the client's rights, the gate (admin/copy_gate.h), the memory of the disk,
-// and then the shard. Meanwhile, other requests that create or remove a member of the group wait.
+// Handles a DestroyPeer request at the host: checks the client's rights, checks that the data may be deleted
+// (admin/copy_gate.h), records the deletion on disk, and passes the request to the shard. Meanwhile, other requests
+// that create or remove a member of the group wait.
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -22,8 +23,8 @@ const Error needs_root{Code::denied,
 
 }  // namespace
 
-// The deletion is first noted on the disk, so that after a crash the node does not take the member for a lost one. The
-// caller's rights count until that note; the node does the later steps on its own behalf.
+// Records the deletion on disk first, so that after a crash the node does not mistake the member for a lost one. The
+// caller's rights are checked up to that write; the node performs the later steps with its own rights.
 void Host::destroy(net::Request request, const roles::Caller& caller, Answer answer) {
   const auto body = std::get<net::DestroyPeer>(request.body);
   // Clients before version 13 took an empty name for all groups, and sent it to each member.
@@ -56,7 +57,8 @@ void Host::destroy(net::Request request, const roles::Caller& caller, Answer ans
   check_user(std::move(request), caller, std::move(check_copy));
 }
 
-// Only the shard knows etcd's users. It gets a DestroyPeer whose condition never holds, and so checks only the user.
+// Checks that the caller, as a user of etcd, may destroy the member. Only the shard knows these users, so it gets a
+// DestroyPeer with a condition that never holds: the shard checks the user, and deletes nothing.
 void Host::check_user(net::Request request, const roles::Caller& caller, MoveOnlyFunction<void(const Result<>&)> then) {
   auto& body = std::get<net::DestroyPeer>(request.body);
   body.only_at = raft::Index{UINT64_MAX};
@@ -80,8 +82,8 @@ void Host::mark_as_being_destroyed(directories::PeerKey key, bool is_marked) {
   });
 }
 
-// The member shows first that it is being destroyed, and only then are the others asked. So of two members that are
-// destroyed at the same time, at least one sees the other.
+// Marks the member as being destroyed before it queries the other members. So if two members are destroyed at the same
+// time, at least one of the two checks sees the other deletion.
 void Host::check_deletion(const net::DestroyPeer& body, std::uint32_t timeout_ms,
                           MoveOnlyFunction<void(const Result<>&)> then) {
   const directories::PeerKey key{body.group_id, body.self};
@@ -102,8 +104,8 @@ void Host::check_deletion(const net::DestroyPeer& body, std::uint32_t timeout_ms
               [this, timeout_ms, end](const auto& copy) { copy ? ask_about(*copy, timeout_ms, end) : end({}); });
 }
 
-// If the copy may go, the others are asked again, and told of it. So either their answers show a change of the members,
-// or that change knows of this deletion.
+// Queries the other members, to decide whether `copy` may be deleted. If it may, queries them again and announces the
+// deletion. So either their replies show a concurrent membership change, or that change knows of this deletion.
 void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
                      const std::function<void(const Result<>&)>& then) {
   if (client::is_needless(copy, {})) return then({});
@@ -111,7 +113,7 @@ void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
   for (const raft::Member& member : copy.membership.members) {
     if (member.id != copy.self) addresses.insert(net::address_in(member.peer));
   }
-  // A member that cannot run shows no membership, but the others connect to its node.
+  // A member that cannot run reports no membership, so also query the nodes that connect to this host.
   for (std::string& caller : callers().hosts) addresses.insert(std::move(caller));
   if (checker_ == nullptr) checker_ = new_client();
   Duration timeout = checker_->attempt_timeout();
@@ -119,7 +121,7 @@ void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
   const auto judge = [copy](Survey survey, const std::set<std::string>& silent) {
     survey.others.push_back(copy);
     net::PeerStatus& own = survey.others.back();
-    // If all nodes answer, and the group is still among them, none hides a recovery.
+    // If all nodes answer and the group still runs on them, no unseen recovery exists, so trust the role `removed`.
     const bool is_found = std::ranges::any_of(survey.others, [&own](const net::PeerStatus& row) {
       const bool is_same = row.group_id == own.group_id || raft::continues(row.membership, own.group_id);
       return is_same && !row.is(net::MemberRole::removed);

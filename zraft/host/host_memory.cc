@@ -9,11 +9,11 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::size_t record_overhead = sizeof(raft::Record) + 40;  // with its end, and its buffer's head
-constexpr std::int64_t logs_least_part = 32;                        // of the limit
+constexpr std::size_t record_overhead = sizeof(raft::Record) + 40;  // includes its end offset and its buffer's header
+constexpr std::int64_t logs_least_part = 32;                        // the logs get at least 1/32 of the memory limit
 constexpr std::size_t client_links_least_bytes = std::size_t{2} << 20;
-constexpr std::size_t member_bytes = std::size_t{12} << 10;  // while it is idle and empty
-constexpr std::size_t members_least = 64;                    // also in a node that is full
+constexpr std::size_t member_bytes = std::size_t{12} << 10;  // memory of an idle, empty member
+constexpr std::size_t members_least = 64;                    // members allowed even if the memory is full
 constexpr int vacancies_max = 16;
 
 std::size_t memory_after(const raft::LogWindow& log, raft::Index index) {
@@ -31,7 +31,7 @@ std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAcc
   memory->events = {account, {.kind = node::MemoryKind::events, .eighths = 2}};
   memory->connections = {account,
                          {.kind = node::MemoryKind::connections, .eighths = 6, .least = client_links_least_bytes}};
-  // A snapshot copies the sessions.
+  // Sessions get only a quarter, because a snapshot copies them.
   memory->sessions = {account, {.kind = node::MemoryKind::stores, .eighths = 2}};
   memory->watches = {account, {.kind = node::MemoryKind::watches, .eighths = 6}};
   memory->requests = {account, {.kind = node::MemoryKind::requests, .eighths = 2}};
@@ -39,7 +39,8 @@ std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAcc
   return memory;
 }
 
-// Empty members must leave room for data and clients.
+// Beyond `members_least`, a new member needs a vacancy or an eighth of the memory free, so that empty members leave
+// memory for data and clients.
 bool HostMemory::has_room_for_member() const {
   return account == nullptr || members < members_least || vacancies > 0 ||
          account->free_for_good() > account->limit() / 8;
@@ -65,7 +66,7 @@ MemberMemory::~MemberMemory() {
   if (all_->vacancies < vacancies_max) ++all_->vacancies;
 }
 
-// The relief is posted, because this function runs inside a callback of the node.
+// Posts relieve() instead of calling it, because this function runs inside a callback of the node.
 void MemberMemory::count() {
   const raft::LogWindow& log = node_.core().log();
   store_.set_roughly(member_bytes + usage_.held_bytes);
@@ -81,7 +82,7 @@ void MemberMemory::count() {
   });
 }
 
-// If no member has more, the logs are not long.
+// A member's fair share of the log memory. If no member exceeds it, are_logs_long() is false.
 std::size_t MemberMemory::fair_bytes() const { return all_->logs.size() / 2 / all_->members; }
 
 raft::Index MemberMemory::last_saved() const {
@@ -89,7 +90,7 @@ raft::Index MemberMemory::last_saved() const {
   return std::clamp(node_.core().snapshot().last.index, log.base().last.index, log.last().index);
 }
 
-// Of the entries that no snapshot has, and of what the state keeps for them.
+// The memory of the entries up to `up_to` that no snapshot covers, plus the memory that the state keeps for them.
 std::size_t MemberMemory::unsaved_bytes(raft::Index up_to) const {
   const raft::LogWindow& log = node_.core().log();
   const raft::Index first = last_saved();
@@ -97,7 +98,8 @@ std::size_t MemberMemory::unsaved_bytes(raft::Index up_to) const {
   return memory_after(log, first) - memory_after(log, last) + node_.saver().copied_bytes();
 }
 
-// Members that lag need the entries before the snapshot, and watches need the recent changes. So a small part stays.
+// Frees only parts that exceed a quarter of the member's log memory. Smaller parts stay, because lagging members need
+// the entries before the snapshot, and watches need the recent changes.
 bool MemberMemory::relieve(bool may_save) {
   if (node_.stopped()) return false;
   const std::size_t quarter = log_.bytes() / 4;
@@ -116,8 +118,9 @@ bool MemberMemory::relieve(bool may_save) {
   return true;
 }
 
-// A follower can only drop all entries, also deletions, so it does that later than a leader refuses writes. It needs
-// further entries to learn that earlier ones are committed, so only committed ones count there.
+// A follower's limit is 1.5 times the leader's, because a follower cannot be selective: it drops all new entries, even
+// deletions. On a follower only committed entries count, because it needs further entries to learn that earlier ones
+// are committed.
 bool MemberMemory::is_log_full() const {
   const raft::Core& core = node_.core();
   const std::size_t used = all_->logs.used();

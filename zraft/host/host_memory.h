@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a host and its members draw from the memory of the node (node/memory_account.h).
+// Accounts for the memory that a host and its members take from the node's budget (node/memory_account.h).
 //
 // The logs of all members share one allowance. When half of it is used, the members with the longest logs write a
-// snapshot and drop their entries. When all is used, these members take no more entries until that is done. So a group
-// that writes much delays no other, and a quiet one keeps no memory that is needed.
+// snapshot and drop their entries. When all of it is used, these members accept no entries until that is done. So a
+// busy group delays no other group, and an idle group holds no memory that others need.
 #pragma once
 
 #include <algorithm>
@@ -20,21 +20,21 @@
 
 namespace zraft::host {
 
-// Shared by the shards. The defaults have no limits.
+// The memory allowances of a host, shared by its shards. A default-constructed object has no limits.
 struct HostMemory {
   std::shared_ptr<node::MemoryAccount> account = {};
-  node::Allowance stores = {};  // only counted, like the next one: see quota_manager.h
+  node::Allowance stores = {};  // `stores` and `reserve` are only counted, not enforced: see quota_manager.h
   node::Allowance reserve = {};
   node::Allowance logs = {};
-  node::Allowance events = {};       // only asked for its size: the connections count them
-  node::Allowance connections = {};  // of clients, like the next three
+  node::Allowance events = {};       // only its size is used: events are charged to `connections`
+  node::Allowance connections = {};  // this and the next three allowances are for clients
   node::Allowance sessions = {};
   node::Allowance watches = {};
   node::Allowance requests = {};
-  node::Allowance waiting_writes = {};  // at leaders, also those that other nodes have forwarded
+  node::Allowance waiting_writes = {};  // writes queued at leaders, including forwarded ones
   std::atomic<std::size_t> members = 0;
-  std::atomic<int> vacancies = 0;  // a few members that have ended, and may be replaced in a node that is full
-  // A node with the same settings and more memory may send a command of this size, which this one would not admit.
+  std::atomic<int> vacancies = 0;  // ended members (at most 16) that may be replaced even if memory is full
+  // The largest command that a node with the same settings and more memory may send, even if this node would refuse it.
   std::size_t command_bytes_of_peers = 0;
 
   [[nodiscard]] bool are_logs_long() const { return logs.used() > logs.size() / 2; }
@@ -44,7 +44,7 @@ struct HostMemory {
 };
 [[nodiscard]] std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAccount>& account);
 
-// A request is in memory up to five times on its way into the store.
+// The largest request for a node with this much memory. A request is copied up to five times on its way into the store.
 constexpr std::uint64_t request_bytes_for(std::uint64_t memory) {
   return std::max(memory / 16, std::uint64_t{2} << 20);
 }
@@ -52,7 +52,7 @@ constexpr std::uint64_t command_bytes_for(std::uint64_t memory) {
   return request_bytes_for(memory) + (std::uint64_t{2} << 20);
 }
 
-// Runs on the loop of the member.
+// Charges one member's memory to the host's allowances, and shortens its log when needed. Runs on the member's loop.
 class MemberMemory {
  public:
   // Requires: the loop, the node, its machine, the usage of its store and the watches outlive this object.
@@ -62,13 +62,13 @@ class MemberMemory {
 
   // Call when the log or the state has changed.
   void count();
-  // The size of the log, if that is more than this member's part. Otherwise 0.
+  // Returns the memory of the member's log if it exceeds the member's fair share, and otherwise 0.
   [[nodiscard]] std::size_t excess() const { return log_.bytes() > fair_bytes() ? log_.bytes() : 0; }
-  // Frees most of it, or begins to. Returns true if it has asked for a snapshot.
+  // Frees most of the log's memory, or starts a snapshot that will. Returns true if it has requested a snapshot.
   bool relieve(bool may_save);
-  // True if the log must take no new commands now. That passes without them.
+  // True if the log must accept no new commands for now. The condition clears without any further command.
   [[nodiscard]] bool is_log_full() const;
-  // What the events of one entry may take, for all watches.
+  // The bytes that the events of one entry may take, summed over all watches.
   [[nodiscard]] std::size_t room_for_events() const { return all_->events.size(); }
 
  private:

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See leader_balancer.h. Each transfer goes to a node that leads at least two groups less, so the transfers end.
+// See leader_balancer.h. Each transfer goes to a node that leads at least two groups fewer, so balancing terminates.
 #include "zraft/host/leader_balancer.h"
 
 #include <algorithm>
@@ -15,8 +15,8 @@ namespace {
 
 constexpr Duration balancing_interval_min = Duration::seconds(1);
 constexpr Duration pause_after_failed_transfer = Duration::seconds(60);
-constexpr std::uint32_t tolerated_part = 16;  // a difference below this part of a node's count moves no leader
-// Several nodes may choose the same target before its next beat, so each closes only a part of the gap.
+constexpr std::uint32_t tolerated_part = 16;  // a difference of up to 1/16 of a node's count moves no leader
+// A step closes only 1/16 of the gap, because several nodes may choose the same target before it reports a new count.
 constexpr std::size_t steps_for_gap = 16;
 constexpr std::size_t transfers_in_step_max = 16;
 constexpr std::size_t members_in_step_max = 256;
@@ -36,7 +36,7 @@ bool may_move(Group& group) {
          core.log().membership_index() <= core.commit();
 }
 
-// The leader takes no writes during a transfer, so the member must be able to lead at once.
+// True if the follower could lead at once. A target must, because the group accepts no writes during a transfer.
 bool is_up_to_date(const raft::Core& core, const raft::Progress& progress) {
   return progress.state() == raft::Progress::State::replicate && core.commit() <= progress.match() &&
          !progress.is_full() && (core.is_quiesced() || progress.pace().keeps_up());
@@ -74,14 +74,14 @@ std::optional<std::uint32_t> LeaderBalancer::count() const {
 
 // Only one shard of a node takes a step in each interval, so that beats report the new counts before the next step.
 bool LeaderBalancer::claim_step(Instant seen) {
-  return shard_.host.leaders->next_step.compare_exchange_strong(seen, next_look_);
+  return shard_.host.leaders->next_step.compare_exchange_strong(seen, next_check_);
 }
 
 void LeaderBalancer::on_beat() {
   std::uint32_t own = count().value_or(0);
   const Instant next_step = shard_.host.leaders->next_step;
-  if (own < 2 || shard_.loop.now() < std::max(next_look_, next_step) || members_.empty()) return;
-  next_look_ = shard_.loop.now() + std::max(balancing_interval_min, shard_.options.election_timeout);
+  if (own < 2 || shard_.loop.now() < std::max(next_check_, next_step) || members_.empty()) return;
+  next_check_ = shard_.loop.now() + std::max(balancing_interval_min, shard_.options.election_timeout);
   Counts counts = shard_.mesh->leader_counts();
   std::erase_if(counts, [own](const auto& other) { return !is_clearly_less(other.second, own); });
   if (counts.empty()) return;
@@ -120,7 +120,7 @@ void LeaderBalancer::hand_over(Group& group, raft::NodeId target) {
   shard_.say(LogLevel::info, group.entry(), " leads too many groups, so " + group.peer_of(target) + " gets this one");
   const Instant deadline = shard_.loop.now() + (shard_.options.election_timeout * 2);
   group.transfer(target, /*is_chosen=*/false, deadline, while_alive(shard_.lifetime, [this](const node::Reply& reply) {
-                   if (reply.error.code == Code::timeout) next_look_ = shard_.loop.now() + pause_after_failed_transfer;
+                   if (reply.error.code == Code::timeout) next_check_ = shard_.loop.now() + pause_after_failed_transfer;
                  }));
 }
 

@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Spreads the leaders of many groups over the nodes (Options::balance_leaders). Each node tells the others in its beats
-// how many groups it leads. A node that leads clearly more than another one hands a few of them over, about once a
-// second. The other member must have the same priority, must have been reached for a while, and must be up to date.
+// Spreads the leaders of many groups over the nodes (Options::balance_leaders). Each node reports how many groups it
+// leads in its beats, the periodic messages between hosts. About once a second, a node that leads clearly more groups
+// than another node transfers a few of them. The target member must have the same priority, must have been reachable
+// for a while, and must be up to date.
 //
-// A transfer on request does not change the counts, and its group is not moved until the next election. The group goes
-// on counting for the former leader, until that member leads again or restarts. So the balancer neither undoes such a
-// transfer, nor makes up for it with other groups.
+// A transfer that a client requests does not change the counts, and its group is not moved until the next election. The
+// group still counts for the former leader, until that member leads again or restarts. So the balancer neither undoes
+// such a transfer nor compensates for it with other groups.
 //
-// A node that has given way to another leader by itself, as when its disk is full or when it stops, pauses: it neither
-// takes nor gives. Otherwise its groups would go back and forth.
+// A node that has given up a leadership by itself, for example because its disk is full or it is stopping, pauses: it
+// neither receives nor transfers leaderships. Otherwise its groups would move back and forth.
 #pragma once
 
 #include <atomic>
@@ -47,7 +48,7 @@ class CountedLeader {
 
   void update();  // call when the leader may have changed
   void on_handover(raft::NodeId target);
-  // Call when the balancer or a client asks for a transfer, and when that request ends.
+  // Call on_request() when the balancer or a client requests a transfer, and on_answer() when that request ends.
   void on_request() { ++requests_; }
   void on_answer() { --requests_; }
   [[nodiscard]] bool is_counted() const { return is_counted_; }
@@ -62,7 +63,7 @@ class CountedLeader {
   std::uint32_t requests_ = 0;  // requests for a transfer that have no answer yet
 };
 
-// One for each shard. Runs on its loop.
+// Transfers leaderships of one shard's groups to nodes that lead fewer groups. Runs on the shard's loop.
 class LeaderBalancer {
  public:
   using Members = std::vector<std::pair<directories::PeerKey, Group*>>;  // sorted
@@ -72,12 +73,12 @@ class LeaderBalancer {
   // Requires: the arguments outlive this object.
   LeaderBalancer(ShardContext& shard, const Members& members) : shard_(shard), members_(members) {}
 
-  // Returns the number of groups that this node leads, for its beats. Empty: the node does not balance leaders now.
+  // Returns the number of groups that this node leads, to report in its beats, or nullopt if it is not balancing now.
   [[nodiscard]] std::optional<std::uint32_t> count() const;
   void on_beat();
 
  private:
-  using Counts = std::map<std::string, std::uint32_t>;  // of other nodes, by address
+  using Counts = std::map<std::string, std::uint32_t>;  // number of groups that each other node leads, by address
   struct Target {
     raft::NodeId member;
     Counts::iterator node;
@@ -89,7 +90,7 @@ class LeaderBalancer {
 
   ShardContext& shard_;
   const Members& members_;
-  Instant next_look_;
+  Instant next_check_;
   std::size_t next_member_ = 0;  // where in `members_` the next step begins
 };
 

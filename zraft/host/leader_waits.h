@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The requests that wait at the members of a shard for a leader. If a member refused them during an election, their
-// callers would have to guess when to try again. The requests of a member continue in their order, in a later task.
+// Holds the requests that wait at a shard's members until a leader is known. If a member refused them during an
+// election, their callers would have to guess when to retry. A member's requests resume in order, in a later task.
 //
 // Runs on the loop of the shard.
 #pragma once
@@ -17,9 +17,10 @@ namespace zraft::host {
 
 class LeaderWaits {
  public:
-  // A client looks for the leader by itself when an answer takes longer (client::Settings::attempt_timeout).
+  // The longest wait. It is short, because a client searches for the leader itself if a reply is slow
+  // (client::Settings::attempt_timeout).
   static constexpr Duration wait_max = Duration::milliseconds(100);
-  static constexpr std::size_t requests_max = 10'000;  // of one member; beyond that, all its requests resume
+  static constexpr std::size_t requests_max = 10'000;  // per member; if more wait, they all resume
 
   // Requires: the loop outlives this object.
   explicit LeaderWaits(node::Loop& loop) : loop_(loop) {}
@@ -29,7 +30,7 @@ class LeaderWaits {
 
   // Calls `resume` after release(), and at the latest after `wait_max`, or halfway to the deadline.
   void add(directories::PeerKey member, Instant deadline, node::Task resume);
-  // True if requests wait. A later request must then wait too, or it would overtake them.
+  // True if requests are waiting at `member`. A later request must then wait too, or it would overtake them.
   [[nodiscard]] bool has(directories::PeerKey member) const { return waits_.contains(member); }
   void release(directories::PeerKey member);
 

@@ -42,7 +42,7 @@ std::future<Result<T>> future_of(std::stop_token stop, Code after_stop, const au
 LocalMember::LocalMember(std::shared_ptr<MemberHub> hub, std::shared_ptr<State> state)
     : hub_(std::move(hub)), state_(std::move(state)) {}
 
-// The threads do not exist in a child of fork(). There the hub keeps the state, and is never destroyed.
+// A child of fork() does not have the node's threads. There the hub is leaked on purpose, and keeps the state alive.
 // NOLINTNEXTLINE(bugprone-exception-escape): shared_from_this() has an owner
 LocalMember::~LocalMember() {
   if (hub_ == nullptr) return;
@@ -196,7 +196,7 @@ Result<std::uint32_t> LocalMember::upgrade(Duration timeout) { return wait_for(&
 
 void LocalMember::wait_for_room() { state_->wait_for_room(); }
 
-// In a child of fork(), the mutex of the handle may be locked for ever.
+// Does not read the state in a child of fork(), where the handle's mutex may stay locked forever.
 GroupView LocalMember::view() const {
   return hub_->is_in_child() ? GroupView{.state = GroupView::State::stopped} : *state_->view();
 }

@@ -9,8 +9,8 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::uint64_t disk_readers_max = 4;  // connections share them
-// A snapshot cannot replace entries for an archive, so reading the disk is always worth its cost.
+constexpr std::uint64_t disk_readers_max = 4;  // concurrent disk reads, shared by all connections
+// An archive needs the entries themselves and cannot use a snapshot, so reading them from disk always pays.
 constexpr std::uint64_t unlimited_state_bytes = UINT64_MAX;
 
 net::Reply no_longer_in_log(raft::Index after) {

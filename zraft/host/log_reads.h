@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Serves net::ReadLog for one member: from the log in memory, or else from the old segments on the disk
-// (storage/old_log.h). The member keeps no entry for a reader, so a slow or dead reader costs it nothing.
+// (storage/old_log.h). The member retains no entries for a reader, so a slow or dead reader costs it nothing.
 #pragma once
 
 #include <cstdint>
@@ -35,7 +35,7 @@ class LogReads {
   const raft::Core& core_;
   node::GroupLog& log_;
   node::OldLogReads disk_;
-  std::map<raft::NodeId, Answer> waiting_;  // by the number of their reader in `disk_`
+  std::map<raft::NodeId, Answer> waiting_;  // pending answers, by their reader's number in `disk_`
 };
 
 }  // namespace zraft::host

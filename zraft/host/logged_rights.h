@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// After a restart, a member applies its log only when a leader says what is committed. Until then its state is that of
-// its snapshot, which may be older than the roles or the users. These functions read what the rest of its log has.
+// After a restart, a member applies its log only when a leader reports what is committed. Until then it has the state
+// of its snapshot, which may miss later changes of the roles or users. These functions read the unapplied entries.
 #pragma once
 
 #include <functional>

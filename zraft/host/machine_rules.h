@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a member does beyond the log because of the kind of its state machine: who may send which request, what a leader
-// proposes by itself, and how writes are forwarded. This class does nothing, which is right for the state machines of
-// programs. The built-in store has rules of its own, in the folder store/.
+// The behavior of a member that depends on the kind of its state machine: who may send which request, what a leader
+// proposes by itself, and how writes are forwarded. The base class adds no rules, which suits the state machines of
+// user programs. The built-in store has its own subclass, in the folder store/.
 //
-// It runs on the loop of its member.
+// Runs on the loop of its member.
 #pragma once
 
 #include "zraft/host/shard_context.h"
@@ -26,7 +26,8 @@ class MachineRules {
     std::function<void()> status_may_differ;
   };
   using Checked = MoveOnlyFunction<void(Result<>)>;
-  // Asks the state machine. The member calls `then`, which therefore must not destroy it.
+  // An asynchronous check that queries the state machine. The member itself calls `then`, so `then` must not destroy
+  // it.
   using Check = MoveOnlyFunction<void(Instant deadline, Checked then)>;
 
   [[nodiscard]] static std::unique_ptr<MachineRules> of(Member member);
@@ -35,44 +36,45 @@ class MachineRules {
   MachineRules(const MachineRules&) = delete;
   MachineRules& operator=(const MachineRules&) = delete;
 
-  // --- the life of the member ---
+  // --- events and status of the member ---
 
-  virtual void begin_leadership() {}  // it leads, and has applied an entry of its term
+  virtual void begin_leadership() {}  // the member leads, and has applied an entry of its term
   virtual void end_leadership() {}
-  virtual void on_state_changed() {}  // see node::Observer, like the next one
+  virtual void on_state_changed() {}  // the state may have changed; see node::Observer
   virtual void on_answering(raft::Index /*first*/) {}
-  virtual void on_applied() {}  // entries or a snapshot
-  virtual void on_saved() {}    // a snapshot
+  virtual void on_applied() {}  // the member has applied entries or a snapshot
+  virtual void on_saved() {}    // the member has saved a snapshot
   virtual void add_to(net::PeerStatus& /*status*/) const {}
-  // That of the store, or the one that the leader would set. 0: none.
+  // The store's memory limit, or the default limit that the leader would set. 0 means no limit.
   [[nodiscard]] virtual std::uint64_t memory_limit() const { return 0; }
   [[nodiscard]] const kv::StoreUsage& usage() const { return usage_; }  // after the last batch of entries
 
-  // --- rights. `sender`: see roles::Caller::sender() ---
+  // --- access control. `sender` is the certificate of the request's sender: see roles::Caller::sender() ---
 
-  // Makes the request depend on whether the keys of its leases have these prefixes. `version`: of the group. Returns
-  // like admit().
+  // Restricts the request to leases whose keys all have one of `prefixes`. `version` is the group's version. Returns
+  // the check that the request must still pass, or null, like admit().
   [[nodiscard]] virtual Result<Check> limit_leases(const std::vector<kv::KeyPrefix>& /*prefixes*/,
                                                    raft::Version /*version*/, net::RequestBody& /*request*/) {
     return fail(Code::denied, "this group has no leases");
   }
-  // May change the request. Returns the check that it must still pass, or null. Errors: denied, loading.
-  [[nodiscard]] virtual Result<Check> admit(const node::Principal* /*outsider*/, net::RequestBody& /*request*/) {
+  // Checks the sender's rights, and may modify the request. Returns the check that the request must still pass, or
+  // null. Errors: denied, loading.
+  [[nodiscard]] virtual Result<Check> admit(const node::Principal* /*sender*/, net::RequestBody& /*request*/) {
     return nullptr;
   }
-  // The same for a client who wants all data of the group, or to replace it.
-  [[nodiscard]] virtual Result<Check> admit_admin(const node::Principal& /*outsider*/) { return nullptr; }
-  // Whether the member may answer a read without asking a leader. Errors: loading.
+  // Like admit(), for a client that wants to read or replace all data of the group.
+  [[nodiscard]] virtual Result<Check> admit_admin(const node::Principal& /*sender*/) { return nullptr; }
+  // Checks that the member may answer a read without contacting a leader. Errors: loading.
   [[nodiscard]] virtual Result<> check_local_read() const { return {}; }
-  // Changes whenever a client may have lost a right. 0: everybody may do everything.
+  // A number that changes whenever a client may have lost a right. 0 means that everybody may do everything.
   [[nodiscard]] virtual std::uint64_t rights_version() const { return 0; }
 
   // --- requests that the member forwards to its leader ---
 
   [[nodiscard]] virtual bool is_urgent(const net::RequestBody& /*request*/) const { return false; }
-  // Whether the limits of the node at which a write arrives count, and not those of the leader.
+  // True if a write is checked against the limits of the node that receives it, instead of those of the leader.
   [[nodiscard]] virtual bool admits_before_forwarding() const { return false; }
-  // If so, on_restricted() gets the replies.
+  // True if the request may take a right away from a client. The member then passes the replies to on_restricted().
   [[nodiscard]] virtual bool may_restrict(const net::RequestBody& /*request*/) const { return false; }
   virtual void on_restricted(const net::Reply& /*reply*/) {}
 

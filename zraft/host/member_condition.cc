@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See member_condition.h. Each of_ function looks at one cause. Releases before 0.7.0 recognise a full log by the words
-// " log is full" in the problem.
+// See member_condition.h. Each of_*() function checks one cause. Releases before 0.7.0 recognise a full log by the
+// words " log is full" in the problem text.
 #include "zraft/host/member_condition.h"
 
 #include <algorithm>
@@ -15,19 +15,19 @@ using node::Obstacle;
 using node::Resource;
 
 constexpr Duration stalled_after = Duration::seconds(30);
-constexpr Duration leader_stalled_after = Duration::seconds(3);  // the whole group waits for it
+constexpr Duration leader_stalled_after = Duration::seconds(3);  // the whole group waits for a leader
 constexpr Duration election_time_min = Duration::seconds(10);
-constexpr std::int64_t election_timeouts = 15;  // a voter with priority 0 campaigns after ten
+constexpr std::int64_t election_timeouts = 15;  // a voter with priority 0 campaigns only after ten timeouts
 constexpr Duration disk_warning_pause = Duration::seconds(60);
 
-// `bytes` 0: of any size.
+// Describes the refused writes: those of `bytes` or more, or those of any size if `bytes` is 0.
 std::string writes_of(std::uint64_t bytes) {
   return bytes == 0 ? "writes that add data" : "writes of about " + std::to_string(bytes) + " bytes or more";
 }
 
 }  // namespace
 
-// A finding that stops reads hides one that stops only writes, and that one hides a mere warning.
+// Reports only the worst finding: first one that stops reads, then one that stops only writes, then a warning.
 void MemberCondition::add_to(net::PeerStatus& status) const {
   node::Condition& condition = status.condition;
   if (const auto& stopped = member_.node.stopped()) {
@@ -51,7 +51,7 @@ void MemberCondition::add_to(net::PeerStatus& status) const {
                .quota = {store.counted_bytes, store.chosen_quota},
                .disk = shortage.disk,
                .memory = {store.counted_memory, member_.rules.memory_limit()}};
-  // The quota of the status is the nearer limit of the store, as an amount of data.
+  // `status.quota_bytes` is the store's limit that will be reached first, expressed as an amount of data.
   const node::Level of_store{status.data_bytes, status.quota_bytes};
   if (condition.disk.left() < of_store.left()) {
     condition.next = Resource::disk;
@@ -98,7 +98,7 @@ MemberCondition::Finding MemberCondition::of_log() const {
     why = stall(config.election_timeout);
     if (why.empty()) why = "its state machine applies the commands too slowly";
   }
-  // Small writes may still fit.
+  // Small writes may still fit, so report refused writes only if the leader has found its log full.
   const auto* const leader = std::get_if<raft::Leader>(&core().role());
   const bool refuses = leader != nullptr && leader->full_since;
   return {.obstacle = Obstacle::log_full,
@@ -107,7 +107,7 @@ MemberCondition::Finding MemberCondition::of_log() const {
           .is_problem = true};
 }
 
-// The clients of a follower are served by the leader meanwhile.
+// Finds a stalled or slow state machine. On a follower this stops nothing, because the leader serves its clients.
 MemberCondition::Finding MemberCondition::of_machine() const {
   const bool leads = core().is_leader();
   std::string why = stall(leads ? leader_stalled_after : stalled_after);
@@ -201,7 +201,7 @@ void MemberCondition::on_disk_short() {
   member_.shard.say(LogLevel::warning, member_.entry, ": " + found.why);
 }
 
-// A refusal by the state machine comes with Data.
+// Records that the leader's disk is short of space. A no_space reply with Data comes from the state machine instead.
 void MemberCondition::on_forwarded(const net::Reply& reply) {
   if (reply.error.code != Code::no_space || std::holds_alternative<net::Data>(reply.body)) return;
   leaders_refusal_ = {.at = now(), .puts = member_.rules.usage().puts};

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Says for one running member whether it can read and write, why not, and what runs out next (node/condition.h). It has
-// no limits of its own. It asks those who refuse writes: the node for disk and log, and the store for its quota.
+// Reports whether one running member can read and write, why not, and which resource runs out next (node/condition.h).
+// It enforces no limits itself, but queries the parts that refuse writes: node::Node for disk and log, and the store
+// for its quota.
 //
 // Runs on the loop of the member.
 #pragma once
@@ -27,31 +28,32 @@ class MemberCondition {
   };
   explicit MemberCondition(const Member& member) : member_(member) {}
 
-  // Sets the condition of the status, and its problem if that is the condition's obstacle. Lowers its quota to what
-  // the disk can hold. Requires: the other fields are set.
+  // Sets `status.condition`, and also `status.problem` if an obstacle keeps the member from doing its work in the
+  // group. Lowers `status.quota_bytes` to what the disk can hold. Requires: the other fields are set.
   void add_to(net::PeerStatus& status) const;
 
   [[nodiscard]] Duration leaderless_for() const { return now() - leaderless_since_.value_or(now()); }
 
   void on_leader_changed();
-  void on_leadership_applied() { leads_unapplied_since_.reset(); }  // the first entry of its own term
+  // Call when this member, as the leader, has applied the first entry of its term.
+  void on_leadership_applied() { leads_unapplied_since_.reset(); }
   void on_store_changed();
   void on_disk_short();
-  // The leader has answered a write that this member has forwarded.
+  // Call with the leader's reply to a write that this member has forwarded.
   void on_forwarded(const net::Reply& reply);
 
  private:
   struct Finding {
     node::Obstacle obstacle = node::Obstacle::none;
     std::string why = {};
-    bool stops_writes = false;  // of this member's clients
+    bool stops_writes = false;  // for this member's clients
     bool stops_reads = false;
-    bool is_problem = false;  // the member cannot do its part in the group
+    bool is_problem = false;  // the member cannot do its work in the group
   };
-  // The last write that this member has forwarded was refused for lack of space.
+  // Records that the leader has refused a forwarded write for lack of disk space.
   struct LeadersRefusal {
     Instant at;
-    std::uint64_t puts = 0;  // of the store at that time
+    std::uint64_t puts = 0;  // the store's count of puts at that time
   };
 
   [[nodiscard]] Finding of_leadership() const;
@@ -69,11 +71,11 @@ class MemberCondition {
   std::optional<Instant> leaderless_since_ = now();
   std::optional<Instant> leads_unapplied_since_;
   std::optional<raft::Term> led_;
-  // The last entry that the store has refused. The entries in the log at a start are old, and do not count.
+  // The index of the last entry that the store has refused. Starts at the end of the log, to ignore replayed refusals.
   raft::Index store_refused_index_ = core().log().last().index;
   std::optional<Instant> store_refused_at_;
   std::optional<LeadersRefusal> leaders_refusal_;
-  Instant quiet_until_;  // of the warning about the disk
+  Instant quiet_until_;  // no further disk warning is logged before this time
 };
 
 }  // namespace zraft::host

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See own_results.h. A reply does not tell an omitted result from an empty result, so the member keeps both kinds.
+// See own_results.h. In a reply, an omitted result looks like an empty one, so the member keeps empty results too.
 #include "zraft/host/own_results.h"
 
 #include <algorithm>
@@ -16,7 +16,7 @@ bool arrives_empty(const node::Settled& one) {
   return one.result.empty() || one.result.size() > OwnResults::sent_bytes_max;
 }
 
-// Calls `visit` with the place in its request, and the result, of each write that the reply reports as applied.
+// Calls `visit` for each write that the reply reports as applied, with its position in the request and its result.
 void visit_results(net::Reply& reply, const auto& visit) {
   if (reply.error.code != Code::ok) return;
   if (auto* const data = std::get_if<net::Data>(&reply.body)) return visit(0, data->data);

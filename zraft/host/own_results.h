@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The large results of the writes that a member forwards. A member applies these writes too, so the leader need not
-// send their results over the link, where they would delay the answers to all other clients of this node.
+// Lets a follower supply the large results of the writes that it forwards. The follower applies these writes too, so
+// the leader need not send their results over the link, where they would delay the replies to the node's other clients.
 //
 // 1. The member calls expect(), and forwards the write with net::SessionWrite::omits_results.
-// 2. The leader answers with an empty result in place of each large one.
-// 3. The member applies the write, before or after that answer, and keeps the result. complete() puts it in.
+// 2. The leader replies with an empty result in place of each large one.
+// 3. The member applies the write, before or after that reply, and keeps the result. complete() adds it to the reply.
 //
 // Runs on the loop of the member.
 #pragma once
@@ -23,7 +23,7 @@ namespace zraft::host {
 
 class OwnResults {
  public:
-  static constexpr std::size_t sent_bytes_max = std::size_t{2} << 10;  // of one result
+  static constexpr std::size_t sent_bytes_max = std::size_t{2} << 10;  // the largest result that the leader still sends
 
   class Expected;
 
@@ -35,8 +35,8 @@ class OwnResults {
   void on_applied(const node::AppliedEntries& entries);
 
  private:
-  using Write = std::pair<node::SessionId, std::uint64_t>;  // with its sequence number
-  using Requests = std::multimap<Write, Expected*>;         // by their first writes
+  using Write = std::pair<node::SessionId, std::uint64_t>;  // a session, and a sequence number in it
+  using Requests = std::multimap<Write, Expected*>;         // keyed by the first write of each request
 
   void keep(Write write, BytesView result);
 
@@ -52,9 +52,10 @@ class OwnResults::Expected {
   Expected(const Expected&) = delete;
   Expected& operator=(const Expected&) = delete;
 
-  // Puts the kept results into the reply. Returns false if the member has not applied one of the omitted ones.
+  // Puts the kept results into the reply. Returns false if this member has not yet applied an omitted write.
   [[nodiscard]] bool complete(net::Reply& reply) const;
-  // Ignores a write after the last one of this request. `at` counts from its first write.
+  // Stores the result of the write at position `at` in this request. Ignores a position beyond the request's last
+  // write.
   void keep(std::uint64_t at, BytesView result);
 
  private:

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See recovery.h. The work is that of directories/recover.h.
+// See recovery.h. The work is done in directories/recover.h.
 #include "zraft/host/recovery.h"
 
 #include <utility>

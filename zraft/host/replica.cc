@@ -12,7 +12,7 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::chrono::milliseconds signal_pause{50};  // until a start notices a caught signal
+constexpr std::chrono::milliseconds signal_pause{50};  // how often start() checks for a caught signal
 
 }  // namespace
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The steps of a request before it takes effect on a shard:
-//   1. The guard decides by the roles (roles/guard.h).
-//   2. If the roles cover only some keys, the store gets them, to decide about leases.
-//   3. If the member has just lost its leader, the request waits a moment for the next one (leader_waits.h).
-//   4. A member that does not lead forwards the request of a client inside this node.
-//   5. Otherwise the rules of the state machine decide by etcd's users.
-// After each wait, the guard confirms its verdict.
+// The steps that a request passes before it takes effect on a shard:
+//   1. The guard checks the client's roles (roles/guard.h).
+//   2. If the roles cover only some key prefixes, the store gets these prefixes, to check the use of leases.
+//   3. If the member has just lost its leader, the request waits briefly for the next one (leader_waits.h).
+//   4. A member that does not lead forwards the request if the client runs inside this node.
+//   5. Otherwise the state machine's rules check the request against etcd's users.
+// After each wait, the guard confirms that its verdict still holds.
 #include <algorithm>
 #include <utility>
 
@@ -20,7 +20,8 @@ namespace {
 
 constexpr std::uint32_t call_timeout_ms_max = 3'600'000;  // an hour
 
-// Only a host may say that a write is admitted. A request that it forwards for a client does not get its rights.
+// Returns the principal whose rights apply: a request that a host forwards for a client does not get the host's rights.
+// Also clears `is_admitted` of a write unless the sender is a host.
 std::shared_ptr<const node::Principal> take_marks_of_forwarder(net::Request& request, const roles::Caller& caller) {
   const auto& sender = caller.sender();
   if (auto* write = std::get_if<net::SessionWrite>(&request.body); write != nullptr && sender != nullptr) {
@@ -51,8 +52,8 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   Result<KeyFinder> keys = group == nullptr ? KeyFinder() : group->keys();
   const bool concerns_keys = is_for_member(request.body) || std::holds_alternative<net::Watch>(request.body);
   if (group == nullptr && !caller.requesters().empty() && concerns_keys) keys = std::unexpected(not_here(name));
-  // A node without a member sends kv::Caller::lease_keys also to a group that is too old for them. They are removed
-  // before the guard is asked, because the guard must see the bytes that take effect.
+  // A node without a member sends kv::Caller::lease_keys even to a group that is too old for them. Remove them before
+  // the guard checks the request, because the guard must see the bytes that take effect.
   const bool is_too_old = group != nullptr && group->shared_machine()->version() < versions::v14;
   const bool is_of_node = caller.sender() != nullptr && caller.sender()->may_be_host;
   std::vector<kv::KeyPrefix> sent_prefixes;
@@ -61,7 +62,7 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   auto verdict = context_.host.guard->admit(caller, request.body, now, keys);
   if (!verdict) return answer(reply_of(verdict.error()));
   if (verdict->lease_keys.empty()) verdict->lease_keys = std::move(sent_prefixes);
-  // A read takes effect when it is answered.
+  // A read takes effect when it is answered, so confirm the client's rights again at that time.
   if (!caller.requesters().empty() && is_query(request.body)) {
     answer = [guard = context_.host.guard, allowed = *verdict, clients = caller.requesters(),
               answer = std::move(answer)](net::Reply reply) mutable {
@@ -86,8 +87,8 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   pass_check(std::move(check), &Shard::await_leader, std::move(call), caller);
 }
 
-// Returns null if a request need not wait. A member that has been without a leader for long refuses at once, so that
-// its clients try another node.
+// Returns a check that waits for a leader, or null if the request need not wait. A member that has had no leader for an
+// election timeout refuses requests at once, so that its clients try another node.
 MachineRules::Check Shard::wait_for_leader(Group* group) {
   if (group == nullptr || group->node().stopped()) return nullptr;
   const directories::PeerKey key{group->entry().group_id, group->entry().self};
@@ -125,8 +126,9 @@ void Shard::dispatch(Admitted&& call, const roles::Caller& caller) {
   pass_check(std::move(check), &Shard::execute, std::move(call), caller);
 }
 
-// The member calls `go_on` in the middle of its own work, so a request that destroys the member continues in a later
-// task. Other requests continue at once, so that no change of the rights comes between the check and a watch.
+// Runs `check`, and then the step `next`. The member calls `go_on` in the middle of its own work, so a request that
+// destroys the member continues in a later task. Other requests continue at once, so that the rights cannot change
+// between the check and the registration of a watch.
 void Shard::pass_check(Result<MachineRules::Check> check, Step next, Admitted&& call, const roles::Caller& caller) {
   if (!check) return call.answer(reply_of(check.error()));
   if (*check == nullptr) return (this->*next)(std::move(call), caller);
@@ -144,7 +146,7 @@ void Shard::pass_check(Result<MachineRules::Check> check, Step next, Admitted&& 
   });
 }
 
-// The ids in a request count, whichever name it has.
+// Returns the running member that the request addresses, or null. A group id in the request overrides the group name.
 Group* Shard::member_for(const net::RequestBody& request) {
   const auto by_id = [this](const auto& body) -> Group* {
     if constexpr (requires { body.group_id; }) {
@@ -173,7 +175,7 @@ void Shard::restore(const net::RestorePeer& body, const node::Principal* caller,
               });
 }
 
-// The node of a member gets all data through the log anyway, so it needs no role.
+// A node that has a member of the group needs no role to fetch a snapshot, because the log gives it all data anyway.
 void Shard::open_snapshot(const net::FetchSnapshot& asked, const roles::Caller& caller,
                           snapshots::SnapshotSender::Found found) {
   Group* const group = members_.running({asked.group, asked.from});

@@ -31,16 +31,17 @@ struct WatchNotification {
   Error error;
 };
 
-// What a shard tells its host.
+// Callbacks through which a shard notifies its host.
 struct ShardEvents {
   std::function<void(const Error&)> failed;  // the disk has failed; called once
-  // Tells the sender on this connection that no member here accepts its message.
+  // Notifies the sender on the connection `link` that no member here accepts its message.
   std::function<void(std::uint64_t link, net::TurnedAway)> turn_away;
-  // Sends an event to the connection that set the watch. `shard`: the number of the caller.
+  // Sends an event to the connection that set the watch. `shard` is the number of the calling shard.
   std::function<void(std::size_t shard, const WatchNotification&)> tell_watch;
-  // What the member of `_roles` on this shard knows. Unknown without hosts: it has stopped. Off: it was deleted.
+  // Reports the roles that this shard's member of `_roles` knows. The state `unknown` without hosts means that the
+  // member has stopped, and `off` that it was deleted.
   std::function<void(roles::KnownRoles)> roles_read;
-  std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read;  // who may do everything with this group
+  std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read;  // reports the group's users with the role root
   std::function<void(const std::string& group, KeyFinder keys)> member_runs;
 };
 
@@ -49,18 +50,18 @@ struct ShardContext {
   const std::size_t number = 0;
   const ShardEvents events;
   Random random;
-  const std::uint64_t directory_id = 0;  // the same for data, log and snapshots
+  const std::uint64_t directory_id = 0;  // identical in the directories of data, log and snapshots
   const ShardSeams& seams = host.seams[number];
   const Options& options = host.options;
   node::Loop& loop = seams.loop;
   snapshots::RateLimiter scrub_rate{loop, std::max<std::uint64_t>(options.scrub_rate / host.seams.size(), 1)};
   monitoring::Measurements measurements = {};
   monitoring::SlowRequests slow_requests{loop, options.slow_request};
-  Instant promised_until = {};  // see raft::Config
+  Instant promised_until = {};  // members elect no leader before this time; see raft::Config
   net::Hello hello = {};
   std::uint64_t members_ended = 0;
   bool has_failed = false;                 // the log has failed
-  std::unique_ptr<storage::Wal> wal = {};  // null: the log is not read yet; the same for the mesh
+  std::unique_ptr<storage::Wal> wal = {};  // `wal` and `mesh` are null until the log has been read
   std::unique_ptr<net::PeerMesh> mesh = {};
   LeaderWaits leader_waits{loop};
   std::function<void(directories::PeerKey)> on_member_started = {};

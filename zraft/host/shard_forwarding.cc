@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Requests that a client inside this node has for the leader (net::Request::is_for_leader). A member that follows sends
-// them over the links of Raft. So a node that replicates can also write, and its clients need no sockets, no timers and
-// no search for the leader: they try again at their own member until it succeeds.
+// Forwards requests of clients inside this node to the leader (net::Request::is_for_leader). A follower sends them over
+// the Raft connections. So any node that replicates can also write, and its clients need no sockets, no timers and no
+// search for the leader: they retry at their own member until a request succeeds.
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -18,7 +18,7 @@ namespace {
 constexpr std::size_t link_reserve_bytes = std::size_t{64} << 10;
 constexpr const char* result_is_missing = "this member lags, and does not have the result of the write yet";
 
-// The last entry of the writes that a reply reports.
+// Returns the highest log index among the writes that the reply reports.
 raft::Index last_written(const net::Reply& reply) {
   if (const auto* data = std::get_if<net::Data>(&reply.body)) return data->index;
   const net::Results* const results = reply.results();
@@ -26,9 +26,10 @@ raft::Index last_written(const net::Reply& reply) {
   return std::ranges::max_element(results->each, {}, &node::Settled::index)->index;
 }
 
-// The client takes some codes to be about the member that it has asked. Returns true if the other one does not lead.
+// Rewrites error codes of the leader that the client would mistake for errors of its own member. Returns true if the
+// supposed leader does not lead.
 bool translate_refusal(net::Reply& reply) {
-  if (std::holds_alternative<net::Data>(reply.body)) return false;  // of the state machine
+  if (std::holds_alternative<net::Data>(reply.body)) return false;  // a refusal by the state machine
   Code& code = reply.error.code;
   if (code == Code::loading) code = Code::busy;
   if (code != Code::not_found && code != Code::stopped && code != Code::not_leader) return false;
@@ -37,7 +38,8 @@ bool translate_refusal(net::Reply& reply) {
   return true;
 }
 
-// Errors other than the size are left to the leader, because this member may lag.
+// Checks a write against this node's limits before it is forwarded. Fails only if the write is too large. Leaves other
+// errors to the leader, because this member may lag.
 Result<> admit_here(const Group& group, net::SessionWrite& write) {
   if (!group.rules().admits_before_forwarding()) return {};
   const raft::Config& config = group.node().core().config();
@@ -49,7 +51,7 @@ Result<> admit_here(const Group& group, net::SessionWrite& write) {
 
 }  // namespace
 
-// A command that another node has admitted must still fit into the memory and the links of this one.
+// Checks that a command which another node has admitted also fits into this node's memory and link queues.
 Result<> Shard::check_carriage(std::size_t command_bytes) const {
   if (command_bytes < options_.command_bytes_max && command_bytes + link_reserve_bytes <= net::frame_body_max)
     return {};
@@ -62,15 +64,16 @@ Result<> Shard::check_carriage(std::size_t command_bytes) const {
   return fail(Code::too_large, leader + " bytes: make it smaller, or raise link_queue_bytes_max there");
 }
 
-// A client with a name of its own would lose it on the way. A watch belongs to the connection that has set it.
+// True if the request may be forwarded to the leader. A client with its own certificate name is excluded, because
+// forwarding would lose the name. So is a watch, because it belongs to the connection that has set it.
 bool Shard::may_forward(const net::Request& request, const node::Principal* sender) const {
   const bool is_inside =
       sender == nullptr || (sender->common_name.empty() && (sender->names.empty() || sender->has(options_.name)));
   return request.is_for_leader && is_inside && !std::holds_alternative<net::Watch>(request.body);
 }
 
-// Asks the leader to omit large results, if the reply waits for this member anyway. Returns a function that puts them
-// in again, and then calls `then`.
+// If the reply will wait until this member has applied the write anyway, asks the leader to omit large results. Returns
+// a function that fills in this member's own results, and then calls `then`.
 Shard::Forwarded Shard::with_own_results(Group& group, net::RequestBody& request, Instant deadline, Forwarded then) {
   auto* const one = std::get_if<net::SessionWrite>(&request);
   auto* const several = std::get_if<net::SessionWrites>(&request);
@@ -87,12 +90,13 @@ Shard::Forwarded Shard::with_own_results(Group& group, net::RequestBody& request
     };
     Group* const member = life.is_over() ? nullptr : members_.running(key);
     if (member == nullptr) return end(reply);
-    // The next attempt asks the leader for the result.
+    // This member lags. Give up, and make the client's next attempt get the result from the leader.
     if (const raft::Index index = last_written(reply); member->node().core().applied() < index) {
       member->note_overdue(index);
       return end(reply);
     }
-    // The reply to a retry names the entry of the first attempt, but the result comes with the retry's entry.
+    // The reply to a retry has the index of the first attempt, but the result is kept only when the retry's entry is
+    // applied. Wait for that entry with a read barrier.
     member->node().read_barrier(loop_.now() + (deadline - loop_.now()) / 2,
                                 [end, reply = std::move(reply)](const node::Reply& /*read*/) mutable { end(reply); });
   };
@@ -114,7 +118,7 @@ void Shard::forward(Group& group, Admitted&& call, const net::Requesters& client
   const bool is_write = std::holds_alternative<net::SessionWrite>(request.body) ||
                         std::holds_alternative<net::SessionWrites>(request.body);
   const bool restricts = group.rules().may_restrict(request.body);
-  // Null after the last reply, which may overtake an early one that waits for this member.
+  // `answer` is null after the final reply, which may overtake an early reply that still waits for this member.
   Forwarded pass_on = [answer = std::make_shared<Answer>(std::move(answer))](net::Reply&& reply) {
     if (*answer == nullptr) return;
     reply.is_early() ? (*answer)(std::move(reply)) : std::exchange(*answer, nullptr)(std::move(reply));
@@ -130,14 +134,14 @@ void Shard::forward(Group& group, Admitted&& call, const net::Requesters& client
     }
     Group* const member = members_.running(key);
     if (member != nullptr && is_write) member->condition().on_forwarded(reply);
-    // An idle group does not notice by itself that its leader is gone while the leader's host lives.
+    // Wake the member: an idle group does not notice that its leader is gone while the leader's host still runs.
     if (translate_refusal(reply) && member != nullptr) member->node().wake();
     const raft::Index index = is_write ? last_written(reply) : raft::Index{};
     if (member != nullptr && restricts) member->rules().on_restricted(reply);
     if (member == nullptr || !member->should_await(index)) return pass_on(std::move(reply));
     member->await(index, deadline, [pass_on, reply = std::move(reply)]() mutable { pass_on(std::move(reply)); });
   };
-  // Otherwise a session would expire while its keep-alive waits behind large writes.
+  // Urgent requests use the control lane, so that a session does not expire while its keep-alive waits behind writes.
   const bool is_urgent = std::holds_alternative<net::KeepAlive>(request.body) || group.rules().is_urgent(request.body);
   const net::Forwarder::Lane lane = is_urgent ? net::Forwarder::Lane::control : net::Forwarder::Lane::entries;
   net::Forwarder::Confirm confirm;

@@ -14,8 +14,9 @@ namespace {
 
 constexpr Duration check_interval = Duration::milliseconds(1);
 
-// The core takes a member for alive until an election timeout has passed. In a rolling restart, the one that has just
-// stopped must not be chosen. Nothing: the core chooses.
+// Chooses a reachable successor if some voter is unreachable, and otherwise returns nullopt to let the core choose. The
+// core considers a member alive for an election timeout after its last message, so in a rolling restart it could choose
+// the member that has just stopped.
 std::optional<raft::NodeId> successor_in(Group& group) {
   const raft::Core& core = group.node().core();
   const auto is_reached = [&](raft::NodeId id) {
@@ -29,7 +30,7 @@ struct Handover {
   MemberTable& members;
   Instant deadline;
   node::Task done;
-  std::set<directories::PeerKey> left = {};  // neither handed over nor given up
+  std::set<directories::PeerKey> left = {};  // members whose transfer has neither finished nor failed
 };
 
 // True when there is nothing left to do: another member leads, and this one can redirect its clients and has answered

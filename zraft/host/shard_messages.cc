@@ -94,7 +94,7 @@ void Shard::receive(net::PeerFrame frame, std::uint64_t link, const Sender& send
   deliver(peer, std::move(frame.message), sender.address, sender.bulk_address);
 }
 
-// Turns the message away, and returns false, if the member `from` belongs to another host. Null: it is not known.
+// Returns true if `from` runs on the sender's host, or is null (an unknown member). Otherwise rejects the message.
 bool Shard::is_of_its_host(const raft::Member* from, const net::PeerFrame& frame, std::uint64_t link,
                            const Sender& sender) {
   if (from == nullptr || is_host_of(sender, from->peer)) return true;
@@ -137,7 +137,8 @@ std::optional<std::string> Shard::notice_for(raft::GroupId former) const {
   return std::nullopt;
 }
 
-// Only a member can stop another one: the notice counts if this host has dialled the address of that member for it.
+// Handles another host's notice that it rejects a member's messages. A notice that the group was recovered stops the
+// member here, but only if it comes from the address that the membership lists for the addressed member.
 void Shard::take_rejection(const net::TurnedAwayEvent& event) {
   const directories::PeerKey key{event.group, event.from};
   const MemberRow* const member = members_.find(key);

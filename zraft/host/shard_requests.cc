@@ -19,10 +19,10 @@ namespace zraft::host {
 namespace {
 
 constexpr std::size_t names_told_max = 16;
-constexpr std::size_t changes_told_max = 1'000;  // of leaders, in the status of all groups
+constexpr std::size_t changes_told_max = 1'000;  // limit on the leader changes in a status of all groups
 
-// Converts the reply of a node to a reply for the client. `group` is null if the member is gone: then the leader is
-// unknown.
+// Converts a node::Reply to a reply for the client. `group` is null if the member is gone; the reply then names no
+// leader.
 net::Reply reply_of(node::Reply&& from, const Group* group) {
   net::Reply reply{.id = 0, .error = std::move(from.error), .leader = {}, .body = {}};
   reply.is_machine_busy = from.is_machine_busy;
@@ -66,7 +66,8 @@ Answer without_data(Answer answer) {
   };
 }
 
-// Offers a session as many writes in flight as leave half of its room for answers free, if they are like these.
+// Sets the session's window of writes in flight, so that results as large as the largest in this reply would fill at
+// most half of session::reply_bytes_max.
 Answer with_window(Answer answer) {
   return [answer = std::move(answer)](net::Reply&& reply) mutable {
     if (auto* results = std::get_if<net::Results>(&reply.body)) {
@@ -86,8 +87,9 @@ Answer without_large_results(Answer answer) {
   };
 }
 
-// Returns the flow of a write: its LocalMember, or else its session, or else its connection. A LocalMember has only one
-// flow, so that a command of propose() does not overtake an earlier command of propose_in_term().
+// Returns the flow (the ordered queue) of a write: that of its LocalMember, or else of its session, or else of its
+// connection. A LocalMember has only one flow, so that a command of propose() does not overtake an earlier command of
+// propose_in_term().
 Flow flow_of_write(const net::RequestBody& request, const roles::Caller& caller) {
   using Kind = node::WriteQueue::Kind;
   if (caller.handle() != 0) return {.caller = caller.handle(), .kind = Kind::handle};
@@ -95,7 +97,7 @@ Flow flow_of_write(const net::RequestBody& request, const roles::Caller& caller)
   return {.caller = net::flow_of(request).caller, .kind = Kind::session};
 }
 
-// The entry of a SessionWrite, or the first one of a SessionWrites, without its command.
+// Returns the session entry for a SessionWrite, or for the first write of a SessionWrites, without the command.
 session::Write write_of(const auto& request) {
   return {.session = request.session,
           .sequence = request.sequence,
@@ -177,8 +179,9 @@ Error Shard::not_here(const std::string& group) {
   return {Code::not_found, "node " + options_.name + " has no group " + group + others};
 }
 
-// A client that knows only hosts whose members were removed goes on at one of the others. Each answer names the next
-// one, because some may be down. An empty `group` means any.
+// Returns another member of a group from which this host's member was removed, so that a client that knows only this
+// host can continue there. Successive calls rotate through the members, because some may be down. An empty `group`
+// means any group.
 std::string Shard::next_of_left(const std::string& group) {
   for (const auto listed = members_.listed(group); MemberRow* const member : listed | std::views::reverse) {
     if (!member->kept) continue;
@@ -195,7 +198,7 @@ net::Reply Shard::refusal(const std::string& group) {
   return reply;
 }
 
-// The member may be gone when the node replies.
+// Returns a callback that passes the node's reply to `answer`. It looks the member up again, as it may be gone by then.
 node::Done Shard::reply_later(const Group& group, Answer answer) {
   const directories::PeerKey key{group.entry().group_id, group.entry().self};
   return [this, key, life = watch(), answer = std::move(answer)](node::Reply&& reply) mutable {
@@ -253,7 +256,7 @@ void Shard::on(Group& group, net::QueryChanges&& body, Instant deadline, Answer 
 
 void Shard::on(Group& group, net::ChangeMembers&& body, Instant deadline, Answer answer) {
   if (Result<> good = body.wanted.valid(); !good) return answer(reply_of(good.error()));
-  // The version of a new leader's state machine may still be behind its log.
+  // Also accept notes if the membership has some already: a new leader's state machine may show an outdated version.
   const bool takes_notes = group.shared_machine()->version() >= versions::v10 ||
                            !group.node().core().membership().notes.empty() || !group.node().core().is_leader();
   if (!body.wanted.notes.empty() && !takes_notes) {
@@ -289,8 +292,8 @@ void Shard::on(Group& group, net::TransferLeadership&& body, Instant deadline, A
   group.transfer(target, /*is_chosen=*/true, deadline, reply_later(group, std::move(answer)));
 }
 
-// After a restart, a member without a snapshot has no state until a leader tells it what is committed. A new group has
-// a leader soon.
+// After a restart, a member without a snapshot has no state until a leader reports what is committed. The request then
+// waits four election timeouts, because a new group soon has a leader.
 void Shard::on(net::SaveSnapshot&& body, Instant, Answer answer) {
   if (body.is_current) {
     // Posted, because the barrier is answered within the member's turn.
@@ -316,7 +319,7 @@ void Shard::save_snapshot(const std::string& name, bool tidies, Answer answer) {
                                                "majority of the members must run and reach each other"}));
   }
   if (!tidies) group->snapshots().doubt_all_parts();  // the operator may be about to rely on this snapshot
-  // The answer waits in the queue of the directory, until the older snapshot is removed.
+  // Reply through the snapshot directory's task queue, so that the older snapshot has been removed by then.
   auto done = [answer = std::move(answer), tasks = group->snapshots().tasks(),
                life = watch()](Result<raft::SnapshotMeta> saved) mutable {
     if (!saved || life.is_over()) return answer(reply_of(saved ? Error{} : saved.error()));
@@ -368,7 +371,8 @@ void Shard::on(Group& group, net::UpgradeGroup&& body, Instant deadline, Answer 
                        reply_later(group, std::move(go_on)));
 }
 
-// Builds before version 11 cannot read the entry, so it follows one that stops them.
+// Raises the group's program version. Releases before version 11 cannot read that entry, so it is proposed only after
+// the upgrade to version 11, which stops them.
 void Shard::upgrade_program(Group& group, Instant deadline, Answer answer) {
   const raft::Version version = group.shared_machine()->version();
   const std::uint32_t before = group.shared_machine()->program_version();
@@ -391,7 +395,8 @@ void Shard::upgrade_program(Group& group, Instant deadline, Answer answer) {
                        reply_later(group, std::move(answer)));
 }
 
-// Without a member, the next one that starts here ends the wait. The wait is short, as it may start on another shard.
+// If the group has no running member here, waits until any member starts on this shard. That wait is short, because the
+// member may start on another shard.
 void Shard::on(net::AwaitStatus&& body, Instant deadline, Answer answer) {
   Group* group = members_.running(body.group);
   if (group == nullptr) deadline = std::min(deadline, loop_.now() + Duration::seconds(2));
@@ -433,7 +438,8 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
       group->add_recent_changes(row, loop_.now());
       changes += row.leader_changes.size();
     }
-    // Nobody but the host of a removed member should take its membership for that of the group.
+    // Only the removed member's own host, which is about to delete it, gets that member's last membership. Others could
+    // mistake it for the current membership of the group.
     if (member->kept && body.to_delete == row.self) row.membership = member->kept->membership;
   }
   if (status.peers.empty() && !body.group.empty()) return answer(refusal(body.group));
@@ -448,13 +454,13 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
 
 // --- sessions and watches ---
 
-// Proposes an entry that is limited to the sessions of this client. `command`: of a Write.
+// Proposes a session entry that may affect only the sessions of `client`. `command` is the command of a session::Write.
 void Shard::propose(Group& group, const Flow& flow, const session::Entry& entry, const std::string& client,
                     Instant deadline, Answer answer, Piece command, bool is_admitted) {
   const auto limit = group.limit_of(client);
   if (!limit) return answer(reply_of(limit.error()));
   node::Done done = reply_later(group, std::move(answer));
-  // An opening costs the state machine nothing. A close follows the writes of its session.
+  // Open skips the write queue, as it costs the state machine nothing. Close must queue behind its session's writes.
   if (std::holds_alternative<session::Open>(entry)) {
     return group.node().propose(raft::EntryType::session, encode(entry, *limit), deadline, std::move(done));
   }
@@ -493,7 +499,7 @@ void Shard::write(Group& group, net::SessionWrites&& body, const Flow& flow, Ins
   raft::Batch batch = session::batch_of(write_of(body), std::move(body.commands), *limit);
   batch.shares_records = group.shared_machine()->version() >= versions::v13;
   if (body.omits_results) answer = without_large_results(std::move(answer));
-  // A machine that syncs stores the newest unacknowledged answers with each batch.
+  // No larger window for a state machine that syncs, which stores the newest unacknowledged results with each batch.
   if (group.shared_machine()->version() >= versions::v11 && !group.node().saver().can_sync()) {
     answer = with_window(std::move(answer));
   }
@@ -504,7 +510,8 @@ void Shard::write(Group& group, net::SessionWrites&& body, const Flow& flow, Ins
 void Shard::on(Group& group, net::KeepAlive&& body, Instant deadline, Answer answer) {
   auto limit = group.limit_of(std::move(body.client));
   if (!limit) return answer(reply_of(limit.error()));
-  // It passes the writes that wait, and the session would refuse those that it acknowledges.
+  // A keep-alive overtakes queued writes, and the session would refuse writes that it has already acknowledged. So it
+  // acknowledges nothing while writes are queued.
   const std::uint64_t acknowledged = group.writes().is_empty() ? body.acknowledged : 0;
   group.keeper().keep_alive({body.session, acknowledged}, std::move(*limit), deadline,
                             reply_later(group, without_data(std::move(answer))));

@@ -99,7 +99,7 @@ std::size_t Shards::shard_of(raft::GroupId group) const {
   return known == shards_by_id_.end() ? group.value % shards_.size() : known->second;
 }
 
-// Any shard can report that a group does not exist, so shard 0 does.
+// Returns shard 0 for an unknown group, because any shard can report that the group does not exist.
 std::size_t Shards::shard_of(const std::string& group) const {
   if (shards_.size() == 1) return 0;
   const auto known = places_.find(group);
@@ -114,9 +114,9 @@ Result<KeyFinder> Shards::keys_of(const net::RequestBody& request) const {
   return fail(Code::loading, "the group " + group + " does not run on node " + host_.options.name + "; try again");
 }
 
-// Two groups with the same name must not exist here. The first request reserves the name for its shard. Later requests
-// go to the same shard, which refuses them, or creates the new group if the former one has just been destroyed. The
-// name stays reserved while that shard has the group.
+// Reserves the name `group` for one shard, and returns that shard, so that this host never has two groups with the same
+// name. Later requests go to the same shard, which refuses them, or creates the new group if the former one has just
+// been destroyed. The name stays reserved while that shard has the group.
 std::size_t Shards::claim(const std::string& group, raft::GroupId id) {
   Place& place = places_.try_emplace(group, Place{.shard = shard_of(id)}).first->second;
   place.ids.insert(id);
@@ -125,7 +125,8 @@ std::size_t Shards::claim(const std::string& group, raft::GroupId id) {
   return place.shard;
 }
 
-// A counted request holds the entry, so it is still there. `there`: the groups with this name that the shard has.
+// Ends a request that hold_place() has counted; that count has kept the entry in `places_`. After the last such
+// request, keeps only the ids in `there`: those of the groups with this name that the shard still has.
 void Shards::settle(const std::string& group, std::set<raft::GroupId> there) {
   const auto place = places_.find(group);
   if (--place->second.in_flight > 0) return;
@@ -140,8 +141,9 @@ void Shards::settle(const std::string& group, std::set<raft::GroupId> there) {
   }
 }
 
-// For a request that may create or remove a group: the name stays with the shard until the answer, and until the
-// group's former state machine has ended, because no other shard waits for that. The result is for the shard's loop.
+// Wraps `answer` for a request that may create or remove a group. The name stays reserved for the shard until the
+// reply, and until the group's former state machine has ended, because no other shard would wait for that end. Call the
+// returned function on the shard's loop.
 Answer Shards::hold_place(std::size_t number, const std::string& group, Answer answer) {
   Answer back = answer_at_host(number, std::move(answer));
   const auto place = places_.find(group);
@@ -165,7 +167,7 @@ void Shards::serve(const std::string& group, net::Request&& request, const roles
     number = shard_of(destruction->group_id);
   } else if (const auto* undo = std::get_if<net::UndoPeer>(&request.body)) {
     number = shard_of(undo->group_id);
-    // The StartPeer may still arrive, and go to the shard of another group with this name. So all shards must know.
+    // The StartPeer to undo may still arrive, and go to the shard of another group with this name. Notify all shards.
     for (std::size_t other = 0; other < shards_.size() && !has(undo->group_id); ++other) {
       if (other != number) serve_at(other, request, caller, [](const net::Reply&) {});
     }

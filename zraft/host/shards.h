@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The shards of a host: which one has a group, and how work gets to its loop and back.
+// The shards of a host: finds the shard of a group, and passes work between the host's loop and the shards' loops.
 //
 // A group belongs to one shard. A new group goes to the shard given by its id, and stays there: after a restart the
 // catalogue entry decides. So the number of shards can be raised at any start. The host shares the loop of shard 0, and
-// all methods run there, unless they say otherwise.
+// all methods run there, unless their comment says otherwise.
 #pragma once
 
 #include "zraft/host/local/local_port.h"
@@ -20,15 +20,15 @@ class Shards {
 
   // Blocks. The events are called on the host's loop, except for tell_watch.
   [[nodiscard]] Result<> open(const ShardEvents& events);
-  // Calls `loaded` when all shards have loaded, and for each one that fails to.
+  // Calls `loaded` once when all shards have loaded, or with an error for each shard that fails to load.
   void load(const net::Hello& hello, const Shard::Loaded& loaded);
   void close() { shards_.clear(); }
   [[nodiscard]] bool is_loading() const { return loading_ > 0; }
   [[nodiscard]] net::Reply still_loading() const;
-  // Any thread may call it. Use a shard only on its loop.
+  // Any thread may call all(), but a shard may be used only on its own loop.
   [[nodiscard]] const std::vector<std::unique_ptr<Shard>>& all() const { return shards_; }
 
-  // --- where a group is. One that is being created or destroyed counts too ---
+  // --- finding a group, including one that is being created or destroyed ---
   [[nodiscard]] bool is_empty() const { return places_.empty(); }
   [[nodiscard]] bool has(const std::string& group) const { return places_.contains(group); }
   [[nodiscard]] bool has(raft::GroupId id) const { return shards_by_id_.contains(id); }
@@ -37,11 +37,12 @@ class Shards {
   }
   [[nodiscard]] std::size_t shard_of(const std::string& group) const;  // 0 if there is no such group
   [[nodiscard]] std::size_t shard_of(raft::GroupId group) const;
-  // Of the state machine of the request's group. Errors, with which a client asks another node: not_found, loading.
+  // Returns the KeyFinder of the state machine of the request's group.
+  // Errors: not_found, loading. Both make a client try another node.
   [[nodiscard]] Result<KeyFinder> keys_of(const net::RequestBody& request) const;
 
   // --- between the loops ---
-  void at(std::size_t shard, Task task);  // at once for shard 0
+  void at(std::size_t shard, Task task);  // runs `task` on the shard's loop; at once for shard 0
   void at_each(const std::function<void(Shard&)>& task);
   void post_to(std::size_t shard, Task task);       // from any loop
   void at_host(std::size_t from, node::Task task);  // from the loop of shard `from`
@@ -63,9 +64,10 @@ class Shards {
   [[nodiscard]] Answer answer_at_host(std::size_t from, Answer answer);  // like to_host(), also for early replies
 
   // --- requests ---
-  // `group`: that of the request. Requires: no shard is loading, if the request creates or removes a member.
+  // Passes the request to the shard of `group`, the group that the request names.
+  // Requires: no shard is loading, if the request creates or removes a member.
   void serve(const std::string& group, net::Request&& request, const roles::Caller& caller, Answer answer);
-  // Starts a member from a snapshot. `fetch` gets the place for it, on the host's loop.
+  // restore() starts a member from a snapshot. It calls a Fetch on the host's loop, with the directory to fetch into.
   using Fetch = std::function<void(snapshots::SnapshotFetcher::Wanted, Creations::Fetched)>;
   void restore(const net::RestorePeer& body, std::shared_ptr<const node::Principal> caller, Fetch fetch, Answer answer);
 
@@ -74,8 +76,8 @@ class Shards {
   struct Place {
     std::size_t shard = 0;
     std::set<raft::GroupId> ids = {};
-    std::size_t in_flight = 0;           // requests that may create or remove the group
-    std::optional<KeyFinder> keys = {};  // of its state machine, once a member has run
+    std::size_t in_flight = 0;           // unfinished requests that may create or remove the group
+    std::optional<KeyFinder> keys = {};  // from the group's state machine; set once a member has run
   };
 
   [[nodiscard]] Result<> check_count() const;
@@ -88,13 +90,13 @@ class Shards {
   HostContext& host_;
   LocalPort& port_;
   std::vector<std::unique_ptr<Shard>> shards_;
-  std::size_t loading_ = 0;  // shards
+  std::size_t loading_ = 0;  // number of shards that are still loading
   std::map<std::string, Place> places_;
-  std::map<raft::GroupId, std::size_t> shards_by_id_;  // the same, by group id
+  std::map<raft::GroupId, std::size_t> shards_by_id_;  // the shard of each group, by group id
   node::Lifetime lifetime_;
 };
 
-// What the connections, the access and the forming of groups work with. All of it outlives them.
+// The parts of a host that its connections, access control and group forming use. The parts outlive these users.
 struct HostParts {
   HostContext& host;
   Shards& shards;

@@ -9,7 +9,7 @@
 namespace zraft::host {
 namespace {
 
-// A request outlasts its connection, so both are limited.
+// A waiting request outlives its connection, so both the number of waiters and the time of a wait are limited.
 constexpr std::size_t status_waiters_max = 10'000;
 constexpr Duration status_wait_max = Duration::seconds(60);
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The requests that wait for a change of a member's status (net::AwaitStatus). A stamp names each state. Stamps follow
-// the clock, so those of a member that has started again differ from its earlier ones.
+// Holds the requests that wait for a change of a member's status (net::AwaitStatus). Each change gets a new stamp.
+// Stamps are derived from the clock, so a restarted member does not repeat its earlier stamps.
 #pragma once
 
 #include <map>
@@ -18,8 +18,8 @@ class StatusChanges {
   StatusChanges(const StatusChanges&) = delete;
   StatusChanges& operator=(const StatusChanges&) = delete;
 
-  // Replies with the stamp as its index, as soon as that is not `seen`, and at the latest halfway to the deadline.
-  // Errors: busy.
+  // Replies with the current stamp in Reply::index, as soon as the stamp differs from `seen`, and at the latest halfway
+  // to the deadline. Errors: busy.
   void await(raft::Index seen, Instant deadline, node::Done done);
   void on_changed();
 

@@ -11,14 +11,15 @@
 namespace zraft::host {
 namespace {
 
-// The rest of the room is for the history.
+// Returns the quota that fits into `room` bytes of memory. The rest of that memory is left for the history.
 std::int64_t quota_within(std::int64_t room) {
   constexpr auto parts = static_cast<std::int64_t>(kv::history_share);
   return std::max<std::int64_t>(std::min(room, room_max) / (parts + 1) * parts, 1);
 }
 
-// `usual`: the unaccounted memory that counts. A member that is down or lags holds less of the store, and so reports
-// too much room. Hence the limit of `total`.
+// Returns the memory that this store may use at a member. Unaccounted memory beyond `usual` is considered temporary,
+// and counts as free. A member that is down or lags holds less of the store, and so reports too much free memory. The
+// result is therefore capped at `room.total`.
 std::int64_t room_for_store(const StoreSize& store, const node::Room& room, std::uint64_t usual) {
   const auto passing = static_cast<std::int64_t>(
       std::min<std::uint64_t>({room.lost, room.unaccounted - std::min(room.unaccounted, usual), room_max}));
@@ -28,9 +29,9 @@ std::int64_t room_for_store(const StoreSize& store, const node::Room& room, std:
 
 enum class Standing : std::uint8_t { counts, on_trial, too_small, overfull };
 
-// For a member with less memory than most voters have.
+// Decides whether a member with less memory than most voters lowers the quota (`counts`).
 //
-// A voter to which the quota is fitted already is not too small: the store is full then.
+// A voter whose memory already matches the quota is never `too_small`: if the data does not fit, the store is full.
 Standing standing_of(const StoreSize& store, const node::Room& room, std::int64_t for_store, bool is_voter) {
   using Age = node::Room::Age;
   if (!is_voter && room.total < store.bytes) return Standing::too_small;
@@ -44,8 +45,9 @@ Standing standing_of(const StoreSize& store, const node::Room& room, std::int64_
   return room.age == Age::lasting ? Standing::counts : Standing::on_trial;
 }
 
-// True if one member has far less room than the quota assumes and than the others have, and too little for the store.
-// Its other stores take the room, as when it joins, or comes back smaller. A node that fills lowers the quota in steps.
+// True if a member has too little free memory for the store, and far less than the quota assumes and the majority has.
+// This happens if its other stores take the memory, for example when it joins or restarts with less memory. A node that
+// fills up gradually is not overfull, because it lowers the quota in steps.
 bool is_overfull(const StoreSize& store, std::int64_t for_store, std::int64_t of_majority) {
   const std::int64_t own = quota_within(for_store);
   return own < quota_with_margin(store.needed) && std::cmp_less(quota_with_margin(own), store.quota) &&
@@ -82,7 +84,7 @@ DefaultQuota default_quota_for(const StoreSize& store, const raft::Membership& m
   }
   if (least == room_max && store.quota == 0) return result;
   const auto quota = static_cast<std::uint64_t>(quota_within(least));
-  // The quota may be fitted to a member that is silent, or to the former memory of one, which it may get back.
+  // Do not raise the quota while a member has not reported, is overfull, or has just lost memory that it may get back.
   result.bytes = (result.is_complete && may_rise) || store.quota == 0 ? quota : std::min(quota, store.quota);
   return result;
 }

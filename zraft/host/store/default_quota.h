@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The default quota of a store, as a pure function of the room that the members report (quota_manager.h).
+// Computes the default quota of a store, as a pure function of the free memory (node::Room) that the members report
+// (quota_manager.h).
 //
-// A store may take its present size plus the least room that a member has left, also one that is down. But a quota that
-// falls refuses writes and compacts history for all. So the trouble of a minority does not lower it:
-//   - Unaccounted memory counts only as far as most voters have it. All have the gaps that a deletion leaves, but only
-//     one holds a second state while it installs a snapshot.
-//   - A member with less memory than the quota in force assumes lowers it only when that memory has lasted
-//     (node/room_history.h), and only if the store fits there. Otherwise that member may fail by itself.
-//   - A member whose other stores suddenly leave too little room for this one, as when it joins, lowers nothing.
-// If more than half of the voters lack room, the quota falls at once.
+// A store may use its current size plus the least free memory of any member, including a member that is down. But a
+// lower quota refuses writes and compacts the history on all members. So problems of a minority do not lower it:
+//   - Unaccounted memory counts only as far as most voters have it. A deletion leaves gaps in the memory of all
+//     members, but only one member holds a second state while it installs a snapshot.
+//   - A member with less memory than the current quota assumes lowers the quota only when its memory limit has been
+//     stable for a while (node/room_history.h), and only if the store fits there. Otherwise that member may fail alone.
+//   - A member whose other stores suddenly leave too little memory for this store, for example when it joins, does not
+//     lower the quota.
+// If more than half of the voters are short of memory, the quota falls at once.
 #pragma once
 
 #include <cstdint>
@@ -23,24 +25,24 @@
 namespace zraft::host {
 
 constexpr std::int64_t room_max = INT64_MAX / 16;  // larger reports are clamped, so that no sum overflows
-constexpr std::uint64_t quota_steps = 16;          // a leader ignores a change of less than this part of the quota
+constexpr std::uint64_t quota_steps = 16;          // a leader ignores a change of less than 1/16 of the quota
 
-// The quota of which a store of this size uses 80 %, where the warnings begin.
+// Returns the quota that a store of `bytes` fills to 80 %, the level at which warnings begin.
 constexpr std::int64_t quota_with_margin(std::int64_t bytes) { return bytes + (bytes / 4); }
 
 struct StoreSize {
-  std::int64_t bytes = 0;   // in memory, when the members made their reports
-  std::int64_t needed = 0;  // the default quota that holds the store as it is now
-  std::uint64_t quota = 0;  // the default quota in force; 0: none
+  std::int64_t bytes = 0;   // the store's size in memory when the members made their reports
+  std::int64_t needed = 0;  // the smallest default quota that holds the store at its current size
+  std::uint64_t quota = 0;  // the current default quota; 0 if none is set
 };
 
 struct DefaultQuota {
-  std::optional<std::uint64_t> bytes = {};  // empty: the store needs none
+  std::optional<std::uint64_t> bytes = {};  // nullopt if the store needs no quota
   std::vector<raft::NodeId> too_small = {};
   bool is_complete = true;  // all members have reported
 };
 
-using RoomOf = std::function<std::optional<node::Room>(raft::NodeId)>;  // empty: the member has not reported
+using RoomOf = std::function<std::optional<node::Room>(raft::NodeId)>;  // nullopt if the member has not reported
 
 [[nodiscard]] DefaultQuota default_quota_for(const StoreSize& store, const raft::Membership& membership,
                                              const RoomOf& room_of);

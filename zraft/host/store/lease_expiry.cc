@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See lease_expiry.h. A round goes from look() through await_writes() and propose() to look_again_after().
+// See lease_expiry.h. One round of expiry runs check_leases(), await_writes(), propose() and check_again_after().
 #include "zraft/host/store/lease_expiry.h"
 
 #include <algorithm>
@@ -14,7 +14,7 @@ namespace {
 
 constexpr Duration time_for_renewals = Duration::milliseconds(100);
 constexpr Duration time_for_slow_renewals_max = Duration::seconds(2);
-constexpr Duration pause_between_looks = Duration::milliseconds(5);
+constexpr Duration pause_between_checks = Duration::milliseconds(5);
 constexpr Duration timeout_of_end = Duration::seconds(30);
 constexpr Duration pause_after_failed_end = Duration::seconds(1);
 
@@ -36,7 +36,7 @@ void LeaseExpiry::on_applied() {
   if (!due || !leadership_ || leadership_->is_ending) return;
   const ClusterTime now = node_.core().cluster_time(loop_.now()).value_or(*due);
   const Duration pause = Duration::nanoseconds(std::max<std::int64_t>(due->ns - now.ns, 0));
-  if (loop_.now() + pause < leadership_->due) after(pause, [this] { look(); });
+  if (loop_.now() + pause < leadership_->due) after(pause, [this] { check_leases(); });
 }
 
 void LeaseExpiry::on_answering(raft::Index first) {
@@ -44,7 +44,8 @@ void LeaseExpiry::on_answering(raft::Index first) {
   if (const auto now = node_.core().cluster_time(loop_.now())) store_.on_answered(first.value, *now);
 }
 
-// A late timer shows that the process has stood still, and renewals may wait in its sockets.
+// Calls `then` after `pause`. If the timer fires late, the process was stalled and renewals may be waiting in its
+// sockets, so this waits a little longer.
 void LeaseExpiry::after(Duration pause, node::Task then) {
   loop_.cancel(leadership_->timer);
   leadership_->due = loop_.now() + pause;
@@ -55,7 +56,7 @@ void LeaseExpiry::after(Duration pause, node::Task then) {
   });
 }
 
-void LeaseExpiry::look() {
+void LeaseExpiry::check_leases() {
   leadership_->is_ending = true;
   const std::optional<ClusterTime> now = node_.core().cluster_time(loop_.now());
   if (!now) return;
@@ -63,21 +64,22 @@ void LeaseExpiry::look() {
     if (life.is_over()) return;
     std::vector<Bytes> ends = store_.ends_of_leases(now, leadership_->began);
     usage_ = store_.usage();
-    ends.empty() ? look_again_after(pause_between_looks) : await_writes(std::move(ends));
+    ends.empty() ? check_again_after(pause_between_checks) : await_writes(std::move(ends));
   });
 }
 
-// A write that changes nothing ends after those before it. The longer that takes, the more renewals were held up.
+// Waits for the writes in progress, by proposing a no-op write behind them, and then proposes `ends`. The longer the
+// no-op takes, the more renewals were delayed, so the longer the extra wait before that proposal.
 void LeaseExpiry::await_writes(std::vector<Bytes> ends) {
   auto then = [this, life = leadership_->lifetime.watch(), began = loop_.now(),
                ends = std::move(ends)](const node::Reply& reply) mutable {
     if (life.is_over()) return;
-    if (reply.error.code != Code::ok) return look_again_after(pause_after_failed_end);
+    if (reply.error.code != Code::ok) return check_again_after(pause_after_failed_end);
     after(time_for_renewals + std::min(loop_.now() - began, time_for_slow_renewals_max),
           [this, ends = std::move(ends)]() mutable { propose(std::move(ends)); });
   };
   if (node_.core().applied() == node_.core().log().last().index && writes_.is_empty()) return then({});
-  // Posted by the timer, because this function may run inside a callback of the node.
+  // Propose from a timer, because this function may run inside a callback of the node.
   after({}, [this, then = std::move(then)]() mutable {
     writes_.propose(node::WriteQueue::after_all, raft::EntryType::command,
                     from_node(usage_, encode(kv::RevisionCommand(kv::KeepHistory{}))), loop_.now() + timeout_of_end,
@@ -94,12 +96,12 @@ void LeaseExpiry::propose(std::vector<Bytes> ends) {
   const auto round = std::make_shared<Round>(ends.size());
   const auto done = [this, life = leadership_->lifetime.watch(), round](const node::Reply& reply) {
     if (reply.error.code != Code::ok) round->pause = pause_after_failed_end;
-    if (--round->missing == 0 && !life.is_over()) look_again_after(round->pause);
+    if (--round->missing == 0 && !life.is_over()) check_again_after(round->pause);
   };
   for (Bytes& end : ends) node_.propose(from_node(usage_, std::move(end)), loop_.now() + timeout_of_end, done);
 }
 
-void LeaseExpiry::look_again_after(Duration pause) {
+void LeaseExpiry::check_again_after(Duration pause) {
   after(pause, [this] {
     leadership_->is_ending = false;
     leadership_->due = Instant::never();

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The work of a leader for the leases of its store: it ends those that nobody renews. Like a session, a lease lives by
-// the cluster's time (session/session_keeper.h). Without leases there is no timer.
+// On the leader, ends the store's leases that nobody renews. Like a session, a lease is measured in cluster time
+// (session/session_keeper.h). No timer runs while there are no leases.
 //
-// A lease lives longer rather than shorter:
-//   - Its time begins when the leader answers the renewal, because clients of etcd count from that answer.
-//   - A new leader starts the full time to live of each lease again, once it has applied all earlier entries. With a
-//     checkpoint (kv::CheckpointLeases), it starts only the rest.
-//   - Before it ends a lease, the leader waits for the writes in progress, and then a moment more. Their clients may
-//     have renewals that wait behind them. It waits longer after its process has stood still.
+// In doubt, a lease expires late rather than early:
+//   - Its time to live starts when the leader answers the renewal, because etcd clients count from that answer.
+//   - A new leader restarts the full time to live of each lease, once it has applied all earlier entries. With a
+//     checkpoint (kv::CheckpointLeases), it restarts only the remaining time.
+//   - Before it ends a lease, the leader waits for the writes in progress, and then a little longer, because renewals
+//     may be queued behind these writes. It waits longer still after its process was stalled.
 //   - The entry that ends a lease has no effect if the lease was renewed meanwhile (kv::EndLeases).
 #pragma once
 
@@ -22,7 +22,7 @@ namespace zraft::host {
 
 class LeaseExpiry {
  public:
-  // Requires: the arguments outlive this object. `usage` follows the store, and this object updates it.
+  // Requires: the arguments outlive this object. `usage` caches store.usage(), and this object refreshes it.
   LeaseExpiry(node::Loop& loop, node::Node& node, node::WriteQueue& writes, kv::Store& store, kv::StoreUsage& usage)
       : loop_(loop), node_(node), writes_(writes), store_(store), usage_(usage) {}
   ~LeaseExpiry() { end_leadership(); }
@@ -32,22 +32,22 @@ class LeaseExpiry {
   void begin_leadership();  // the member leads, and has applied an entry of its term
   void end_leadership();
   void on_applied();
-  void on_answering(raft::Index first);  // see node::Observer
+  void on_answering(raft::Index first);  // the entries from `first` on, or queries, are about to be answered
 
  private:
   struct Leadership {
     ClusterTime began;
     node::TimerId timer = {};
-    Instant due = Instant::never();  // of the timer
-    bool is_ending = false;          // some leases, so no other look is needed
+    Instant due = Instant::never();  // when `timer` fires
+    bool is_ending = false;          // a round of expiry is running, so no other needs to start
     node::Lifetime lifetime = {};
   };
 
   void after(Duration pause, node::Task then);
-  void look();
+  void check_leases();
   void await_writes(std::vector<Bytes> ends);
   void propose(std::vector<Bytes> ends);
-  void look_again_after(Duration pause);
+  void check_again_after(Duration pause);
 
   node::Loop& loop_;
   node::Node& node_;

@@ -12,13 +12,13 @@ namespace zraft::host {
 namespace {
 
 constexpr auto share = static_cast<std::int64_t>(kv::history_share);
-constexpr std::uint64_t empty_node_bytes = std::uint64_t{48} << 20;  // the program, and its least headroom
+constexpr std::uint64_t empty_node_bytes = std::uint64_t{48} << 20;  // the program itself, plus its minimum headroom
 constexpr std::uint64_t small_store_bytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t nearly_full_tenths = 8;
 constexpr std::uint64_t relieved_tenths = 7;
 constexpr Duration time_to_hear_of_shrinking = Duration::seconds(5);
 constexpr Duration time_for_first_reports = Duration::seconds(5);
-constexpr Duration look_for_room = Duration::seconds(1);
+constexpr Duration memory_poll_interval = Duration::seconds(1);
 constexpr Duration proposal_timeout = Duration::seconds(5);
 constexpr Duration pause_after_failure = Duration::seconds(1);
 
@@ -40,7 +40,7 @@ std::int64_t SharedRoom::total() const {
   return static_cast<std::int64_t>(static_cast<double>(first_total) * growth);
 }
 
-// A store with a chosen quota takes twice the sum of its size and the room that it is told.
+// If a store has a chosen quota, `left` is reduced to match: such a store may use twice the sum of its size and `left`.
 node::Room SharedRoom::now() const {
   const std::int64_t taken = used.load(std::memory_order_relaxed);
   const std::int64_t total = this->total();
@@ -98,12 +98,13 @@ void QuotaManager::on_applied() {
   tend();
 }
 
-// The other members' reports of their room may predate a shrinking of the store.
+// Returns the store's size, or its recent peak, because the other members' reports may predate a shrinking.
 std::uint64_t QuotaManager::recent_bytes() const {
   return std::max(bytes_, loop_.now() < peak_until_ ? peak_bytes_ : 0);
 }
 
-// The report of a member that is down never changes. Yet it will have more room when it has applied the deletions.
+// Tracks the reports of free memory that have not changed since the store shrank. The report of a member that is down
+// never changes, although that member will have more free memory once it has applied the deletions.
 void QuotaManager::note_reports(bool shrinks) {
   std::erase_if(reports_, [this](const auto& one) {
     return member_.transport.room_of(one.first).value_or(node::Room{}).left != one.second.left;
@@ -129,7 +130,7 @@ void QuotaManager::count(std::uint64_t bytes, bool is_doubled, std::uint64_t cho
   set(unfilled_, claim - std::min(claim, bytes), &room_->unfilled);
 }
 
-// The reservation also fails if other stores have taken the memory before the quota was chosen.
+// Also true if other stores had already taken the memory when the quota was chosen.
 bool QuotaManager::lacks_reserve() const {
   if (room_ == nullptr || usage_.chosen_quota == 0 || room_->stores < 2) return false;
   return claimed_ == 0 || std::cmp_less(room_->now().reserved, room_->unfilled.load());
@@ -149,18 +150,18 @@ std::optional<node::Room> QuotaManager::without_reserve_of_others(std::optional<
   const std::uint64_t reserved = std::min<std::uint64_t>(room->reserved, room_max);
   const auto of_others = static_cast<std::int64_t>(reserved - std::min(reserved, unfilled_));
   const std::int64_t left = std::clamp(room->left, -room_max, room_max);
-  // If the reservations do not all fit, this store keeps its own one.
+  // If the reservations do not all fit, this store still keeps its own reservation.
   room->left = std::max(left - of_others, std::min(left, static_cast<std::int64_t>(unfilled_)));
   if (usage_.has_chosen_quota) room->left = (room->left - static_cast<std::int64_t>(recent_bytes())) / 2;
   return room;
 }
 
-// Returns the report of a member as if this store had recent_bytes() there.
+// Returns the member's report of free memory, adjusted as if this store had the size recent_bytes() there.
 std::optional<node::Room> QuotaManager::room_of(raft::NodeId member) const {
   const auto recent = static_cast<std::int64_t>(recent_bytes());
   if (member == node_.core().config().self) {
     node::Room own = room_ == nullptr ? node::Room{} : room_->now();
-    own.left -= recent - static_cast<std::int64_t>(bytes_);  // it is never out of date
+    own.left -= recent - static_cast<std::int64_t>(bytes_);  // this node's own report is never out of date
     own.age = member_.shard.own_room.note(own.total, 0, loop_.now());
     return own;
   }
@@ -222,8 +223,9 @@ void QuotaManager::tend() {
   if (wanted) {
     const std::uint64_t named = usage.default_quota.value_or(0);
     const std::uint64_t bytes = usage.data_bytes + usage.history_bytes;
-    // The quota also limits results, which can be many times as large as the store. And it shows later leaders how
-    // much memory the members have had, so the first one waits for their reports.
+    // With a memory account and a history, set a quota even for a small store. The quota also limits results, which can
+    // be many times as large as the store. And it shows later leaders how much memory the members had, so the first
+    // leader waits for all their reports.
     const bool is_always_named = room_ != nullptr && room_->account != nullptr && usage.has_history;
     awaits_reports = is_always_named && named == 0 && !is_complete && loop_.now() - began_ < time_for_first_reports;
     const bool matters = named != 0 || (is_always_named && !awaits_reports) ||
@@ -231,12 +233,12 @@ void QuotaManager::tend() {
     const bool differs = std::max(*wanted, named) - std::min(*wanted, named) > named / quota_steps;
     if (matters && differs) return propose(kv::Configure{.default_quota = wanted});
   }
-  // KeepHistory would begin a history, which changes the revisions that can be read.
+  // Propose KeepHistory only if the store has a history. It would start one, and so change the readable revisions.
   if (usage.upkeep_at && *usage.upkeep_at <= *now) {
     return usage.has_history ? propose(kv::KeepHistory{}) : propose(kv::Configure{});
   }
-  // Room may return without any entry, and the first write after that should not be refused.
-  std::optional<Duration> pause = has_warned_ || awaits_reports ? std::optional(look_for_room) : std::nullopt;
+  // Poll while the store is nearly full: memory may be freed without a log entry, and the next write should succeed.
+  std::optional<Duration> pause = has_warned_ || awaits_reports ? std::optional(memory_poll_interval) : std::nullopt;
   if (usage.upkeep_at) {
     const Duration upkeep = Duration::nanoseconds(usage.upkeep_at->ns - now->ns);
     pause = std::min(pause.value_or(upkeep), upkeep);

@@ -2,13 +2,15 @@
 //
 // Keeps the store of one member within the memory of all members (kv/store.h).
 //
-// All stores of a host share Options::quota_bytes, plus a quarter for their histories. A host's beats tell the other
-// hosts how much room it has left. The leader writes the resulting default quota (default_quota.h) to the log, so that
-// all members refuse the same writes. It writes no quota for a small store that has no history.
+// All stores of a host share Options::quota_bytes, plus a quarter for their histories. Each host reports its free
+// memory (node::Room) in its beats, the periodic messages between hosts. The leader writes the resulting default quota
+// (default_quota.h) to the log, so that all members refuse the same writes. It writes no quota for a small store that
+// has no history.
 //
-// A chosen quota is *reserved*: the other stores of the host cannot take the memory that it may still need, if all its
-// data were in memory. Reservations leave an eighth of the room to the others. Beyond that they are cut, and a quota
-// that is too large by itself, as for large values on the disk, reserves nothing. Each member logs these two cases.
+// A quota that an operator has chosen is *reserved*: the host's other stores cannot take the memory that the store
+// would still need if all its data were in memory. Reservations leave an eighth of the memory to the other stores, and
+// are cut beyond that. A quota that is too large by itself, for example for large values on disk, reserves nothing.
+// Each member logs a warning in both cases.
 //
 // A store drops old history only when it applies a command. So the leader of an idle group proposes a command when a
 // compaction is due. Every member logs a warning when its store is nearly full.
@@ -31,38 +33,38 @@ namespace zraft::host {
 
 // The memory for the stores of a host, shared by its shards.
 struct SharedRoom {
-  // With an account, the room follows its limit, and is less while the reserve needs the memory.
+  // With an account, the total scales with the account's limit, and less is free while its reserve needs the memory.
   explicit SharedRoom(std::uint64_t quota_bytes, std::shared_ptr<const node::MemoryAccount> its_account = nullptr);
   [[nodiscard]] node::Room now() const;
-  // The limit of memory with which a node holds these stores well. 0 without an account.
+  // The memory limit that a node needs to hold all these stores with a safe margin. 0 without an account.
   [[nodiscard]] std::uint64_t memory_needed() const;
   [[nodiscard]] std::int64_t total() const;
   [[nodiscard]] std::int64_t reservable() const { return total() / 8 * 7; }
 
   const std::shared_ptr<const node::MemoryAccount> account;
-  const std::int64_t first_limit;  // of the account
+  const std::int64_t first_limit;  // the account's limit at construction
   const std::int64_t first_total;
   std::atomic<std::int64_t> used = 0;
-  std::atomic<std::int64_t> doubled = 0;   // the part of it in stores with a chosen quota
-  std::atomic<std::int64_t> claimed = 0;   // by the stores that reserve memory
+  std::atomic<std::int64_t> doubled = 0;   // the part of `used` in stores with a chosen quota
+  std::atomic<std::int64_t> claimed = 0;   // the sum of the stores' reservations
   std::atomic<std::int64_t> unfilled = 0;  // the part of `claimed` that is not used yet
-  std::atomic<int> stores = 0;             // the number of stores, without the store of the roles
+  std::atomic<int> stores = 0;             // the number of stores, not counting that of `_roles`
 };
 
-// Returns a command that the node itself proposes to its store: signed, if the store checks users.
+// Prepares a command that the node itself proposes to its store: signs it as the node's, if authentication is on.
 [[nodiscard]] Bytes from_node(const kv::StoreUsage& store, Bytes command);
 
 class QuotaManager {
  public:
-  // The arguments must outlive this object. `usage` follows the store.
+  // The arguments must outlive this object. The caller keeps `usage` up to date with the store.
   QuotaManager(const MachineRules::Member& member, const kv::StoreUsage& usage);
   ~QuotaManager();
 
   // Call when the member has applied entries or a snapshot.
   void on_applied();
-  // The quota of the store, or the default that the leader would set. 0: none.
+  // The quota of the store, or the default that the leader would set. 0 means no quota.
   [[nodiscard]] std::uint64_t quota() const;
-  // The same for the memory that the store may take.
+  // The store's memory limit, or the default limit that the leader would set. 0 means no limit.
   [[nodiscard]] std::uint64_t memory_limit() const;
   // True if the store has a chosen quota, and other stores of the node may take the memory that this quota needs.
   [[nodiscard]] bool lacks_reserve() const;
@@ -72,7 +74,7 @@ class QuotaManager {
  private:
   struct Report {
     std::int64_t left = 0;
-    std::uint64_t bytes = 0;  // of this store, at that time
+    std::uint64_t bytes = 0;  // the size of this store at the time of the report
   };
 
   [[nodiscard]] DefaultQuota default_quota() const;
@@ -94,12 +96,12 @@ class QuotaManager {
   node::Node& node_ = member_.node;
   SharedRoom* const room_ = member_.shard.host.room.get();
   std::uint64_t bytes_ = 0;    // the bytes that this store has taken from `room_`
-  std::uint64_t doubled_ = 0;  // the same, if it has a chosen quota
-  std::uint64_t claimed_ = 0;  // its parts of SharedRoom::claimed and SharedRoom::unfilled
+  std::uint64_t doubled_ = 0;  // equals `bytes_` if the store has a chosen quota, and otherwise 0
+  std::uint64_t claimed_ = 0;  // this store's parts of SharedRoom::claimed and SharedRoom::unfilled
   std::uint64_t unfilled_ = 0;
   std::uint64_t peak_bytes_ = 0;  // the size before the store shrank; counts until `peak_until_`
   Instant peak_until_;
-  std::map<raft::NodeId, Report> reports_;  // those that have not changed since the store shrank
+  std::map<raft::NodeId, Report> reports_;  // members' reports that have not changed since the store shrank
   std::vector<raft::NodeId> told_small_;
   const Instant began_ = loop_.now();
   bool has_warned_ = false;

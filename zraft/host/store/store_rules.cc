@@ -13,8 +13,8 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::size_t signature_room = std::size_t{16} << 10;
-constexpr std::size_t renewals_bytes_max = (kv::RenewLeases::at_once * sizeof(kv::LeaseUse)) + signature_room;
+constexpr std::size_t signature_bytes = std::size_t{16} << 10;
+constexpr std::size_t renewals_bytes_max = (kv::RenewLeases::at_once * sizeof(kv::LeaseUse)) + signature_bytes;
 
 class StoreRules final : public MachineRules {
  public:
@@ -31,10 +31,10 @@ class StoreRules final : public MachineRules {
   void begin_leadership() override { leases_.begin_leadership(); }
   void end_leadership() override { leases_.end_leadership(); }
   void on_answering(raft::Index first) override { leases_.on_answering(first); }
-  void on_saved() override { quota_manager_.on_applied(); }  // it may want another one
+  void on_saved() override { quota_manager_.on_applied(); }  // a snapshot may have changed the store's usage
 
-  // A store with a history has clients of etcd. They read and watch at any member without asking the leader, and
-  // expect it to know of a write as soon as the writer does.
+  // A store with a history serves etcd clients. They read and watch at any member without contacting the leader, and
+  // expect that member to know of a write as soon as the writer does. So the leader announces each commit.
   void on_state_changed() override {
     usage_ = store_.usage();
     if (usage_.has_revisions && std::exchange(roots_read_at_, usage_.account_changes) != usage_.account_changes) {
@@ -75,7 +75,7 @@ class StoreRules final : public MachineRules {
   [[nodiscard]] Result<> check_local_read() const override { return users_.check_restrictions(); }
   [[nodiscard]] std::uint64_t rights_version() const override { return usage_.account_changes; }
 
-  // Otherwise a lease would expire while a step of its renewal waits behind large writes.
+  // Lease renewals are urgent, so that a lease does not expire while its renewal waits behind large writes.
   [[nodiscard]] bool is_urgent(const net::RequestBody& request) const override {
     const auto is_for_lease = [](const auto* body) {
       return body != nullptr && body->data.size() <= renewals_bytes_max &&
@@ -91,7 +91,8 @@ class StoreRules final : public MachineRules {
   void on_restricted(const net::Reply& reply) override { users_.note_restriction(reply); }
 
  private:
-  // After a restart, the store is at first older than what the host has noted.
+  // Reports the store's root users to the host, but only once the store has applied the changes of users in its log.
+  // Until then, a restarted store may be older than the list that the host has saved.
   void tell_roots() {
     if (!untold_roots_ || !users_.are_known()) return;
     member_.shard.events.roots_read(member_.entry.group_id, *std::exchange(untold_roots_, {}));
@@ -102,9 +103,9 @@ class StoreRules final : public MachineRules {
   QuotaManager quota_manager_;
   LeaseExpiry leases_;
   StoreUsers users_;
-  std::optional<std::uint64_t> roots_read_at_;  // kv::StoreUsage::account_changes
+  std::optional<std::uint64_t> roots_read_at_;  // kv::StoreUsage::account_changes when the roots were last read
   std::optional<std::vector<Bytes>> untold_roots_;
-  std::pair<bool, bool> status_;  // the alarm, and authentication
+  std::pair<bool, bool> status_;  // last seen values: has an alarm, authentication is on
 };
 
 }  // namespace

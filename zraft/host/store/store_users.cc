@@ -37,7 +37,7 @@ class Message {
   }
 
   [[nodiscard]] bool exists() const { return write_ != nullptr || plain_ != nullptr; }
-  // These two require that it exists.
+  // bytes() and replace() require exists().
   [[nodiscard]] BytesView bytes() const { return write_ != nullptr ? write_->data.bytes : BytesView(*plain_); }
   void replace(Bytes other) const {
     if (write_ == nullptr) return plain_->swap(other);
@@ -77,7 +77,7 @@ Result<std::optional<kv::Needs>> sign_for_store(const kv::StoreUsage& store, con
   const Message message(request);
   const kv::Signed sent = message.exists() ? kv::split_signed(message.bytes()) : kv::Signed();
   if (kv::is_signed(sent.message)) return fail(Code::denied, "only a node may send a request in the name of a user");
-  // Whoever may read could otherwise keep any lock.
+  // A query needs only the right to read, so any reader could otherwise keep any lock alive.
   if (!client.may_be_host && !roles::is_write(request) && kv::is_renewing_query(sent.message)) {
     return fail(Code::denied, "only a node may renew leases by a query: send the command instead");
   }
@@ -88,7 +88,7 @@ Result<std::optional<kv::Needs>> sign_for_store(const kv::StoreUsage& store, con
   }
   if (has_users) roles::limit_to_own_sessions(client, request);
   if (!message.exists()) return has_users ? needs_without_message(request) : std::nullopt;
-  caller.lease_keys = sent.caller.lease_keys;  // they only take rights away
+  caller.lease_keys = sent.caller.lease_keys;  // safe to accept from a client: they only restrict
   if (has_users || !caller.lease_keys.empty()) {
     message.replace(kv::signed_by(caller, sent.message));
   } else if (kv::is_signed(message.bytes())) {
@@ -97,7 +97,7 @@ Result<std::optional<kv::Needs>> sign_for_store(const kv::StoreUsage& store, con
   return std::nullopt;
 }
 
-// A stale read needs no leader.
+// Returns a check that asks the store whether `caller` has the rights `needs`. The default stale read needs no leader.
 MachineRules::Check check_of(node::Node& member, const kv::Caller& caller, const kv::Needs& needs,
                              node::ReadMode mode = node::ReadMode::stale) {
   return [&member, mode, query = kv::signed_by(caller, encode(kv::RevisionQuery(needs)))](
@@ -120,7 +120,8 @@ std::optional<kv::ChangeAccounts> change_of_accounts_in(BytesView message) {
   return change == nullptr ? std::nullopt : std::optional(std::move(*change));
 }
 
-// A permission that is granted replaces the earlier one for the same keys.
+// True if the command may take a right away. That includes granting a permission, which replaces the earlier one for
+// the same keys.
 bool may_restrict(BytesView command) {
   const auto change = change_of_accounts_in(kv::split_signed(command).message);
   if (!change) return false;
@@ -129,7 +130,8 @@ bool may_restrict(BytesView command) {
          !std::holds_alternative<kv::GrantRole>(change->what);
 }
 
-// The last unapplied entry that changes who may do what. 0: there is none. `is_on`: in the applied state.
+// Returns the index of the last unapplied entry that changes access rights, or 0 if there is none. `is_on` says whether
+// authentication is on in the applied state.
 raft::Index last_change_of_users(const raft::Core& core, bool is_on) {
   raft::Index last;
   for_unapplied_commands(core, [&](raft::Index index, BytesView bytes) {
@@ -137,7 +139,7 @@ raft::Index last_change_of_users(const raft::Core& core, bool is_on) {
     const auto change = change_of_accounts_in(message);
     if (!change) return;
     const auto* const switched = std::get_if<kv::SetAuthentication>(&change->what);
-    // The store lets only root turn it off. A token has passed the gate of the etcd port.
+    // The store lets only root turn authentication off. A caller with a token was already checked at the etcd port.
     const bool is_root = caller.kind == kv::Caller::Kind::token || caller.name == kv::root_name;
     if (switched != nullptr && (switched->is_on || is_root)) is_on = switched->is_on;
     last = is_on ? index : raft::Index{};
@@ -145,7 +147,7 @@ raft::Index last_change_of_users(const raft::Core& core, bool is_on) {
   return last;
 }
 
-// The last entry of a reply whose outcome is that of a change of users which has succeeded. 0: there is none.
+// Returns the index of the last successful change of users that the reply reports, or 0 if there is none.
 raft::Index last_admitted(const net::Reply& reply) {
   const auto is_admitted = [](BytesView result) {
     const auto outcome = kv::decode_revision_outcome(result);
@@ -204,7 +206,7 @@ StoreUsers::StoreUsers(node::Node& member, const kv::StoreUsage& usage, std::str
   if (usage_.has_revisions) last_change_ = last_change_of_users(member_.core(), usage_.account_changes != 0);
 }
 
-// A leader may have replaced the entry.
+// `last_change_` is capped at the end of the log, because a leader may have replaced that entry.
 bool StoreUsers::are_known() const {
   return std::min(last_change_, member_.core().log().last().index) <= member_.core().applied();
 }
@@ -230,7 +232,8 @@ Result<> StoreUsers::check_restrictions() const {
   return {};
 }
 
-// Other members of a group before version 14 may not know the limit. There, this member is asked first.
+// Before version 14, other members may not understand kv::Caller::lease_keys. In such a group, this member checks the
+// leases first, with a query.
 Result<MachineRules::Check> StoreUsers::limit_leases(const std::vector<kv::KeyPrefix>& prefixes, raft::Version version,
                                                      net::RequestBody& request) {
   if (version >= versions::v14) {
@@ -249,14 +252,15 @@ Result<MachineRules::Check> StoreUsers::limit_leases(const std::vector<kv::KeyPr
                   node::ReadMode::follower);
 }
 
-// The store checks the reads that a node sends for its clients too. While authentication is on, root always exists.
+// The store also checks the reads that a node sends for its clients. Root may pass before the users are known, because
+// root always exists while authentication is on.
 Result<MachineRules::Check> StoreUsers::admit(const node::Principal* sender, net::RequestBody& request) {
   const bool is_trusted = sender == nullptr || trusts(*sender);
   if (sender == nullptr || sender->common_name != kv::root_name) {
     const bool is_local = is_local_read(request);
     const bool needs_users = is_local || (!is_trusted && !is_open_to_all(request));
     const bool has_certificate = !is_trusted && !(sender->names.empty() && sender->common_name.empty());
-    // A write is sent on to the leader, and reads are checked where they are served.
+    // Requests for the member skip this check: a write goes on to the leader, and a read is checked where it is served.
     const bool lacks_restriction = needs_users && !is_for_member(request) && !check_restrictions();
     if (lacks_restriction || (needs_users && !are_known()) || (is_local && has_certificate && is_joining())) {
       return std::unexpected(unknown_users());

@@ -4,9 +4,9 @@
 // authentication is on, the common name of the client's certificate is the user. The store decides:
 //
 //   reads and writes                  the host signs them, and the store checks them as it runs them
-//   sessions, resumed watches         the host first asks the store whether this user may
-//   snapshots, changes of members     the same, and they need the role `root`
-//   the status, an upgrade            are open to everybody
+//   sessions, resumed watches         the host first asks the store whether this user has the right
+//   snapshots, changes of members     the host first asks the store whether this user has the role `root`
+//   the status, an upgrade            open to everybody
 //
 // With TLS, only the nodes of the group's members count as nodes, because many client certificates also suit servers.
 #pragma once
@@ -28,31 +28,31 @@ void sign_lease_keys(const std::vector<kv::KeyPrefix>& prefixes, net::RequestBod
 
 class StoreUsers {
  public:
-  // Requires: the member and `usage`, which follows the store, outlive this object.
+  // Requires: `member` and `usage` outlive this object. The caller keeps `usage` up to date with the store.
   StoreUsers(node::Node& member, const kv::StoreUsage& usage, std::string host_name);
 
-  // See MachineRules.
+  // These implement limit_leases(), admit() and admit_admin() of MachineRules.
   [[nodiscard]] Result<MachineRules::Check> limit_leases(const std::vector<kv::KeyPrefix>& prefixes,
                                                          raft::Version version, net::RequestBody& request);
   [[nodiscard]] Result<MachineRules::Check> admit(const node::Principal* sender, net::RequestBody& request);
   [[nodiscard]] Result<MachineRules::Check> admit_root(const node::Principal& sender);
-  // False until the store has applied the changes of the users that were in the log at the start.
+  // False until the store has applied all changes of users that were in the log when the member started.
   [[nodiscard]] bool are_known() const;
-  // The leader has answered a write of this node that may take rights away. Until this member has applied that entry,
-  // it must not judge a read by its own state, and check_restrictions() gives `loading`.
+  // Call with the leader's reply to a forwarded write that may take rights away. Until this member has applied that
+  // entry, it must not authorize reads from its own state, so check_restrictions() fails with `loading`.
   void note_restriction(const net::Reply& reply);
   [[nodiscard]] Result<> check_restrictions() const;
 
  private:
-  // True if the store accepts the caller that this client names in a message.
+  // True if `client` is a node that may name any user as the caller of a message, or if the store cannot have users.
   [[nodiscard]] bool trusts(const node::Principal& client) const;
-  // True if the store has only the first part of its group's log, which may be from the time before the users.
+  // True if the member may have only a prefix of the group's log, which may predate the creation of the users.
   [[nodiscard]] bool is_joining() const;
 
   node::Node& member_;
   const kv::StoreUsage& usage_;
   const std::string host_name_;
-  raft::Index last_change_;  // see are_known()
+  raft::Index last_change_;  // the last change of users that was unapplied at the start; see are_known()
   raft::Index restricted_at_;
 };
 
