@@ -26,7 +26,7 @@ class Metrics {
     written_.clear();
     out_ += "# HELP " + name_ + " " + std::string(help) + "\n# TYPE " + name_ + " " + std::string(type) + "\n";
   }
-  // Prometheus refuses or mixes up two samples with the same labels, so only the first one counts.
+  // Ignores a second sample with the same labels, because Prometheus would refuse or mix up the two.
   void sample(const Labels& labels, std::uint64_t value) {
     if (written_.insert(labels).second) add("", labels, std::to_string(value));
   }
@@ -60,7 +60,7 @@ class Metrics {
 
   static double seconds(Duration duration) { return static_cast<double>(duration.ns) / 1e9; }
   static std::string decimal(double value) {
-    std::array<char, 320> text{};  // for any double; unlike printf, to_chars ignores the locale
+    std::array<char, 320> text{};  // large enough for any double; unlike printf, to_chars ignores the locale
     return {text.data(), std::to_chars(text.data(), text.data() + text.size(), value, std::chars_format::fixed, 6).ptr};
   }
   void add(std::string_view suffix, const Labels& labels, const std::string& value) {
