@@ -46,7 +46,7 @@ struct JournalNote {
 
 std::string note_path_of(raft::GroupId log) { return storage::join(snapshot_directory_of(log), "journal"); }
 
-// Nothing: there is none, or it is torn.
+// Returns nullopt if the note does not exist or is torn.
 Result<std::optional<JournalNote>> read_journal_note(storage::Files& snapshot_files, raft::GroupId log) {
   const auto is_there = snapshot_files.exists(note_path_of(log));
   if (is_there && !*is_there) return std::nullopt;
@@ -118,7 +118,7 @@ Result<> write_noted_journal(storage::Files& files, storage::Files& snapshot_fil
   if (Result<> written = write_journal_file(files, log, file, offset, bytes); !written) return written;
   const JournalNote note{file, offset + bytes.size(), crc32c(bytes, goes_on ? (*noted)->checksum : crc32c(*before))};
   if (!goes_on) return create_journal_note(snapshot_files, log, note);
-  // Without a sync: the former note stays true.
+  // No sync is needed: if this write is lost, the former note still describes a valid prefix of the journal.
   const auto opened = snapshot_files.open(note_path_of(log), storage::OpenMode::read_write);
   return opened ? (*opened)->write_now(0, bytes_of(note)) : fail(opened);
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The file `machine` beside the snapshots of a member with a DiskStateMachine. Such a member may have no snapshot, so
-// the file tells whether the directory of its machine can take the place of one. It has one line: "whole" or
-// "restoring". All functions block.
+// Reads and writes the mark: the file `machine` beside the snapshots of a member with a DiskStateMachine. Such a member
+// may have no snapshot, so the mark says whether the machine's directory can be used instead of one. The file has one
+// line: "whole" or "restoring". All functions block.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@
 
 namespace zraft::snapshots {
 
-// The directories of state machines that keep their state on disk. Each member has one, named after its log.
+// The parent of the directories in which state machines keep their state on disk, each named after its member's log id.
 constexpr const char* machines_directory = "machines";
 [[nodiscard]] std::string machine_directory_of(raft::GroupId log);
 
@@ -23,10 +23,10 @@ enum class MachineMark : std::uint8_t {
   restoring,  // a restore has begun, and may have replaced a part of the state
 };
 
-// Whether the name is that of the mark or of the journal's note (machine_files.h), or of their temporary files.
+// True if `name` is that of the mark, of the journal's note (machine_files.h), or of their temporary files.
 [[nodiscard]] bool is_name_of_mark(const std::string& name);
 
-// `files`: those of the snapshots. A damaged file counts as `restoring`. Errors: io.
+// `files` is the file system that holds the snapshots. A damaged mark counts as `restoring`. Errors: io.
 [[nodiscard]] Result<MachineMark> read_machine_mark(storage::Files& files, raft::GroupId log);
 // The mark is durable when this returns. Errors: io, no_space.
 [[nodiscard]] Result<> write_machine_mark(storage::Files& files, raft::GroupId log, MachineMark mark);

@@ -18,14 +18,14 @@ Result<> ReplaySaver::after_batch(std::uint64_t bytes) {
 
 Result<std::optional<storage::SnapshotManifest>> ReplaySaver::finish() {
   Result<> saved = save(machine_.snapshot());
-  // A running group survives snapshots that fail, so its restore must too.
+  // A running group tolerates failed snapshots of an in-memory state machine, so a restore must tolerate them too.
   if (!saved && !machine_.can_sync() && machine_.large_state() == nullptr) return std::nullopt;
   if (saved) saved = storage::remove_snapshot(files_, directory_, first_);
   if (!saved) return fail(saved);
   return newest_;
 }
 
-// The parts that the snapshots share were verified when they were written, a moment ago.
+// Does not verify the parts shared with the previous snapshot, because they were verified when written, a moment ago.
 Result<> ReplaySaver::save(Result<node::SnapshotTask> task) {
   if (!task) return fail(task);
   raft::SnapshotMeta meta = newest_.meta;

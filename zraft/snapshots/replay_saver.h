@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Writes the snapshots of a state machine that applies entries outside a member, as in a restore from an archive
-// (session/replay.h). No log has the indexes just after the first snapshot, so the new snapshots take them. All calls
-// block, and may throw like the state machine.
+// (session/replay.h). The new snapshots are numbered with the indexes that follow the first snapshot, which no log
+// uses. All calls block, and may throw if the state machine throws.
 #pragma once
 
 #include <cstdint>
@@ -27,11 +27,11 @@ class ReplaySaver {
         machine_(machine),
         is_cancelled_(std::move(is_cancelled)) {}
 
-  // Call it after each batch of entries, with their size. A store keeps large values in memory until a snapshot has
-  // them, so this writes one when the store asks for it. Errors: those of storage::write_snapshot().
+  // Call after each batch of entries, with their size. A store keeps large values in memory until a snapshot holds
+  // them, so this writes a snapshot when the store requests one. Errors: those of storage::write_snapshot().
   [[nodiscard]] Result<> after_batch(std::uint64_t bytes);
-  // Returns a snapshot of the present state, which is then the only one in the directory. Returns nothing, and keeps
-  // the first snapshot, if a machine in memory has no snapshots, or cannot write one.
+  // Returns a snapshot of the current state, which is then the only one in the directory. Returns nullopt, and keeps
+  // the first snapshot, if an in-memory state machine does not support snapshots or fails to write one.
   [[nodiscard]] Result<std::optional<storage::SnapshotManifest>> finish();
 
  private:

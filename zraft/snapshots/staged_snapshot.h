@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A snapshot that a node has written for a member that it does not have yet. The member takes it over as an interrupted
-// fetch, and so fetches only the parts that differ from those of its source:
+// A staged snapshot is one that a node has written before it has the member that will use it. The member adopts it as
+// an interrupted fetch, and so fetches only the parts that differ from the snapshot of its source:
 //
 //   snapshots/staged-<group>/part-<index>-<term>/   --the member starts-->   snapshots/<its log>/part-<index>-<term>/
 //
-// Nothing trusts the staged files: the fetch verifies each chunk against the manifest of the source, and makes it
-// durable (storage::IncomingSnapshot). A start of the host removes a staged snapshot. All functions block.
+// The staged files are not trusted: the fetch verifies each chunk against the source's manifest, and makes it durable
+// (storage::IncomingSnapshot). The host removes staged snapshots when it starts. All functions block.
 #pragma once
 
 #include <algorithm>
@@ -26,8 +26,8 @@ namespace zraft::snapshots {
   return path.starts_with(staged_directory_of(""));
 }
 
-// Does nothing unless `directory` is a real one with a staged snapshot. Other entries stay, and so does the directory
-// then. Errors: io.
+// Removes the staged snapshot in `directory`, and the directory too unless it has other entries. Does nothing if
+// `directory` is a symbolic link, is not a directory, or has no staged snapshot. Errors: io.
 [[nodiscard]] inline Result<> remove_staged(storage::Files& files, const std::string& directory) {
   const auto type = files.type_of(directory);
   if (!type) return fail(type);
@@ -38,12 +38,13 @@ namespace zraft::snapshots {
   return storage::remove_own(files, directory, storage::is_partial_name);
 }
 
-// The folder for the files and the manifest.
+// Returns the folder that holds the files and the manifest of the staged snapshot that ends at `last`.
 [[nodiscard]] inline std::string staged_folder_of(const std::string& group, raft::Position last) {
   return storage::join(staged_directory_of(group), storage::snapshot_name(storage::partial_prefix, last));
 }
 
-// Does nothing if the group has no staged snapshot. Requires: `directory` does not exist. Errors: io, no_space.
+// Moves the group's staged snapshot, if there is one, to `directory`, and sets its group id to `id`.
+// Requires: `directory` does not exist. Errors: io, no_space.
 [[nodiscard]] inline Result<> adopt_staged(storage::Files& files, const std::string& group, raft::GroupId id,
                                            const std::string& directory) {
   Result<storage::FoundSnapshots> found = storage::look_for_snapshots(files, staged_directory_of(group));
