@@ -178,7 +178,7 @@ AccountTable::Verdict AccountTable::change(const DeleteUser& wanted) {
   return std::nullopt;
 }
 
-// A user who was added without a password does not get one.
+// A user who was added without a password never gets one: the change succeeds, but stores no hash.
 AccountTable::Verdict AccountTable::change(const SetPassword& wanted) {
   const User* before = find_user(wanted.user);
   if (before == nullptr) return Denial::user_not_found;
@@ -187,7 +187,7 @@ AccountTable::Verdict AccountTable::change(const SetPassword& wanted) {
   return store(accounts_.users, std::move(user));
 }
 
-// The role `root` need not exist.
+// The role `root` can be granted even if no such role has been added.
 AccountTable::Verdict AccountTable::change(const GrantRole& wanted) {
   const User* before = find_user(wanted.user);
   if (before == nullptr) return Denial::user_not_found;

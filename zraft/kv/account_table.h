@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The accounts of a store, with etcd's rules for changing them, and for the keys that a user may read and write. The
-// store has one. A node with watches keeps a copy. Not thread-safe, not even the constant functions.
+// The users and roles of a store, with etcd's rules for changing them and for checking which keys a user may read and
+// write. The store owns one table, and a node that serves watches keeps a copy. Not thread-safe: even the const
+// functions update a cache.
 #pragma once
 
 #include <cstddef>
@@ -20,27 +21,29 @@ class AccountTable {
   static constexpr std::size_t name_bytes_max = 1'000;
   static constexpr std::size_t bytes_max = std::size_t{16} << 20;  // limit of the encoded accounts
 
-  // Sorts the lists. Returns nothing if a name occurs twice, or a limit is exceeded.
+  // Builds a table from `accounts`, and sorts its users and roles. Returns nullopt if a name occurs twice, or a size
+  // limit is exceeded.
   [[nodiscard]] static std::optional<AccountTable> of(Accounts accounts);
 
   [[nodiscard]] const Accounts& accounts() const { return accounts_; }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
-  [[nodiscard]] const User* find_user(BytesView name) const;  // null: there is none
+  [[nodiscard]] const User* find_user(BytesView name) const;  // null if there is no such user
   [[nodiscard]] const Role* find_role(BytesView name) const;
   [[nodiscard]] bool has_role(BytesView user, BytesView role) const;
 
-  // Whether the roles of the user together cover all these keys.
+  // True if the roles of the user together grant the access in `use` to all of its keys.
   [[nodiscard]] bool allows(BytesView user, const KeyUse& use) const;
-  // Returns the first key after `key` that the user's roles do not cover (`no_end` if there is no such key), or
-  // nothing if the roles do not cover `key`. The view is valid until the next call.
+  // Returns the first key after `key` that the user's roles do not cover (`no_end` if there is no such key), or nullopt
+  // if the roles do not cover `key`. The view is valid until the next call.
   [[nodiscard]] std::optional<BytesView> covered_until(const User& user, BytesView key, bool is_write) const;
 
-  // After a denial, nothing has changed.
+  // Applies the change. If the change is not allowed, returns the reason and leaves the table unchanged.
   [[nodiscard]] std::optional<Denial> apply(const ChangeAccounts& change);
 
  private:
   using Verdict = std::optional<Denial>;
-  // Permissions as sorted ranges that do not touch, each with an end.
+  // The keys that a set of roles may access, as sorted ranges that neither overlap nor touch. No range has an empty
+  // `end`.
   struct Coverage {
     std::vector<KeyRange> readable;
     std::vector<KeyRange> writable;
@@ -65,7 +68,8 @@ class AccountTable {
 
   Accounts accounts_;
   std::size_t bytes_ = 0;
-  // Cache by list of roles, cleared by each change. A check is one search, however many roles a user has.
+  // Caches the merged permissions for each list of roles, so that a check is one search, however many roles a user has.
+  // Each change of the accounts clears the cache.
   mutable std::map<std::vector<Bytes>, std::shared_ptr<const Coverage>> coverages_;
   mutable std::map<Bytes, std::shared_ptr<const Coverage>> coverages_by_user_;
   mutable std::size_t coverage_bytes_ = 0;

@@ -4,12 +4,12 @@
 // alternatives of those in revisions.h. Groups understand them since version 10.
 //
 // While authentication is on, the store checks each command and query when it runs it. A node names the sender by
-// signing the message:
+// "signing" the message, which means adding this prefix (no cryptography is involved):
 //
 //   u8 7, the fields of Caller, the message
 //
-// A message without this prefix is from nobody. Hosts take signed messages only from other nodes. Since version 14, a
-// caller with `lease_keys` has another prefix:
+// A message without this prefix is anonymous (Caller::Kind::nobody). Hosts accept signed messages only from other
+// nodes. Since group version 14, a caller with `lease_keys` has a different prefix:
 //
 //   u8 8, the fields of Caller, the list of prefixes, the message
 #pragma once
@@ -43,14 +43,14 @@ struct Role {
 };
 struct User {
   Bytes name = {};
-  std::optional<Bytes> hash = {};  // bcrypt of the password. None: the user never has a password
+  std::optional<Bytes> hash = {};  // bcrypt hash of the password; nullopt if the user can never have one
   std::vector<Bytes> roles = {};   // sorted
   static void list(auto& self, auto& fields) { fields(self.name, self.hash, self.roles); }
   friend bool operator==(const User&, const User&) = default;
 };
 struct Accounts {
   bool is_on = false;            // authentication is enabled
-  std::uint64_t revision = 1;    // etcd's revision of the rights, which does not count `auth enable`
+  std::uint64_t revision = 1;    // etcd's auth revision, which counts every change except `auth enable`
   std::uint64_t changes = 0;     // counts every change
   std::vector<User> users = {};  // users and roles are sorted by name
   std::vector<Role> roles = {};
@@ -97,17 +97,18 @@ struct KeyPrefix {
 struct Caller {
   enum class Kind : std::uint8_t {
     nobody,
-    node,     // a node that does its own work; may do everything
-    user,     // a node has verified a certificate or a JWT
-    token,    // a simple token, which the store looks up
-    invalid,  // a token that proves nothing
+    node,     // a node that acts on its own behalf; it has all rights
+    user,     // a user whose certificate or JWT a node has verified
+    token,    // a client with one of etcd's simple tokens, which the store looks up
+    invalid,  // a client with an invalid token
     last = invalid,
   };
   Kind kind = Kind::nobody;
   Bytes name = {};                             // the user's name, or the SHA-256 of the token
-  std::optional<std::uint64_t> revision = {};  // the rights revision in a JWT; a stale one gives access to no key
-  // Of a client whose roles (roles/roles.h) cover only some keys. It may use a lease only if they cover all keys of the
-  // lease. This holds whatever the user may do, and also while authentication is off. Empty: there is no such limit.
+  std::optional<std::uint64_t> revision = {};  // the auth revision in a JWT; if stale, access to all keys is denied
+  // The key prefixes that a client may access, if its zraft roles (roles/roles.h) cover only some keys. The client may
+  // use a lease only if these prefixes cover all keys of the lease. The limit applies in addition to the etcd user's
+  // permissions, and also while authentication is off. Empty if there is no such limit.
   std::vector<KeyPrefix> lease_keys = {};
   static void list(auto& self, auto& fields) { fields(self.kind, self.name, self.revision); }
   friend bool operator==(const Caller&, const Caller&) = default;
@@ -120,7 +121,8 @@ struct Signed {
 [[nodiscard]] Bytes signed_by(const Caller& caller, BytesView message);
 [[nodiscard]] bool is_signed(BytesView bytes);
 [[nodiscard]] bool has_lease_keys(BytesView bytes);
-// Bytes without a valid prefix are a message of nobody.
+// Splits the bytes into the caller and the message. Bytes without a valid prefix are returned whole, with an anonymous
+// caller.
 [[nodiscard]] Signed split_signed(BytesView bytes);
 
 // --- commands ---
@@ -189,7 +191,8 @@ struct ChangeAccounts {
   friend bool operator==(const ChangeAccounts&, const ChangeAccounts&) = default;
 };
 
-// A node has verified a password against `hash`. The store refuses the login if the user's hash has changed since.
+// Logs in a user, after a node has verified the password against `hash`. The store refuses the login if the user's hash
+// has changed since.
 struct LogIn {
   Bytes user = {};
   Bytes hash = {};
@@ -198,7 +201,7 @@ struct LogIn {
   static void list(auto& self, auto& fields) { fields(self.user, self.hash, self.token, self.lifetime); }
   friend bool operator==(const LogIn&, const LogIn&) = default;
 };
-// Clients have used these tokens, so their lifetime begins again.
+// Restarts the lifetime of tokens that clients have used.
 struct RenewTokens {
   std::vector<Bytes> tokens = {};
   Duration lifetime = {};
@@ -230,7 +233,7 @@ struct KeyUse {
   static void list(auto& self, auto& fields) { fields(self.keys, self.is_write, self.is_prefix); }
   friend bool operator==(const KeyUse&, const KeyUse&) = default;
 };
-// Stands for all keys that the lease owns.
+// An access to all keys that the lease owns.
 struct LeaseUse {
   std::int64_t lease = 0;
   bool is_write = false;
@@ -242,7 +245,7 @@ struct Needs {
   enum class Rank : std::uint8_t {
     anybody,
     user,
-    current_user,  // a user whose JWT, if any, has the newest revision of the rights
+    current_user,  // a user whose JWT, if any, has the current auth revision
     root,
     last = root,
   };

@@ -7,9 +7,11 @@
 
 namespace zraft::kv {
 
-// A lease can own any key, so a message that names a lease counts as an access to all keys.
+// Returns the finder for the key-value store. A message that names a lease counts as an access to all keys, because a
+// lease can own any key.
 [[nodiscard]] KeyFinder key_finder();
-// Leaves out the keys of leases, for a message whose Caller has `lease_keys` (accounts.h).
+// Like key_finder(), but ignores leases. Use it for a message whose Caller has `lease_keys` (accounts.h), because the
+// store then checks the keys of the leases itself.
 [[nodiscard]] KeyFinder key_finder_without_leases();
 
 }  // namespace zraft::kv

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A range of keys, written as etcd writes it.
+// A range of keys, in the representation of etcd's API.
 #pragma once
 
 #include "zraft/base/bytes.h"
@@ -9,7 +9,8 @@ namespace zraft::kv {
 
 constexpr BytesView no_end{"\0", 1};
 
-// The keys from `key` on and before `end`. An empty `end`: only `key`. `no_end`: all keys from `key` on.
+// The keys in [key, end). If `end` is empty, the range is the single key `key`. If `end` is `no_end`, the range has no
+// upper bound.
 struct KeyRange {
   Bytes key = {};
   Bytes end = {};
@@ -18,7 +19,7 @@ struct KeyRange {
   [[nodiscard]] bool contains(BytesView any) const {
     return end.empty() ? any == key : any >= key && (end == no_end || any < end);
   }
-  // All keys of the range begin with these bytes.
+  // Returns a prefix that all keys of the range share.
   [[nodiscard]] BytesView common_start() const;
   static void list(auto& self, auto& fields) { fields(self.key, self.end); }
   friend bool operator==(const KeyRange&, const KeyRange&) = default;

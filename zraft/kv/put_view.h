@@ -19,14 +19,16 @@ struct PutView {
 };
 
 // Returns the key and value of a valid Put, or of a Txn (revisions.h) that is a single put without a lease or options.
-// Returns nothing for other bytes.
+// Returns nullopt for other bytes.
 [[nodiscard]] std::optional<PutView> view_put(BytesView bytes);
 
-// Encode a Txn with a single put as a RevisionCommand, and its result as a RevisionOutcome.
+// encode_put_txn() encodes a Txn with a single put as a RevisionCommand. encode_put_outcome() encodes the result of
+// such a Txn as a RevisionOutcome.
 [[nodiscard]] Bytes encode_put_txn(PutView put);
 [[nodiscard]] Bytes encode_put_outcome(std::int64_t revision);
 
-// True if the bytes are a RevisionQuery with a Txn that only reads one key. Its other fields may be invalid.
+// True if the bytes are a RevisionQuery with a Txn that only reads one key. Does not validate the other fields of the
+// query.
 [[nodiscard]] bool is_read_of_one_key(BytesView bytes);
 
 // Encodes an Event that holds a PutEvent with these fields.

@@ -17,7 +17,8 @@ constexpr char command_tag = 6;
 constexpr char query_tag = 4;
 constexpr char result_tag = 4;
 
-// The numbers of alternatives, and the lengths of lists, for messages that are read or written without their types.
+// The variant tags and list lengths that the fast paths below need, because they read and write messages without
+// building the structs.
 constexpr std::uint8_t native_put_number = 1;
 constexpr std::uint8_t txn_number = 1;
 constexpr std::uint8_t txn_result_number = 2;
@@ -127,7 +128,7 @@ bool is_read_of_one_key(BytesView bytes) {
       encode(RevisionQuery(Txn{.then = std::vector<Operation>(1), .otherwise = {}})).size();
   Decoder in(bytes);
   if (in.u8() != query_tag || !begins_lone_operation(in, range_operation_number)) return false;
-  return bytes.size() == size_without_key + in.bytes().size();  // so the range has no end, and nothing follows
+  return bytes.size() == size_without_key + in.bytes().size();  // true only if `end` and `otherwise` are empty
 }
 
 bool is_configure(BytesView bytes) {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Messages of the key-value store about revisions: operations on ranges of keys, with the history of each key, and
-// leases. Groups understand these messages since version 5, with the backend `memory`. The first command begins the
-// history of the store.
+// The etcd-style messages of the key-value store: operations on ranges of keys, the history of each key, and leases.
+// Groups with the backend `memory` understand these messages since group version 5. The store starts to keep a history
+// at the first such command.
 //
 // A revision is the version of a key (messages.h). The backend `memory` uses the index of the log entry that wrote it.
 // The backend `memory-counted` counts as etcd does. Compare the revisions after some entries:
@@ -14,7 +14,7 @@
 //   6      delete c, which is not there  4       2
 //   7      delete a                      7       3
 //
-// The layout of each message is its list of fields (base/fields.h), after a u8 that continues the numbers of
+// The layout of each message is its list of fields (base/fields.h), after a u8 tag that continues the numbering of
 // messages.h: 6 for every command, 4 for every query, and 4 for their results.
 #pragma once
 
@@ -35,8 +35,8 @@
 
 namespace zraft::kv {
 
-// The number of a state of the store. It is signed, as in etcd. It converts from no unsigned number, and to no number,
-// so it cannot be mixed with the index of a log entry.
+// The number of a state of the store. It is signed, as in etcd. There is no implicit conversion from an unsigned
+// integer, or to any integer, so a revision cannot be confused with the index of a log entry.
 struct Revision {
   std::int64_t value = 0;
 
@@ -47,11 +47,12 @@ struct Revision {
   friend constexpr Revision operator-(Revision revision, std::int64_t steps) { return revision.value - steps; }
   friend auto& operator<<(auto& stream, Revision revision) { return stream << revision.value; }
 };
-// The store and the native messages (messages.h), which call it a version, hold a revision as an unsigned number.
+// Convert between a Revision and the unsigned number that the store and the native messages (messages.h) use for it.
+// The native messages call that number a version.
 constexpr Revision revision_of_number(std::uint64_t number) { return static_cast<std::int64_t>(number); }
 constexpr std::uint64_t number_of(Revision revision) { return static_cast<std::uint64_t>(revision.value); }
 
-// The index of the log entry that granted or renewed a lease. A renewal makes no revision.
+// The index of the log entry that granted or renewed a lease. A renewal does not create a revision.
 using Renewal = std::int64_t;
 
 // A key as it was at some revision.
@@ -68,16 +69,17 @@ struct MvccKeyValue {
   friend bool operator==(const MvccKeyValue&, const MvccKeyValue&) = default;
 };
 
-// Leases and sessions own keys in the same way, so they share the numbers of owners:
+// Leases and sessions own keys in the same way, so they share one space of owner numbers:
 //
-//   1 to 2^53 - 1      sessions, whose ids are indexes
+//   1 to 2^53 - 1      sessions, whose ids are log indexes
 //   2^53 to 2^63 - 1   leases with a negative id, since version 10 of the group
 //   above 2^63         leases with a positive id
 //
-// A negative id without its own owner number shares that of the id that differs only in the sign bit.
+// A negative lease id without its own owner number shares the number of the id that differs only in the sign bit.
 constexpr std::uint64_t lease_bit = std::uint64_t{1} << 63;
 constexpr std::uint64_t sessions_end = std::uint64_t{1} << 53;
-// Moves the ids that have no number of their own to 0xda40... to 0xda5f..., away from those that people choose.
+// The owner number of a negative lease id is the id XOR this mask. The ids that would collide with sessions, and so
+// have no number of their own, are then 0xda40... to 0xda5f..., which people are unlikely to choose.
 constexpr std::uint64_t negative_lease_mask = 0xda40'0000'0000'0000;
 
 constexpr bool has_own_number(std::int64_t lease) {
@@ -89,7 +91,7 @@ constexpr std::uint64_t owner_of_lease(std::int64_t lease, std::uint16_t version
   return lease == 0 ? 0 : id | lease_bit;
 }
 constexpr bool is_lease(std::uint64_t owner) { return owner >= sessions_end; }
-// Returns the id of the lease or session.
+// Returns the id of the lease or session that has this owner number.
 constexpr std::int64_t id_of_owner(std::uint64_t owner) {
   const bool is_negative = is_lease(owner) && owner < lease_bit;
   return static_cast<std::int64_t>(is_negative ? owner ^ negative_lease_mask : owner & ~lease_bit);
@@ -108,7 +110,7 @@ struct RangeOperation {
   bool without_values = false;
   bool only_count = false;
   bool without_count = false;
-  // Filters on the revisions of a key. 0 disables a filter.
+  // The next four fields filter the keys by their revisions. 0 disables a filter.
   Revision min_mod_revision = 0;
   Revision max_mod_revision = 0;
   Revision min_create_revision = 0;
@@ -159,8 +161,9 @@ struct Comparison {
 };
 
 struct Operation;
-// If all comparisons hold: `then`, in order. Otherwise: `otherwise`. All comparisons, also those of inner
-// transactions, see the state before the first operation. No key is written twice.
+// A transaction. If all comparisons hold, the operations in `then` run in order; otherwise those in `otherwise` run.
+// All comparisons, including those of nested transactions, see the state before the first operation. No key is written
+// twice.
 struct Txn {
   std::vector<Comparison> comparisons = {};
   std::vector<Operation> then;
@@ -229,10 +232,10 @@ struct RevokeLease {
   static void list(auto& self, auto& fields) { fields(self.lease); }
   friend bool operator==(const RevokeLease&, const RevokeLease&) = default;
 };
-// Since group version 12, this is also a query. A leader then restarts the times without an entry, which is enough
-// because the next leader restarts all of them.
+// Restarts the time to live of each listed lease. Since group version 12, this message is also a query. The leader then
+// restarts the times without writing a log entry, which is safe because the next leader restarts them all anyway.
 struct RenewLeases {
-  static constexpr std::size_t at_once = 10'000;  // a node sends no more in one request
+  static constexpr std::size_t at_once = 10'000;  // maximum number of leases that a node sends in one request
 
   std::vector<std::int64_t> leases = {};
   static void list(auto& self, auto& fields) { fields(self.leases); }
@@ -250,13 +253,14 @@ struct EndLeases {
   static void list(auto& self, auto& fields) { fields(self.leases); }
   friend bool operator==(const EndLeases&, const EndLeases&) = default;
 };
-// Records how much of its time to live each lease has used, unless it was renewed after `renewed`. A later leader gives
-// it only the rest. Its next renewal needs the command, and not the query. Since group version 13.
+// Records how much of its time to live each lease has used, unless the lease was renewed after `renewed`. A later
+// leader grants the lease only the remaining time. The next renewal of the lease must then be sent as a command, not as
+// a query. Available since group version 13.
 struct CheckpointLeases {
   struct Running {
     std::int64_t lease = 0;
     Renewal renewed = 0;
-    ClusterTime start = {};  // of its time to live
+    ClusterTime start = {};  // when the lease's time to live started
     static void list(auto& self, auto& fields) { fields(self.lease, self.renewed, self.start); }
     friend bool operator==(const Running&, const Running&) = default;
   };
@@ -312,7 +316,7 @@ struct Refusal {
     too_many_leases,
     no_revisions,  // the backend keeps no revisions
     no_space,      // the store has reached its quota
-    has_alarm,     // see SetAlarm
+    has_alarm,     // the alarm NOSPACE is raised (SetAlarm)
     last = has_alarm,
   };
   Why why = Why::key_not_found;
@@ -327,9 +331,11 @@ struct Granted {
   static void list(auto& self, auto& fields) { fields(self.revision, self.lease, self.seconds); }
   friend bool operator==(const Granted&, const Granted&) = default;
 };
-// The time to live of each lease, 0 if it does not exist.
+// The result of RenewLeases: the time to live of each lease in seconds, or 0 if the lease does not exist.
 struct Renewed {
-  static constexpr std::int64_t needs_command = -1;  // the log may have the end of the lease, or a checkpoint
+  // A value in `seconds`: repeat the renewal as a command, because the log may hold an entry that ends or checkpoints
+  // the lease.
+  static constexpr std::int64_t needs_command = -1;
   Revision revision = 0;
   std::vector<std::int64_t> seconds = {};
   static void list(auto& self, auto& fields) { fields(self.revision, self.seconds); }
@@ -362,7 +368,7 @@ using RevisionOutcome = std::variant<Refusal, TxnResult, Granted, Renewed, Appli
 
 // --- queries ---
 
-// All changes of the keys from this revision on, in order.
+// Reads the changes of `keys` from the revision `from` on, in order.
 struct ReadChanges {
   Revision from = 0;
   KeyRange keys = {};
@@ -375,8 +381,8 @@ struct ReadChanges {
   // If `among` is not empty, only keys in its ranges are reported. The ranges ascend and do not overlap. Requires:
   // `passed` is set. Builds before group version 10 refuse `among`.
   std::vector<KeyRange> among = {};
-  // For a watch that began before a compaction: compacted changes are reported too, if the asked member has not freed
-  // them yet. Requires: `among` is not empty.
+  // If set, the answer also has compacted changes that the queried member has not freed yet. This serves a watch that
+  // began before the compaction. Requires: `among` is not empty.
   bool wants_compacted = false;
   static void list(auto& self, auto& fields) {
     fields(self.from, self.keys, self.wants_previous, self.page_bytes);
@@ -392,10 +398,12 @@ struct ReadLease {
   static void list(auto& self, auto& fields) { fields(self.lease, self.wants_keys); }
   friend bool operator==(const ReadLease&, const ReadLease&) = default;
 };
-// Lists the leases granted or renewed after the entry `after`, by renewal. Continue after the last lease of each answer
-// until Leases::is_last_page(). A lease renewed meanwhile is listed again, so an empty page may never come.
+// Lists one page of the leases granted or renewed after the log index `after`, ordered by that index. Repeat with the
+// `renewed` of the last lease until Leases::is_last_page(). A lease renewed meanwhile is listed again, so do not wait
+// for an empty page.
 struct ReadLeases {
-  static constexpr std::size_t page_size = 10'000;  // a page also includes all further leases of its last renewal
+  // A page grows beyond this size to include all leases that were renewed by the same entry as its last lease.
+  static constexpr std::size_t page_size = 10'000;
   Renewal after = 0;
   static void list(auto& self, auto& fields) { fields(self.after); }
   friend bool operator==(const ReadLeases&, const ReadLeases&) = default;
@@ -418,8 +426,9 @@ struct ReadAlarms {
   static void list(auto&, auto&) {}
   friend bool operator==(const ReadAlarms&, const ReadAlarms&) = default;
 };
-// A step of a long read, for which the asked member holds one state (machines/rules/held_states.h). A hold is no part
-// of the replicated state, so it needs no version of the group. Builds before group version 11 refuse this query.
+// One step of a long read, for which the queried member holds a fixed state of the store
+// (machines/rules/held_states.h). A hold is not part of the replicated state, so it requires no group version. Builds
+// before group version 11 refuse this query.
 struct Hold {
   enum class Step : std::uint8_t {
     keep,     // for some seconds, the member frees no revision that is readable now. Answer: Overview
@@ -434,7 +443,7 @@ struct Hold {
   static void list(auto& self, auto& fields) { fields(self.id, self.step, self.operations); }
   friend bool operator==(const Hold&, const Hold&) = default;
 };
-// A Txn must not write.
+// All queries of this file. A Txn that is sent as a query must not write.
 using RevisionQuery = std::variant<Txn, ReadChanges, ReadLease, ReadLeases, ReadOverview, ReadLeaseStart,
                                    ReadStoreStatus, ReadAlarms, ReadAccounts, Needs, Hold, RenewLeases>;
 
@@ -447,11 +456,11 @@ struct ChangeOfKey {
 };
 struct Changes {
   Revision revision = 0;  // the store's current revision
-  Revision next = 0;      // the changes before this revision are complete
+  Revision next = 0;      // all changes before this revision have been reported
   std::vector<ChangeOfKey> changes = {};
   // The value for the next ReadChanges::passed: how many changes of revision `next` were read, for any key.
   std::uint64_t passed = 0;
-  std::uint64_t account_changes = 0;  // Accounts::changes; 0: authentication is off
+  std::uint64_t account_changes = 0;  // the current Accounts::changes, or 0 if authentication is off
   static void list(auto& self, auto& fields) {
     fields(self.revision, self.next, self.changes);
     fields.endings(self.passed, self.account_changes);
@@ -462,7 +471,7 @@ struct LeaseState {
   std::int64_t lease = 0;
   std::int64_t seconds = 0;
   Renewal renewed = 0;
-  Duration used = {};  // at its last checkpoint. Only snapshots have this field, and no message
+  Duration used = {};  // time to live used up at the last checkpoint; stored in snapshots, never sent in messages
   static void list(auto& self, auto& fields) { fields(self.lease, self.seconds, self.renewed); }
   friend bool operator==(const LeaseState&, const LeaseState&) = default;
 };
@@ -497,7 +506,7 @@ struct StoreStatus {
   Revision revision = 0;
   Revision compacted = 0;
   bool is_counted = false;    // the store counts revisions as etcd does
-  bool has_settings = false;  // the group has version 10
+  bool has_settings = false;  // the group has reached version 10, which introduced the settings
   bool has_history = false;   // false: the store keeps no history, and `revision` is 1
   std::uint64_t keys = 0;
   std::uint64_t data_bytes = 0;  // size of the data, as the quota counts it
@@ -529,7 +538,8 @@ using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overvie
 [[nodiscard]] Bytes encode(const RevisionQuery& query);
 [[nodiscard]] Bytes encode(const RevisionAnswer& answer);
 
-// Each tells whether the bytes are the named kind of message from this file, rather than one from messages.h.
+// Each function returns true if the tags at the start of the bytes are those of the named kind of message from this
+// file.
 [[nodiscard]] bool is_revision_command(BytesView bytes);
 [[nodiscard]] bool is_revision_query(BytesView bytes);
 [[nodiscard]] bool is_configure(BytesView bytes);
@@ -538,11 +548,12 @@ using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overvie
 [[nodiscard]] bool is_checkpoint(BytesView bytes);
 [[nodiscard]] bool is_hold(BytesView bytes);
 [[nodiscard]] bool is_renewing_query(BytesView bytes);
-// True for the commands and queries that renew a lease or a token, precede that, or read the time of a lease. Their
-// answers are small.
+// True for the requests that must not wait behind large writes: renewals of leases and tokens, the queries that precede
+// a renewal, and reads of a lease's remaining time. Their answers are small.
 [[nodiscard]] bool is_urgent(BytesView bytes);
 
-// Errors: bad_request for messages from a client, corrupt for messages from a server.
+// The decoders fail with bad_request for commands and queries, which come from a client, and with corrupt for outcomes
+// and answers, which come from a server.
 [[nodiscard]] Result<RevisionCommand> decode_revision_command(BytesView bytes);
 // Like decode_revision_command(), but leaves the values of puts empty to avoid copying them.
 [[nodiscard]] Result<RevisionCommand> decode_revision_command_without_values(BytesView bytes);

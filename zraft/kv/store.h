@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a host asks the built-in store beside commands and queries: its size, its leases, its alarms and its users.
-// Each function takes microseconds, and is called while no function of the state machine runs.
+// The interface through which a host inspects the built-in store, apart from commands and queries: its size, leases,
+// alarms and users. Each function takes microseconds, and is called while no function of the state machine runs.
 #pragma once
 
 #include <cstdint>
@@ -17,29 +17,30 @@ namespace zraft::kv {
 enum class Limit : std::uint8_t {
   none,
   alarm,
-  quota,   // that an operator has chosen
-  memory,  // the default quota, which follows the memory of the nodes
+  quota,   // the quota that an operator has chosen
+  memory,  // the default quota, which is derived from the memory of the nodes
 };
 
-// All zeros for other state machines.
+// The sizes, limits and counters of the built-in store. All fields are zero for other state machines.
 struct StoreUsage {
   std::uint64_t data_bytes = 0;
   std::uint64_t history_bytes = 0;
-  std::uint64_t memory_bytes = 0;    // the part of both that is always in memory
-  std::uint64_t held_bytes = 0;      // what that takes at this member, with what it has not freed yet
-  std::uint64_t deletion_bytes = 0;  // what a deletion of all keys would add to that
-  bool has_chosen_quota = false;     // its data may take twice the memory of the default quota
+  std::uint64_t memory_bytes = 0;    // the part of the data and the history that is always in memory
+  std::uint64_t held_bytes = 0;      // the memory in use at this member, including history not freed yet
+  std::uint64_t deletion_bytes = 0;  // how much a deletion of all keys would add to `held_bytes`
+  bool has_chosen_quota = false;     // if true, the data may take twice the default quota in memory
   std::uint64_t counted_bytes = 0;   // the bytes that the quota limits
-  std::uint64_t quota_bytes = 0;     // 0: none
+  std::uint64_t quota_bytes = 0;     // 0 if there is no quota
   std::uint64_t chosen_quota = 0;    // the limit of `counted_bytes` for Limit::quota; 0: none
   std::uint64_t counted_memory = 0;  // the bytes that count for Limit::memory
-  std::uint64_t memory_limit = 0;    // their limit; 0: none
-  Limit reached = Limit::none;       // by a small write
-  // Of the last write that was refused, unless data has been added since. Not part of the replicated state.
-  Limit reached_by_refused = Limit::none;  // if that write came again now
+  std::uint64_t memory_limit = 0;    // the limit of `counted_memory`; 0: none
+  Limit reached = Limit::none;       // the limit that a small write would exceed now
+  // The next three fields describe the last refused write. They are not part of the replicated state. An accepted write
+  // that adds data resets `reached_by_refused` and `refused_bytes`.
+  Limit reached_by_refused = Limit::none;  // the limit that the refused write would exceed now
   std::uint64_t refused_bytes = 0;
-  std::uint64_t refused_index = 0;             // of its log entry
-  std::optional<std::uint64_t> default_quota;  // empty: the group has no settings yet
+  std::uint64_t refused_index = 0;             // the log index of the refused write
+  std::optional<std::uint64_t> default_quota;  // nullopt if the group has no settings yet
   std::optional<std::uint64_t> revision;       // set if the store counts revisions instead of using log indexes
   std::optional<ClusterTime> upkeep_at;        // from this time on, applying a command would free memory
   std::optional<ClusterTime> lease_due;        // before this time, no lease is overdue or needs a checkpoint
@@ -49,7 +50,7 @@ struct StoreUsage {
   bool has_revisions = false;  // the state understands revisions.h, and signed messages (accounts.h)
   bool has_history = false;
   bool has_alarm = false;
-  std::uint64_t account_changes = 0;  // 0: authentication is off
+  std::uint64_t account_changes = 0;  // Accounts::changes, or 0 if authentication is off
 };
 
 class Store {
@@ -57,14 +58,16 @@ class Store {
   virtual ~Store() = default;
 
   [[nodiscard]] virtual StoreUsage usage() const = 0;
-  // The users of etcd who have the role root. Empty: authentication is off.
+  // Returns the etcd users who have the role `root`, or an empty list if authentication is off.
   [[nodiscard]] virtual std::vector<Bytes> root_users() const { return {}; }
-  // The leader answers the entries from the index `first` on, or the next queries, at `now`. Clients count a time to
-  // live from its answer.
+  // Called when the leader, at the time `now`, answers the entries from index `first` on, or the next queries. The
+  // leases that these requests grant or renew count their time to live from `now`, because clients count it from the
+  // answer.
   virtual void on_answered(std::uint64_t first, ClusterTime now) = 0;
-  // Returns commands for some of the leases that are overdue at `now`, if no time to live began before `since`. Each
-  // ends its lease, unless that is renewed first. A further command may have checkpoints of other leases.
-  // May postpone StoreUsage::lease_due. Requires: `since` never falls.
+  // Returns commands that end some of the leases that are overdue at `now`. `since` is the start of the leader's term,
+  // when every time to live restarts. Each command ends one lease, unless that lease is renewed first. One more command
+  // may carry checkpoints of other leases. The call may postpone StoreUsage::lease_due. Requires: `since` never
+  // decreases.
   [[nodiscard]] virtual std::vector<Bytes> ends_of_leases(ClusterTime now, ClusterTime since) = 0;
 };
 

@@ -39,13 +39,13 @@ struct StoreSettings {
   friend bool operator==(const StoreSettings&, const StoreSettings&) = default;
 };
 
-// Which settings mean what etcd's flags mean. Groups have these rules since version 11.
+// Marks the settings that have the same meaning as the corresponding flags of etcd. Available since group version 11.
 struct EtcdRules {
-  // `chosen_quota` limits the size that etcd's database has at least, with its history; 0: no such limit.
-  // `default_quota` then limits the memory, as if no quota were chosen.
+  // If true, `chosen_quota` limits the minimum size that an etcd database would have with the same data and history; 0
+  // means no such limit. `default_quota` then limits the memory, as if no quota were chosen.
   bool quota = false;
-  // An age or a number of revisions drops a revision when etcd does at the latest. With `off`, a store without a
-  // chosen quota still compacts when its memory is full.
+  // If true, a retention by age or by revisions keeps a revision until the latest time at which etcd would drop it.
+  // With the retention `off`, a store without a chosen quota still compacts when its memory is full.
   bool retention = false;
   static void list(auto& self, auto& fields) { fields(self.quota, self.retention); }
   friend bool operator==(const EtcdRules&, const EtcdRules&) = default;
