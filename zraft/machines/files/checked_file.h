@@ -22,7 +22,7 @@ class CheckedWriter {
     checksum_ = crc32c(bytes, checksum_);
     return writer_.append(bytes);
   }
-  // Appends the bytes and then the checksum of the whole file up to there.
+  // Appends the bytes, followed by the checksum of the whole file so far.
   Result<> append_sealed(BytesView bytes) {
     if (auto ok = append(bytes); !ok) return ok;
     Bytes seal;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Items that outlive their map: those of a part, while it is written or read.
+// Keeps items alive outside a map, while a part of a snapshot is written or read.
 #pragma once
 
 #include <span>

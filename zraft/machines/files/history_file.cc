@@ -27,7 +27,7 @@ class RecordWriter {
     Encoder(header).u16(has_checkpoints ? history_file_version_with_checkpoints : history_file_version);
     return out_.append(header);
   }
-  // `write` receives an encoder for the rest of the record. Returns false after an error.
+  // Adds a record. `write` receives an encoder for the fields after the kind. Returns false after a write error.
   template <class Write>
   bool add(Kind kind, Write write) {
     Encoder encoder(block_);
@@ -137,7 +137,8 @@ class RecordReader {
     return false;
   }
 
-  // The first items must be older than all changes, and the changes must be in order, to keep a key's revisions sorted.
+  // True if the item is valid as part of the state before the first change. Such items must be older than all changes,
+  // and the changes must be in order, so that the revisions of each key stay sorted.
   [[nodiscard]] bool may_precede_changes(const CowMap::NewItem& item) const {
     const bool is_possible = item.create_revision != 0 && item.create_revision <= item.revision && item.writes != 0;
     return is_possible && std::cmp_less(item.revision, numbers_.compacted.value);
@@ -161,7 +162,7 @@ class RecordReader {
   std::uint64_t count_ = 0;
 };
 
-// Returns the version of the format.
+// Reads and checks the header of the file. Returns its format version.
 Result<std::uint16_t> take_history_header(CheckedReader& in) {
   const Result<Bytes> header = in.take(history_header_size);
   if (!header) return fail(header);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The keys in a snapshot of the backend `memory` whose store has a history: the file `history`. Without a history,
-// the file is that of kv_file.h. Its bytes depend only on the commands that were applied. Numbers are little-endian;
-// `bytes` is a u32 length followed by that many bytes.
+// The file `history`, which holds the keys in a snapshot of the backend `memory` if the store has a history. A store
+// without a history writes the file of kv_file.h instead. The bytes depend only on the commands that were applied.
+// Numbers are little-endian; `bytes` is a u32 length followed by that many bytes.
 //
 //   header  "zraft-kh", u16 the format's version: 2 if a lease has a checkpoint, otherwise 1
 //   block   as in checked_file.h: records of kv_block_bytes, or a little more
@@ -16,7 +16,7 @@
 //           delete   6, u64 revision, bytes key
 //
 // The records come in this order: the numbers, once; moments; leases by their last renewal; the items before the first
-// change that is kept, by key; then all changes, which a reader applies to them.
+// change that is kept, by key; then all changes, which a reader applies to those items.
 #pragma once
 
 #include <cstdint>

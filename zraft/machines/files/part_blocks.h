@@ -21,7 +21,8 @@
 
 namespace zraft::machines {
 
-// After an error of the writer, nothing more is written, and end() returns the error.
+// Writes one file in the format of part_files.h. After an error of the SnapshotWriter, it writes nothing more, and
+// end() returns the error.
 class BlockWriter {
  public:
   BlockWriter(node::SnapshotWriter& writer, const std::string& file, std::uint16_t version)
@@ -56,7 +57,7 @@ class BlockWriter {
     if (parity_) parity_->add(size_, bytes);
     size_ += bytes.size();
   }
-  // Returns the first offset that the parity covers.
+  // Call before the large values are appended. Returns the first file offset that the parity covers.
   std::uint64_t begin_values() {
     if (parity_) return 0;
     parity_.emplace();
@@ -86,8 +87,9 @@ class BlockWriter {
   std::optional<Parity> parity_;
 };
 
-// If the reader of the snapshot finds damage in a part, this reads on without it, and trusts the checksums of the
-// blocks. If one of them is wrong, it looks for the 4 KiB that the parity corrects.
+// Reads one file in the format of part_files.h. If the SnapshotReader reports damage in a part, this class reads the
+// file directly instead, and relies on the checksums of the blocks. If such a checksum is wrong, it searches for the
+// damaged 4 KiB block, which the parity can correct.
 class BlockReader {
  public:
   BlockReader(node::SnapshotReader& reader, std::string file) : reader_(reader), file_(std::move(file)) {}
@@ -109,13 +111,14 @@ class BlockReader {
   [[nodiscard]] bool has_full_parity() const { return version_ == part_file_version_with_parity; }
   [[nodiscard]] bool has_damage() const { return unverified_ != nullptr; }
 
-  // The blocks end so many bytes before the file does. Returns that offset.
+  // Excludes `bytes` more bytes at the end of the file from the blocks. Returns the offset at which the blocks now end.
   std::uint64_t end_before(std::uint64_t bytes) {
     if (bytes > size_ - offset_) in_.fail();
     return size_ -= failed() ? 0 : bytes;
   }
 
-  // Reads the next block if necessary. The views of earlier records become invalid.
+  // Begins a record, and reads the next block if the current one is used up. The views of earlier records become
+  // invalid.
   Result<> begin_record() {
     if (failed()) return invalid_record();
     if (in_.left() != 0) return {};
@@ -137,7 +140,7 @@ class BlockReader {
   std::uint32_t checksum() { return in_.u32(); }
   BytesView raw(std::uint64_t size) { return in_.raw(size); }
   BytesView text() { return raw(number()); }
-  // Reads the revision that follows `before` in the part.
+  // Reads the revision of a record, which is encoded as its difference from the previous revision `before`.
   std::uint64_t revision_after(std::uint64_t before, const PartName& name) {
     const std::uint64_t step = number();
     if (step > name.last - before) in_.fail();
@@ -160,7 +163,7 @@ class BlockReader {
   static constexpr std::size_t part_header_size = 8 + 2;
   static constexpr std::size_t block_head_size = 4 + 4;
 
-  // A bad sector cannot be read at all.
+  // An I/O error counts as damage too, because a bad sector cannot be read at all.
   static bool is_damage(Code code) { return code == Code::corrupt || code == Code::io; }
 
   Result<> read_header() {
@@ -189,7 +192,8 @@ class BlockReader {
     return {};
   }
 
-  // The parity of an older format does not give a header of this one.
+  // Tries to correct the header with the parity. Succeeds only for format 3: in older formats the parity does not cover
+  // the header, so the correction gives no valid header.
   bool correct_header() {
     const auto as_read = std::pair(version_, offset_);
     parity_ = Parity::of(*unverified_, {0, file_size_});
@@ -201,7 +205,8 @@ class BlockReader {
     return false;
   }
 
-  // `begin`: where the block began that could not be read. Its length is right, unless the damage is in its head.
+  // Tries to correct the damaged block of records that starts at the offset `begin`, by trying the parity on each range
+  // of 4 KiB that the block overlaps. The block's length is known, unless the damage is in its head.
   bool correct_block(std::uint64_t begin) {
     const std::uint64_t end = std::max(offset_, begin + block_head_size);
     parity_ = Parity::of(*unverified_, {0, file_size_});
@@ -236,7 +241,7 @@ class BlockReader {
   const std::string file_;
   std::shared_ptr<const node::OpenPart> unverified_;
   std::optional<Parity> parity_;
-  std::optional<std::uint64_t> corrected_block_;  // of parity_bytes
+  std::optional<std::uint64_t> corrected_block_;  // number of the 4 KiB block that is corrected with the parity
   std::uint64_t file_size_ = 0;
   std::uint16_t version_ = 0;
   std::uint64_t size_ = 0;

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The keys in a snapshot of the backend `memory`, since version 10 of the group. Each *part* holds the items
-// that one range of revisions has written. Later snapshots share a part (node::SnapshotWriter::share), so a snapshot
-// writes little more than what is new. The file `table` lists the parts, and says which of their records still count:
+// The keys in a snapshot of the backend `memory`, since version 10 of the group. Each *part* holds the items that one
+// range of revisions has written. Later snapshots share a part (node::SnapshotWriter::share), so a snapshot writes
+// little more than what is new. The file `table` lists the parts, and says which of their records are still live:
 //
 //   first snapshot   part 1..3: a=1 b=2 c=3                   table: part 1..3 (all)
 //   after b=4        part 1..3 (shared), part 4..4: b=4       table: part 1..3 (a, c), part 4..4 (all)
 //
 // A store with a history also has the file of history_file.h, without items and changes. Changes from the compacted
-// revision on always count, so the table does not list them. part_plan.h decides which parts a snapshot shares.
+// revision on are always live, so the table does not list them. part_plan.h decides which parts a snapshot shares.
 //
 //   name    "zraft.part-" first revision "-" last revision "-" number of records, each with 16 hexadecimal digits
 //   file    "zraft-kp", u16 1 (the format's version), blocks. A block has records of kv_block_bytes, or a little more
@@ -17,22 +17,22 @@
 //           key, then 0 for a deletion, or else length of the value plus 1, the value, revision minus
 //           create_revision, writes, owner
 //   table   number of keys of the store, number of parts; for each part, by revision: first revision, last revision,
-//           number of records, then 0 if all count, or else 1 plus the number of those that count; for each of these,
+//           number of records, then 0 if all are live, or else 1 plus the number of live ones; for each live record,
 //           by revision and key: revision minus the one before (as above), text key
 //
-// Since version 11 of the group, the table has the format's version 2, and so has each part whose large values leave
-// the memory (PartRules):
+// Since group version 11, the table has format version 2, and so does each part whose large values move from memory to
+// disk (PartRules):
 //
 //   table   a listed key is the number of its first bytes that equal the key listed before it in this part, and the
-//           rest as text. The items that the compacted revision has replaced do not count
+//           rest as text. The items that the compacted revision has replaced are not live
 //   part    the size of all large values, the records, after the last block these values in the same order, and their
 //           parity (parity.h). In place of a large value, its record has u32 LargeValue::head() and u32 CRC32C of it
 //
 // So a restore reads no large values. They stay in their parts, and a store reads them there (value_disk.h).
 //
-// Since version 12 of the group, the table and each new part have the format's version 3. They are laid out as in
-// version 2, but the parity of a part covers the whole file. If the size of its large values is 0, they are in their
-// records, as in version 1.
+// Since group version 12, the table and each new part have format version 3. The layout is that of format 2, but the
+// parity of a part covers the whole file. If a part gives 0 as the size of its large values, these values are inside
+// their records, as in format 1.
 //
 // Numbers in records have 7 bits in each byte, lowest first; the high bit says that a byte follows. `text` is a length
 // and that many bytes. The checksum precedes its block, because the CRC of data followed by its own CRC is a constant,
@@ -56,16 +56,16 @@ constexpr std::uint16_t part_file_version = 1;
 constexpr std::uint16_t part_file_version_with_values = 2;
 constexpr std::uint16_t part_file_version_with_parity = 3;
 
-// The lowest revision that is a change of the history. Empty: the store has no history.
+// Returns the lowest revision whose changes belong to the history, or nullopt if the store has no history.
 [[nodiscard]] std::optional<std::uint64_t> first_change_of(const VersionedMap& values);
 
 // Writes the table, and then the parts in the order of their names. Destroys `values` before it writes the parts, so
-// that the store can free the items that it replaces meanwhile. Errors: those of the writer; io (a value
-// cannot be read).
+// that the running store can free the items that it replaces meanwhile. Errors: those of the writer; io (a value cannot
+// be read).
 [[nodiscard]] Result<> write_part_files(VersionedMap values, const PartRules& rules, node::SnapshotWriter& writer);
 struct ReadParts {
   VersionedMap values;
-  std::uint16_t group_version = 0;  // the least one that writes this table
+  std::uint16_t group_version = 0;  // the lowest group version that writes the table in this format
 };
 
 // Reads the keys and changes into `values`. Requires: `values` has no keys or changes. Errors: corrupt; unsupported

@@ -24,8 +24,8 @@ constexpr std::uint64_t wasted_share_of_free_disk = 8;
 struct Run {
   PartRecords records;
   std::uint64_t bytes = 0;              // the size of the records in a new part
-  std::optional<PartName> shared = {};  // the earlier part to share; empty: the records are written
-  std::uint64_t waste = 0;              // bytes in the shared part of records that no longer count
+  std::optional<PartName> shared = {};  // the earlier part to share; nullopt if the records are written anew
+  std::uint64_t waste = 0;              // bytes of obsolete records in the shared part
 };
 
 std::string digits_of(std::uint64_t number) {
@@ -44,7 +44,8 @@ Run written_run(PartRecords records) {
   return run;
 }
 
-// `size`: without the parity that a new part would have too.
+// Returns the run for the live records of an earlier part. `size` is the size of that part, without the parity that a
+// new part would have too.
 Run run_of_part(PartRecords records, PartName name, std::uint64_t size) {
   if (records.size() == name.records) return {.records = records, .bytes = size, .shared = name};
   Run run{.records = records};
@@ -78,7 +79,8 @@ std::vector<Run> runs_of(PartRecords rest, const std::vector<node::SnapshotPart>
   return runs;
 }
 
-// Rule 5. All values of a part move there together, so the first one tells.
+// Rule 5 of part_plan.h: returns false if the part must be rewritten because the store does not read the run's large
+// values from it. All values of a part move to its file together, so the first value on disk decides.
 bool is_read_by_store(const Run& run, const PartRules& rules) {
   std::uint64_t in_memory = 0;
   for (const PartRecord& record : run.records) {
@@ -92,7 +94,8 @@ bool is_read_by_store(const Run& run, const PartRules& rules) {
   return true;
 }
 
-// Rule 2. Returns true if it has rewritten some parts, and left others to the next snapshot.
+// Rule 2 of part_plan.h: marks the emptiest parts for rewriting. Returns true if it has marked some parts, and left
+// others to the next snapshot.
 bool limit_waste(std::vector<Run>& runs, const PartRules& rules, std::uint64_t free_bytes) {
   std::uint64_t bytes = 0;
   std::uint64_t written = 0;
@@ -104,17 +107,17 @@ bool limit_waste(std::vector<Run>& runs, const PartRules& rules, std::uint64_t f
     waste += run.waste;
     if (run.waste != 0) wasteful.push_back(&run);
   }
-  const std::uint64_t room = free_bytes - std::min(free_bytes, written);
+  const std::uint64_t spare_bytes = free_bytes - std::min(free_bytes, written);
   const std::uint64_t enough = rules.disk == nullptr || rules.is_tidy ? UINT64_MAX : 2 * written + rules.part_bytes;
   std::ranges::sort(wasteful, {}, [](const Run* run) {
     return std::pair(run->bytes * 1024 / (run->bytes + run->waste), run->records.front().revision);
   });
-  const std::uint64_t allowed = std::clamp(rules.is_tidy ? 0 : room / wasted_share_of_free_disk,
+  const std::uint64_t allowed = std::clamp(rules.is_tidy ? 0 : spare_bytes / wasted_share_of_free_disk,
                                            bytes / tidy_waste_divisor, bytes / waste_divisor);
   std::uint64_t rewritten = 0;
   for (Run* run : wasteful) {
     if (waste <= allowed || rewritten >= enough) break;
-    if (rewritten + run->bytes > (rewritten == 0 ? room / 8 * 7 : room / 2)) continue;
+    if (rewritten + run->bytes > (rewritten == 0 ? spare_bytes / 8 * 7 : spare_bytes / 2)) continue;
     rewritten += run->bytes;
     waste -= run->waste;
     run->shared.reset();
@@ -122,8 +125,9 @@ bool limit_waste(std::vector<Run>& runs, const PartRules& rules, std::uint64_t f
   return waste > allowed && rewritten != 0;
 }
 
-// Joins neighbours that are both written, and those of rule 3. Rule 3 applies only if the earlier run is at most twice
-// as large as the later. Otherwise each snapshot of a store with few writes would rewrite the newest part.
+// Joins neighbouring runs if both are written anyway, or if both are small (rule 3 of part_plan.h). Rule 3 applies only
+// if the earlier run is at most twice as large as the later. Otherwise each snapshot of a store with few writes would
+// rewrite the newest part.
 std::vector<Run> joined(const std::vector<Run>& runs, std::uint64_t small_bytes) {
   std::vector<Run> result;
   for (Run run : runs) {
@@ -138,8 +142,9 @@ std::vector<Run> joined(const std::vector<Run>& runs, std::uint64_t small_bytes)
   return result;
 }
 
-// Cuts a run into parts of about the same size. The records of one revision stay together. Since version 11, the cuts
-// of a long run do not depend on its end, so members that import logs of different lengths write the same first parts.
+// Cuts a run into parts of about the same size. The records of one revision stay together. Since group version 11, the
+// cuts in a long run do not depend on where the run ends, so members that import logs of different lengths write the
+// same first parts.
 void cut_run(const Run& run, const PartRules& rules, std::vector<PlannedPart>& parts) {
   const std::uint64_t part_bytes = std::max<std::size_t>(rules.part_bytes, 1);
   const bool is_long = rules.disk != nullptr && run.bytes >= 2 * part_bytes;
@@ -202,7 +207,8 @@ PartPlan plan_parts(PartRecords records, const PartRules& rules, bool has_large_
   }
   const std::uint64_t free_bytes = rules.disk == nullptr ? UINT64_MAX : writer.free_disk_space();
   const bool leaves_waste = limit_waste(runs, rules, free_bytes);
-  // Large values cause a snapshot every few MiB, and most of these parts should not be written twice.
+  // With large values, a snapshot is taken every few MiB. The threshold for joining small parts is then lower, so that
+  // most parts are written only once.
   const bool is_frequent = rules.disk != nullptr && has_large_values;
   const std::uint64_t small_bytes = rules.part_bytes / small_parts_in_one / (is_frequent ? small_parts_in_one : 1);
   runs = joined(runs, std::min(small_bytes, free_bytes / small_parts_in_one));

@@ -22,7 +22,7 @@ namespace {
 struct Restoring {
   std::shared_ptr<ValueDisk> disk;
   bool has_values_on_disk = false;
-  std::optional<std::uint64_t> first_change;  // see first_change_of()
+  std::optional<std::uint64_t> first_change;  // the first revision of the history; nullopt if there is no history
 };
 
 struct ListedPart {
@@ -81,7 +81,7 @@ Result<PartTable> read_part_table(node::SnapshotReader& reader) {
 // The large values at the end of a part.
 class PartValues {
  public:
-  // Reads their size from the first block.
+  // Reads the total size of the values from the first block of the part, and opens the part for later reads.
   Result<> open(BlockReader& in, const std::string& name, const Restoring& restoring, node::SnapshotReader& reader) {
     if (in.version() == part_file_version) return {};
     if (Result<> begun = in.begin_record(); !begun) return begun;
@@ -97,8 +97,8 @@ class PartValues {
     return opened || opened.error().code == Code::unsupported ? Result<>() : fail(opened);
   }
 
-  // Reads the rest of a value's place from its record. The item is valid until the next call. Returns false if the
-  // file has no such value.
+  // Reads the two checksums of a large value from its record, and points `item` to the value's place in the file. That
+  // place is valid until the next call. Returns false if the file has no such value.
   bool take(BlockReader& in, std::uint64_t size, CowMap::NewItem& item) {
     item.head = in.checksum();
     place_.checksum = in.checksum();
@@ -110,7 +110,7 @@ class PartValues {
     return true;
   }
 
-  // If the part cannot stay open, the item needs its value now.
+  // Loads the large value of `item` into memory if the reader cannot keep the part open for later reads.
   Result<> complete(const BlockReader& in, const std::string& name, node::SnapshotReader& reader,
                     CowMap::NewItem& item) {
     if (item.place == nullptr || place_.file != nullptr) return {};
@@ -153,7 +153,7 @@ bool has_possible_past(const CowMap::NewItem& item) {
   return item.create_revision != 0 && item.create_revision <= item.revision && item.writes != 0;
 }
 
-// Passes the records that count to `take`, which returns false for an impossible one. A transaction can write a key
+// Passes the live records of a part to `take`, which returns false for an invalid record. A transaction can write a key
 // twice, and then `take` gets both records.
 Result<> read_part(node::SnapshotReader& reader, ListedPart part, const Restoring& restoring,
                    const std::function<bool(const CowMap::NewItem&)>& take) {
@@ -193,12 +193,12 @@ Result<> read_part(node::SnapshotReader& reader, ListedPart part, const Restorin
 
 struct SortedItem {
   std::uint64_t head = 0;  // eight bytes of the key
-  std::size_t at = 0;      // in the list of all items
+  std::size_t at = 0;      // index in the list of all items
   friend auto operator<=>(const SortedItem&, const SortedItem&) = default;
 };
 
-// Sorts by eight bytes of the keys at a time, which needs one miss of the cache for each item and round. Items whose
-// keys begin alike for longer keep their order; that only costs time later.
+// Sorts by eight bytes of the keys at a time, which costs one cache miss per item and round. Items whose keys share
+// more than `sorted_bytes_max` bytes stay unsorted, which only makes their insertion slower.
 // NOLINTNEXTLINE(misc-no-recursion): `sorted_bytes_max` limits it
 void sort_by_key(std::span<SortedItem> rest, std::span<const CowMap::Item* const> items, std::size_t skip) {
   constexpr std::size_t sorted_bytes_max = 128;
@@ -217,7 +217,8 @@ void sort_by_key(std::span<SortedItem> rest, std::span<const CowMap::Item* const
   }
 }
 
-// In the order of the keys, the tree grows only at its right edge. That is faster, and fills its nodes completely.
+// Inserts the items in key order, so that the tree grows only at its right edge. That is faster, and fills the nodes
+// completely.
 void add_in_order(std::vector<HeldItems> parts, VersionedMap& values) {
   constexpr std::size_t ahead = 8;
   constexpr std::size_t prefetched_bytes = 192;
@@ -236,7 +237,8 @@ void add_in_order(std::vector<HeldItems> parts, VersionedMap& values) {
   }
 }
 
-// Reads parts without changes. Allocating the items takes most of the time, so several threads do it.
+// Reads the parts that hold no changes of the history. Several threads read them, because allocating the items takes
+// most of the time.
 Result<> read_first_state(std::span<ListedPart> parts, const Restoring& restoring, VersionedMap& values,
                           node::SnapshotReader& reader) {
   std::vector<HeldItems> items(parts.size());
@@ -254,8 +256,9 @@ Result<> read_first_state(std::span<ListedPart> parts, const Restoring& restorin
   return {};
 }
 
-// Requires: `values` has a history. Since version 11, the changes of the compacted revision may lack the items that
-// they replace. So these changes bring their own past.
+// Reads the parts that hold changes of the history. Since group version 11, a snapshot may omit the items that the
+// compacted revision has replaced. The changes of that revision therefore take `create_revision` and `writes` from
+// their own records. Requires: `values` has a history.
 Result<> read_changes(std::span<ListedPart> parts, const Restoring& restoring, VersionedMap& values,
                       node::SnapshotReader& reader) {
   const VersionedMap::Numbers numbers = values.numbers();
@@ -280,7 +283,7 @@ Result<> read_changes(std::span<ListedPart> parts, const Restoring& restoring, V
   for (ListedPart& part : parts) {
     if (Result<> read = read_part(reader, std::move(part), restoring, take); !read) return read;
   }
-  values.set_numbers(numbers, std::move(values.moments()));  // the changes were counted a second time
+  values.set_numbers(numbers, std::move(values.moments()));  // replaying the changes has counted them twice
   return {};
 }
 

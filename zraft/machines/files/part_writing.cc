@@ -60,8 +60,8 @@ std::uint32_t checksum_of(const LargeValue& value) {
   return place == nullptr ? crc32c(std::get<Piece>(found).bytes) : place->checksum;
 }
 
-// Writes a record. If `checksums` is null, a large value is a part of it, and must be in memory. Otherwise the record
-// has the checksum of the value, and so has this list.
+// Writes a record. If `checksums` is null, a large value is written inside the record, and must be in memory. Otherwise
+// the record gets only the value's checksums, and its CRC32C is appended to `checksums`.
 void write_record(const CowMap::Item& item, std::vector<std::uint32_t>* checksums, BlockWriter& out) {
   out.text(item.key());
   out.number(item.is_deletion() ? 0 : item.value_size() + 1);
@@ -77,7 +77,7 @@ void write_record(const CowMap::Item& item, std::vector<std::uint32_t>* checksum
   }
 }
 
-// Appends some of the large values of `rest`, and removes their items from it.
+// Appends about `copied_at_once` bytes of the large values in `rest` to the file, and advances `rest` past their items.
 Result<> copy_some_values(std::span<const CowMap::Item* const>& rest, BlockWriter& out) {
   std::vector<std::variant<Piece, ValuePlace>> values;
   std::vector<ValuePlace> places;

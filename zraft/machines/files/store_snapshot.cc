@@ -30,7 +30,8 @@ Result<> write_unless_empty(node::SnapshotWriter& writer, const char* file, Byte
   return begun ? writer.append(bytes) : begun;
 }
 
-// `files`: without the settings, the accounts, the table and the parts. Sets `version` to what the parts tell of it.
+// Reads the keys and leases of a snapshot. `files` lists its files without the settings, the accounts, the table and
+// the parts. If the snapshot has parts, sets `version` to the group version that their format implies.
 Result<Contents> read_contents(const std::vector<std::string>& files, bool has_parts, const MemoryStore& store,
                                node::SnapshotReader& reader, std::uint16_t& version) {
   Result<Contents> contents;
@@ -78,8 +79,8 @@ Result<> read_accounts_file(MemoryStore& store, node::SnapshotReader& reader) {
   return {};
 }
 
-// The process may have ended between two of the snapshots that free the disk (part_plan.h). If it has not, the next
-// snapshot finds that out.
+// True if the parts are much larger than the data. Freeing disk space can take several snapshots (part_plan.h), and the
+// process may have stopped between two of them. A false positive is harmless: the next snapshot corrects it.
 bool may_have_waste(const MemoryStore& store, node::SnapshotReader& reader) {
   std::uint64_t bytes = 0;
   for (const std::string& file : reader.files()) {
@@ -90,7 +91,7 @@ bool may_have_waste(const MemoryStore& store, node::SnapshotReader& reader) {
 
 }  // namespace
 
-// An import needs the files in the order of their names.
+// Writes the files in the order of their names, because an import requires that order.
 node::SnapshotTask snapshot_of_store(MemoryStore& store, std::size_t part_bytes) {
   const Quota& quota = store.quota();
   const bool is_counted = store.is_counted();

@@ -2,8 +2,9 @@
 //
 // The files of a snapshot of the backend `memory`.
 //
-// Before version 10 of the group, a snapshot has the file of kv_file.h, or with a history that of history_file.h. Since
-// then it has the files of part_files.h, and the file `settings`, with these fields (base/fields.h):
+// Before group version 10, a snapshot has the file of kv_file.h or, if the store has a history, the file of
+// history_file.h. Since version 10, it has the files of part_files.h, and the file `settings` with these fields
+// (base/fields.h):
 //
 //   u16 1 (the format's version), boolean: revisions are counted, u64 index of the last entry, the fields of Quota
 //
@@ -24,10 +25,11 @@ namespace zraft::machines {
 constexpr const char* settings_file_name = "settings";
 constexpr const char* accounts_file_name = "accounts";
 
-// `part_bytes`: see KvLimits::snapshot_part_bytes.
+// Returns a task that writes a snapshot of the store's current state. `part_bytes` is the approximate size of each
+// part.
 [[nodiscard]] node::SnapshotTask snapshot_of_store(MemoryStore& store,
                                                    std::size_t part_bytes = KvLimits().snapshot_part_bytes);
-// Errors: corrupt, unsupported, those of the reader.
+// Builds a store from a snapshot. Errors: corrupt, unsupported, those of the reader.
 [[nodiscard]] Result<MemoryStore> restore_store(node::SnapshotReader& reader,
                                                 std::shared_ptr<ValueDisk> disk = std::make_shared<ValueDisk>());
 

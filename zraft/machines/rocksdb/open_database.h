@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Opens a database with each version of RocksDB. Older ones return a plain pointer, and the newest only a unique_ptr.
+// Opens a database with any version of RocksDB. In older versions DB::Open() returns a plain pointer, and in the newest
+// only a unique_ptr.
 #pragma once
 
 #include <rocksdb/db.h>

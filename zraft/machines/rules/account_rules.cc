@@ -22,8 +22,8 @@ using AccountsPart = kv::ReadAccounts::Part;
 
 constexpr Duration token_lifetime_max = Duration::seconds(std::int64_t{50} * 365 * 24 * 3600);
 
-// True if `end_of` gives each key of the lease the end of a range that is allowed. Takes one step for each such range,
-// however many keys are in it.
+// True if all keys of the lease are allowed. `end_of(key)` returns the end of the allowed range that contains the key,
+// or nullopt if the key is not allowed. Takes one step per allowed range, however many keys are in it.
 bool covers_lease(const MemoryStore& store, std::int64_t lease, const auto& end_of) {
   for (const std::uint64_t owner : store.owners_of(lease, versions::v10)) {
     for (auto key = store.first_owned(owner, {}); key;) {
@@ -35,9 +35,9 @@ bool covers_lease(const MemoryStore& store, std::int64_t lease, const auto& end_
   return true;
 }
 
-// See kv::Caller::lease_keys.
+// True if the prefixes in `caller.lease_keys` cover all keys of the leases that the message uses.
 bool may_use_leases(const MemoryStore& store, const kv::Caller& caller, const auto& message) {
-  if (!message) return true;  // it has no effect
+  if (!message) return true;  // a message that cannot be decoded has no effect
   return std::ranges::all_of(kv::needs_of(*message).leases, [&](const kv::LeaseUse& use) {
     return covers_lease(store, use.lease, [&](BytesView key) -> std::optional<Bytes> {
       for (const kv::KeyPrefix& prefix : caller.lease_keys) {
@@ -50,9 +50,9 @@ bool may_use_leases(const MemoryStore& store, const kv::Caller& caller, const au
 }
 
 // Checks the rights of one caller, while authentication is on.
-class Judge {
+class AccessCheck {
  public:
-  Judge(const MemoryStore& store, const kv::Caller& caller) : store_(store), table_(store.accounts()) {
+  AccessCheck(const MemoryStore& store, const kv::Caller& caller) : store_(store), table_(store.accounts()) {
     if (caller.kind == CallerKind::user) user_ = caller.name;
     if (caller.kind == CallerKind::token) user_ = store.tokens().user_of(caller.name);
     has_bad_token_ = !user_ && (caller.kind == CallerKind::token || caller.kind == CallerKind::invalid);
@@ -90,7 +90,7 @@ class Judge {
     return needs;
   }
 
-  // The order of the denials is that of etcd.
+  // Checks in the same order as etcd, so that a request fails with the same error.
   [[nodiscard]] std::optional<Denial> check(const kv::Needs& needs) const {
     if (needs.rank == Rank::anybody && needs.keys.empty() && needs.leases.empty()) return std::nullopt;
     if (!user_ || (needs.rank == Rank::root && user_->empty())) return Denial::no_user;
@@ -131,10 +131,10 @@ Admission check_command(const MemoryStore& store, const kv::Signed& command) {
     return std::unexpected(Denial::foreign_lease);
   }
   if (!store.accounts().accounts().is_on) return BytesView();
-  const Judge judge(store, command.caller);
+  const AccessCheck access_check(store, command.caller);
   const auto decode = [&store](BytesView bytes) -> const auto& { return store.command_in(bytes); };
-  return kv::is_revision_command(command.message) ? judge.decide(command.message, decode)
-                                                  : judge.decide(command.message, kv::decode_command);
+  return kv::is_revision_command(command.message) ? access_check.decide(command.message, decode)
+                                                  : access_check.decide(command.message, kv::decode_command);
 }
 
 Admission check_query(const MemoryStore& store, const kv::Signed& query) {
@@ -143,10 +143,10 @@ Admission check_query(const MemoryStore& store, const kv::Signed& query) {
     return std::unexpected(Denial::foreign_lease);
   }
   if (!store.accounts().accounts().is_on) return BytesView();
-  const Judge judge(store, query.caller);
+  const AccessCheck access_check(store, query.caller);
   const auto decode = [&store](BytesView bytes) -> const auto& { return store.query_in(bytes); };
-  return kv::is_revision_query(query.message) ? judge.decide(query.message, decode)
-                                              : judge.decide(query.message, kv::decode_query);
+  return kv::is_revision_query(query.message) ? access_check.decide(query.message, decode)
+                                              : access_check.decide(query.message, kv::decode_query);
 }
 
 node::Applied denied_command(const MemoryStore& store, BytesView command, Denial why) {

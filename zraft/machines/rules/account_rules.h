@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The commands and queries of kv/accounts.h, and the only permission check for users of etcd. The check runs just
-// before the message, on the same state. So all members decide alike, whichever port received the message, and a
-// revoked right is gone for every later entry of the log.
+// before the message is executed, on the same state. So all members reach the same decision, whichever port received
+// the message, and a revoked right is gone for every later entry of the log.
 #pragma once
 
 #include <expected>
@@ -12,13 +12,13 @@
 
 namespace zraft::machines {
 
-// The name of an admitted caller. The name is empty for an anonymous caller, or if authentication is off. The view
-// points into the store or the Caller.
+// The result of a permission check: the name of the admitted caller, or the reason for the denial. The name is empty
+// for an anonymous caller, or if authentication is off. The view points into the store or the Caller.
 using Admission = std::expected<BytesView, kv::Denial>;
 [[nodiscard]] Admission check_command(const MemoryStore& store, const kv::Signed& command);
 [[nodiscard]] Admission check_query(const MemoryStore& store, const kv::Signed& query);
 
-// The answers to a denied message, in the form that its sender can read.
+// Return the answer to a denied command or query, in the protocol of the message (kv/revisions.h or kv/messages.h).
 [[nodiscard]] node::Applied denied_command(const MemoryStore& store, BytesView command, kv::Denial why);
 [[nodiscard]] Result<node::Queried> denied_query(const MemoryStore& store, BytesView query, kv::Denial why);
 

@@ -16,7 +16,8 @@ namespace {
 
 using kv::Comparison;
 
-constexpr std::size_t erased_bytes_at_once = std::size_t{64} << 10;  // of the keys of a range
+// A range deletion collects keys in batches of this size.
+constexpr std::size_t erased_bytes_at_once = std::size_t{64} << 10;
 
 const std::vector<kv::Operation>& branch_of(const kv::Txn& operations, bool has_held) {
   return has_held ? operations.then : operations.otherwise;
@@ -35,8 +36,8 @@ bool is_true(const Value& left, Comparison::Is is, const Value& right) {
 
 Growth quota_bytes_of(const KvItem& item) { return growth_of(item.key.size(), item.value_size(), item.owner != 0); }
 
-// Lets `value` point to the same bytes in `rest`, which then begins after them. Tries only the first likely place, so
-// that no value makes the search slow.
+// Searches `rest` for the bytes of `value`. If they are found, points `value` to them, advances `rest` past them, and
+// returns true. Tries only the first match of the first 16 bytes, so that no value can make the search slow.
 bool take_equal(BytesView& rest, BytesView& value) {
   constexpr std::size_t sought = 16;
   const std::size_t at = rest.find(value.substr(0, sought));
@@ -65,7 +66,7 @@ void Evaluator::visit(Keys keys, Visit visit) {
   if (state_) state_ = visited;
 }
 
-// Requires a store with revisions, because only there the views stay valid after visit().
+// Requires a store with revisions, because only such a store keeps the views of an item valid after visit().
 std::optional<KvItem> Evaluator::find(BytesView key) {
   std::optional<KvItem> found;
   visit(Keys(key), [&found](const KvItem& item) { return (found = item).has_value(); });
@@ -79,12 +80,13 @@ Result<Evaluator::Ran> Evaluator::run(const kv::Txn& operations, Piece command) 
 }
 
 Evaluator::Ran Evaluator::check_and_run(const kv::Txn& operations, Piece command) {
-  const std::optional<std::size_t> room = store_.result_room();
-  plan_.bytes_max = std::min(room.value_or(SIZE_MAX), result_bytes_max);
+  const std::optional<std::size_t> store_limit = store_.result_limit();
+  plan_.bytes_max = std::min(store_limit.value_or(SIZE_MAX), result_bytes_max);
   choose(operations);
   if (const auto why = check(operations)) return std::unexpected(*why);
-  // Ranges may read what earlier operations write. Before version 12, those without items count too.
-  if (plan_.bytes_read + plan_.bytes_written * (room ? plan_.large_ranges : plan_.ranges) > plan_.bytes_max) {
+  // Each range may also return what earlier operations write, so the written bytes count once per range. Before group
+  // version 12, this includes the ranges that only count keys.
+  if (plan_.bytes_read + plan_.bytes_written * (store_limit ? plan_.large_ranges : plan_.ranges) > plan_.bytes_max) {
     return std::unexpected(Why::result_too_large);
   }
   if (!puts_.empty() && !has_room(puts_)) return std::unexpected(Why::no_space);
@@ -135,7 +137,8 @@ bool Evaluator::holds_for(const Comparison& comparison, const KvItem& item) {
 }
 
 bool Evaluator::holds(const Comparison& comparison) {
-  bool has_held = comparison.of != Comparison::Of::value && holds_for(comparison, {});  // if there are no keys
+  // The initial value is the result for a range with no keys.
+  bool has_held = comparison.of != Comparison::Of::value && holds_for(comparison, {});
   visit(comparison.keys, [&](const KvItem& item) { return has_held = holds_for(comparison, item); });
   return has_held;
 }
@@ -263,7 +266,8 @@ kv::PutResult Evaluator::carry_out(const kv::PutOperation& put) {
   return result;
 }
 
-// Only a store that reads its own writes gets a range of more than one key.
+// Deletes the range in batches, so each visit must see the earlier deletions. That holds because only stores that read
+// their own writes receive ranges of more than one key.
 kv::DeleteResult Evaluator::carry_out(const kv::DeleteOperation& erase) {
   kv::DeleteResult result;
   for (bool has_more = true; std::exchange(has_more, false);) {

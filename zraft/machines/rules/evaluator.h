@@ -23,8 +23,9 @@
 
 namespace zraft::machines {
 
-constexpr std::size_t result_bytes_max = std::size_t{32} << 20;  // see also KvStore::result_room()
-// An entry copies about so many bytes for its changes. Beyond that, a store with a history lists them when needed.
+constexpr std::size_t result_bytes_max = std::size_t{32} << 20;  // KvStore::result_limit() may set a lower limit
+// An entry copies its changes for watches up to about this size. Beyond this size, a store with a history lists them on
+// demand instead.
 constexpr std::size_t copied_changes_bytes_max = std::size_t{4} << 20;
 
 // An Evaluator runs one log entry or one query.
@@ -35,29 +36,32 @@ class Evaluator {
 
   // Makes an evaluator for a query. Requires: no operation writes.
   Evaluator(const KvStore& store, ValueReader& values) : store_(store), values_(values) {}
-  // `owner`: the session that owns the keys which are put without a lease; 0: none.
+  // Makes an evaluator for a log entry. `owner` is the session that owns the keys that are put without a lease, or 0
+  // for none.
   Evaluator(KvStore& store, ValueReader& values, raft::Index entry, std::uint64_t owner = 0)
       : store_(store), values_(values), writable_(&store), entry_(entry), owner_(owner) {}
 
-  // run(), put() and erase_keys_of() each make at most one revision. `command`: the bytes from which the operations
-  // were decoded, if the store may keep them instead of copies of the values. Errors: like finish().
+  // run(), put() and erase_keys_of() each make at most one revision. Pass the encoded operations as `command` if the
+  // store may refer to these bytes instead of copying the values. Errors: like finish().
   [[nodiscard]] Result<Ran> run(const kv::Txn& operations, Piece command = {});
-  // Fast path for a single put, which avoids copying the value. `buffer`: see node::Command.
+  // Fast path for a single put, which avoids copying the value. `buffer` is null, or keeps the value valid
+  // (node::Command).
   [[nodiscard]] std::expected<void, Why> put(kv::PutView put, const std::shared_ptr<const void>& buffer);
-  // Fast path for a single range at the present revision, which needs no checks. `overhead`: see read() in ranges.h.
+  // Fast path for a single range at the current revision, which needs no checks. `overhead` is the number of bytes that
+  // each item adds to the page, besides its key and value.
   [[nodiscard]] Result<kv::RangeResult> read_now(const kv::RangeOperation& range, std::size_t overhead) const;
   // Deletes the keys of sessions or leases that have ended.
   void erase_keys_of(std::span<const std::uint64_t> owners);
 
   [[nodiscard]] bool holds(const kv::Comparison& comparison);
 
-  // The number of the last comparison that did not hold.
+  // The position of the last failed comparison within its transaction.
   [[nodiscard]] std::size_t failed_comparison() const { return failed_comparison_; }
-  // The limit at which the last puts were refused.
+  // The limit that made run() or put() refuse the puts, or Limit::none.
   [[nodiscard]] kv::Limit limit() const { return limit_; }
   // Whether a key that was put or deleted existed before.
   [[nodiscard]] bool has_replaced() const { return has_replaced_; }
-  // Returns the result with a kv::Event for each change. Errors: the first one of the store or of a value.
+  // Returns the result with a kv::Event for each change. Errors: the first error of the store or of reading a value.
   [[nodiscard]] Result<node::Applied> finish(Bytes&& result);
 
  private:
@@ -65,11 +69,11 @@ class Evaluator {
   struct Plan {
     std::vector<bool> path = {};  // whether the comparisons hold, for each transaction in the order in which they run
     std::size_t step = 0;         // the next position in `path`
-    std::size_t bytes_max = 0;    // of the result
+    std::size_t bytes_max = 0;    // the size limit of the result
     std::size_t bytes_read = 0;
     std::size_t bytes_written = 0;
     std::size_t ranges = 0;
-    std::size_t large_ranges = 0;  // those that return items
+    std::size_t large_ranges = 0;  // the number of ranges that return items, not only a count
     bool has_written = false;
     // Results of the limited ranges that precede the first write. The size check reads these ranges early.
     std::vector<kv::RangeResult> read_early = {};
@@ -94,13 +98,15 @@ class Evaluator {
   [[nodiscard]] KvItem item_of(const kv::PutOperation& put, const std::optional<KvItem>& before) const;
   void write(KvItem item, std::shared_ptr<const void> buffer = {});
   void erase_key(Bytes key);
-  // Returns false if the change needs no copy, because the store will list all of them.
+  // Adds a change of this size to the entry's total. Returns false if the change need not be copied, because the store
+  // will list all changes of the entry.
   [[nodiscard]] bool count_change(std::size_t bytes);
 
   template <class Visit>
   void visit(Keys keys, Visit visit);
   std::optional<KvItem> find(BytesView key);
-  // Returns the value, or an empty one after an error, which then replaces the result of run() and finish().
+  // Unwraps `result`. On an error, returns a default value and remembers the first error, which run() and finish() then
+  // return.
   template <class Value>
   Value take(Result<Value> result);
 
@@ -111,14 +117,14 @@ class Evaluator {
   const std::uint64_t owner_ = 0;
   std::uint64_t revision_ = 0;  // the revision that the changes get
   Plan plan_;
-  Piece command_;             // after the last value that was found in it
+  Piece command_;             // the rest of the encoded command, after the last value that was found in it
   std::vector<KvItem> puts_;  // the puts that the plan will make
   std::vector<Keys> erased_;
   std::vector<node::Change> changes_;
   std::size_t changes_bytes_ = 0;
-  std::uint64_t first_revision_ = 0;  // of the first change
+  std::uint64_t first_revision_ = 0;  // the revision of the entry's first change
   bool are_changes_long_ = false;
-  bool have_expired_ = false;  // the deletions are those of an owner that has ended
+  bool have_expired_ = false;  // the keys are deleted because their session or lease has ended
   std::size_t failed_comparison_ = 0;
   bool has_replaced_ = false;
   kv::Limit limit_ = kv::Limit::none;

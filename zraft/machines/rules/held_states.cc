@@ -11,7 +11,8 @@
 namespace zraft::machines {
 namespace {
 
-// After a freeze, the first change below a node of the tree copies that node.
+// The estimated memory that one change copies: after a freeze, the first change below a node of the tree copies that
+// node.
 constexpr std::uint64_t copied_bytes_of_change = 4096;
 constexpr std::uint64_t tree_bytes_of_key = 32;
 
@@ -90,7 +91,7 @@ std::uint64_t HeldStates::store_memory() const {
   return store_.contents().data_memory() + store_.values().history_memory();
 }
 
-// An item that several states hold counts for the newest of them.
+// An item that several held states share is counted once, for the newest of these states.
 bool HeldStates::costs_too_much() {
   const std::uint64_t quota = store_.quota().memory_quota();
   std::uint64_t limit = quota == 0 ? history_bytes_max : quota;
@@ -109,8 +110,8 @@ bool HeldStates::costs_too_much() {
   if (cost != 0 && memory_.used() > memory_.size()) return true;
   const std::uint64_t memory = store_.quota().has_values_on_disk() ? store_.quota().settings().default_quota : 0;
   if (memory == 0) return cost > limit;
-  const std::uint64_t room = memory + memory / kv::history_share;
-  return cost > memory / 2 + room - std::min(room, store_memory());
+  const std::uint64_t capacity = memory + memory / kv::history_share;
+  return cost > memory / 2 + capacity - std::min(capacity, store_memory());
 }
 
 void HeldStates::on_command(ClusterTime time) {
@@ -123,7 +124,8 @@ void HeldStates::on_command(ClusterTime time) {
       return time.ns - held.used.ns >= (held.state == nullptr ? keeping_time : patience).ns;
     });
     while (costs_too_much()) holds_.pop_front();
-    // Kept changes cost memory only once they are compacted. The request of the hold may delete the whole store.
+    // Ends the holds that are not frozen yet if they keep too much history. Kept changes cost extra memory only once
+    // they are compacted. The limit is generous, because the request that uses the hold may delete the whole store.
     const std::uint64_t unfreed = store_.values().unfreed_bytes();
     std::erase_if(holds_, [unfreed, allowed = store_bytes() + history_bytes_max](const Held& held) {
       return held.state == nullptr && unfreed > allowed + 2 * held.bytes;

@@ -4,12 +4,14 @@
 // a frozen copy of the store, so no later write or compaction changes it. It costs the memory that the store would
 // have freed meanwhile, which is at most the size of the store when it was frozen.
 //
-// No command, digest or snapshot depends on a hold. A hold can end at any time, and its reader then gets `compacted`:
-//   - it was not read for `patience`, or not frozen within `keeping_time`
-//   - there are `holds_max` others
-//   - it is the oldest, and all together cost more than half the default quota and what the store leaves free. Without
-//     that quota, or before version 11: more than the quota of the memory, and than the largest of them
-//   - it is the oldest, and the node has no memory for what all together cost
+// No command, digest or snapshot depends on a hold. The store ends a hold in any of these cases, and its reader then
+// gets the refusal `compacted`:
+//   - The hold was not read for the time `patience`, or was not frozen within `keeping_time`.
+//   - It is the oldest hold, and all holds together cost more than half the default quota plus the memory that the
+//     store leaves free. Without a default quota, or before group version 11, the limit is the larger of
+//     Quota::memory_quota() and the size of the largest held state.
+//   - It is the oldest hold, and the node does not have the memory that all holds together cost.
+// While there are `holds_max` holds, a new hold is refused with `no_space`.
 #pragma once
 
 #include <cstddef>
@@ -27,7 +29,8 @@ namespace zraft::machines {
 class HeldStates {
  public:
   static constexpr std::size_t holds_max = 256;
-  static constexpr Duration patience = Duration::seconds(150);  // for readers that have died; others release earlier
+  // Idle timeout of a frozen hold, in case its reader has died.
+  static constexpr Duration patience = Duration::seconds(150);
   static constexpr Duration keeping_time = Duration::seconds(15);
 
   // Requires: the store outlives this object.
@@ -36,32 +39,34 @@ class HeldStates {
   [[nodiscard]] Result<kv::RevisionAnswer> answer(const kv::Hold& query, ValueReader& values);
   // Ends the holds that are over a limit. Call on_command() before the store frees anything for a command.
   void on_command(ClusterTime time);
-  // Call when the store has got the contents of a snapshot.
+  // Call after the store was restored from a snapshot.
   void on_restored();
 
-  // Returns null if there is no such frozen state. Any thread may read the state.
+  // use() and find() return the frozen state of a hold, or null if there is none. use() also restarts the hold's idle
+  // timeout. Any thread may read the state.
   [[nodiscard]] std::shared_ptr<const MemoryStore> use(std::uint64_t id);
   [[nodiscard]] const MemoryStore* find(std::uint64_t id) const;
-  // Ends the hold. Whoever drops the result frees the memory.
+  // Ends the hold and returns its state. The thread that drops the last reference frees the memory.
   std::shared_ptr<const MemoryStore> release(std::uint64_t id);
-  // The changes of the store since the state was frozen. Its release frees at most as many items, or all its own.
+  // Estimates how many items a release of the hold would free: at most the number of changes since the freeze, or all
+  // items of the state if the store was restored since.
   [[nodiscard]] std::uint64_t changes_since(std::uint64_t id) const;
 
  private:
-  // What the store has done so far.
+  // The store's running totals, from which the memory cost of a hold is estimated.
   struct Progress {
-    std::uint64_t freed_bytes = 0;  // of memory
+    std::uint64_t freed_bytes = 0;  // bytes of memory, without values on disk
     std::uint64_t changed_keys = 0;
   };
   struct Held {
     std::uint64_t id = 0;
     std::shared_ptr<const MemoryStore> state = {};  // null: not frozen yet
-    kv::Revision kept = INT64_MAX;                  // until it is frozen, the store frees no change from here on
-    std::uint64_t bytes = 0;                        // the size of the store at the beginning
-    std::uint64_t memory = 0;                       // and its memory
+    kv::Revision kept = INT64_MAX;                  // until the freeze, the store frees no change from this revision on
+    std::uint64_t bytes = 0;                        // the size of the store when the hold began
+    std::uint64_t memory = 0;                       // the memory of the store when the hold began
     Progress began = {};
-    bool is_replaced = false;  // the store shares no memory with this state any more
-    bool was_used = true;      // since the last command
+    bool is_replaced = false;  // the store was restored, so it shares no memory with this state
+    bool was_used = true;      // the hold was created or read since the last command
     ClusterTime used = {};
   };
 
@@ -76,7 +81,8 @@ class HeldStates {
   std::list<Held> holds_;  // oldest first
 };
 
-// Runs the ranges of a step `read`. `state`: see HeldStates::use().
+// Runs the range reads of a kv::Hold::Step::read on `state`, the result of HeldStates::use(). A null `state` gives the
+// refusal `compacted`.
 [[nodiscard]] Result<kv::RevisionAnswer> read_held(const MemoryStore* state, const kv::Txn& operations,
                                                    ValueReader& values);
 

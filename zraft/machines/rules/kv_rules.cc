@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Translates the native commands and queries to operations, and their results back.
+// Translates the native commands and queries (kv/messages.h) to the operations of kv/revisions.h, and translates the
+// results back.
 #include "zraft/machines/rules/kv_rules.h"
 
 #include <algorithm>
@@ -43,13 +44,14 @@ Comparison comparison_of(Condition&& condition) {
     case Condition::What::has_value: comparison.of = Comparison::Of::value; break;
     case Condition::What::has_version:
       comparison.of = Comparison::Of::mod_revision;
-      // No key has the version 0, but one that does not exist would compare equal to it.
+      // A condition on version 0 must always fail, but a missing key compares equal to 0. So compare with -1.
       comparison.number = condition.version == 0 ? -1 : static_cast<std::int64_t>(condition.version);
   }
   return comparison;
 }
 
-// The texts are results of entries, so they change only with the version of a group.
+// These error texts are results of log entries and must be equal at all members, so they may change only with a new
+// group version.
 Refused refusal_at(kv::Limit limit) {
   if (limit == kv::Limit::alarm) {
     return {{Code::no_space,
@@ -65,7 +67,8 @@ Refused refusal_at(kv::Limit limit) {
            "quota or shorten the history"}};
 }
 
-// A limit is the only reason to refuse these operations.
+// Runs a native command. The evaluator can refuse its operations only because a limit is reached, so each refusal is
+// reported as no_space.
 Result<Outcome> outcome_of(Evaluator& evaluator, const KvStore& store, const node::Command& command) {
   const auto done = [&] { return Done{store.revision_after(command.index), evaluator.has_replaced()}; };
   const auto refused = [&] { return refusal_at(store.names_limits() ? evaluator.limit() : kv::Limit::quota); };
@@ -99,7 +102,8 @@ Result<> check_sizes(BytesView key, BytesView value, const KvLimits& limits) {
   return check_size("value", value, limits.value_bytes_max);
 }
 
-// `is_native`: the limits hold for all keys and values. Clients of etcd may compare and delete any.
+// Checks the sizes of keys and values. For a native command, the limits apply to all operations. For clients of etcd
+// they apply only to puts, so these clients may compare and delete keys of any size.
 Result<> check_sizes(const Txn& operations, const KvLimits& limits, bool is_native) {
   Result<> ok;
   for (const Comparison& one : operations.comparisons) {
@@ -117,7 +121,8 @@ Result<> check_sizes(const Txn& operations, const KvLimits& limits, bool is_nati
   return ok;
 }
 
-// Clients of etcd expect that a request may have 1.5 MiB. The default limit does not stop them, but a lower one does.
+// Clients of etcd expect that a request may have 1.5 MiB. So the value limit is raised to that size for them, unless it
+// was configured below its default.
 KvLimits limits_for_etcd(KvLimits limits) {
   if (limits.value_bytes_max < KvLimits().value_bytes_max) return limits;
   limits.value_bytes_max = std::max(limits.value_bytes_max, etcd_value_bytes_max);

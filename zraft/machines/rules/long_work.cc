@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See long_work.h. A step is the time that a read needs to pass one key.
+// See long_work.h. Costs are measured in steps. One step is the time that a read needs to visit one key.
 #include "zraft/machines/rules/long_work.h"
 
 #include <algorithm>
@@ -38,7 +38,8 @@ std::uint64_t steps_of(const MemoryStore& store, const kv::RangeOperation& range
   return detours + keys;
 }
 
-// Runs a read on a worker. The first attempt finds the values that are on the disk, so that it can read them together.
+// Runs a read on a worker. A first, trial run finds the values that are on disk, so that the disk can load them all at
+// once before the second run.
 template <class Read>
 Result<node::Queried> with_announced_values(Read read) {
   ValueReader values;
@@ -54,7 +55,7 @@ Result<node::Queried> with_announced_values(Read read) {
 
 std::uint64_t LongWork::keys_of(std::int64_t lease) const { return store_.count_owned_by(kv::owner_of_lease(lease)); }
 
-// A range after a write costs all its keys, because result_size() visits them all.
+// In a transaction that may write, a range costs all its keys despite a limit, because result_size() visits them all.
 void LongWork::add_steps(const MemoryStore& store, const kv::Txn& operations, std::uint64_t& steps) const {
   for (const kv::Comparison& one : operations.comparisons) {
     if (steps <= steps_max_) steps += steps_of_change + keys_in(store, one.keys);
@@ -73,7 +74,8 @@ void LongWork::add_steps(const MemoryStore& store, const kv::Txn& operations, st
   }
 }
 
-// Each condition and write has more than half as many bytes as steps, so a small command need not be decoded.
+// The encoded size of a condition or a write, in bytes, is more than half of its cost in steps. So a small command
+// cannot be long, and need not be decoded.
 bool LongWork::is_long_native(BytesView command) const {
   if (command.size() <= steps_max_ / 2) return false;
   const auto decoded = kv::decode_command(command);
@@ -91,7 +93,8 @@ bool LongWork::is_long_command(BytesView command) const {
   return values_.end_trial() != nullptr;
 }
 
-// A native command that fails answers with the value of a condition.
+// A native command needs only the values of its conditions: it compares them, and returns the value of a condition that
+// fails.
 void LongWork::touch_values(BytesView command) const {
   if (kv::is_revision_command(command)) {
     const auto& decoded = store_.command_in(command);
@@ -101,8 +104,8 @@ void LongWork::touch_values(BytesView command) const {
   }
 }
 
-// All comparisons see the state before the command, so the branches are known. Limits of ranges are not, because
-// earlier operations may delete keys.
+// Only the branches that will run are read; they are known because all comparisons see the state before the command.
+// The limit of a range is ignored, because earlier operations may delete keys and so change which keys fall within it.
 void LongWork::touch_values(const kv::Txn& operations) const {  // NOLINT(misc-no-recursion): the decoder limits it
   Evaluator evaluator(store_, values_);
   const bool holds = std::ranges::all_of(operations.comparisons, [&](const auto& one) { return evaluator.holds(one); });
@@ -126,7 +129,7 @@ void LongWork::touch_values(Keys keys, kv::Revision revision) const {
   });
 }
 
-// This function does not use the store's last decoding, because the store may run on a worker meanwhile.
+// Does not use the store's cache of the last decoded command, because a worker thread may be using the store meanwhile.
 bool LongWork::adds_data(BytesView command) const {
   command = kv::split_signed(command).message;
   if (kv::view_put(command)) return true;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Tells the node which requests to the backend `memory` would block its loop too long (node/large_state.h). The
-// estimate counts the keys that a request may visit, in both branches of each transaction. It uses the tree's counts
-// and reads no keys. Native queries are short, because they only count or return one page.
+// Estimates which requests to the backend `memory` would block the node's event loop for too long (node/large_state.h).
+// The estimate counts the keys that a request may visit, in both branches of each transaction. It uses the tree's
+// counts and reads no keys. Native queries (kv/messages.h) are never long, because they only count or return one page.
 //
-// A command is also long if a value that it may need is not in memory. A query finds that out in a trial
-// (value_reader.h).
+// A command is also long if a value that it may need is not in memory. A query detects such values by running as a
+// trial (value_reader.h).
 #pragma once
 
 #include <cstddef>
@@ -23,7 +23,7 @@ namespace zraft::machines {
 
 class LongWork final : public node::LargeState, public kv::Store {
  public:
-  // Requires: the store, its holds and its reader outlive this object, and the store keeps its disk.
+  // Requires: `store`, `holds` and `values` outlive this object, and store.disk() never changes.
   LongWork(MemoryStore& store, HeldStates& holds, ValueReader& values, const KvLimits& limits)
       : store_(store),
         holds_(holds),
@@ -56,11 +56,12 @@ class LongWork final : public node::LargeState, public kv::Store {
   [[nodiscard]] std::vector<std::string> take_corrected_parts() override { return disk_->take_corrected(); }
   [[nodiscard]] MoveOnlyFunction<void()> take_chore() override;
   [[nodiscard]] bool adds_data(BytesView command) const override;
-  [[nodiscard]] bool outlives_deadline(BytesView command) const override;  // a renewal of leases
+  [[nodiscard]] bool outlives_deadline(BytesView command) const override;  // true for a renewal of leases
 
  private:
   [[nodiscard]] bool has_many_steps(BytesView command) const;
-  // These three read the values that a command may need, until one is missing.
+  // The overloads of touch_values() read the values that a command may need, and stop at the first value that is not in
+  // memory.
   void touch_values(BytesView command) const;
   void touch_values(const kv::Txn& operations) const;
   void touch_values(Keys keys, kv::Revision revision = 0) const;

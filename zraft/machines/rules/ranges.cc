@@ -16,7 +16,7 @@ using SortedBy = kv::RangeOperation::SortedBy;
 
 constexpr std::ptrdiff_t sorted_at_least = 100;  // minimum number of items for each intermediate sort
 
-// Why the chosen items are not all items of the range.
+// The reason why a read returned only some items of the range.
 struct Rest {
   bool has_more = false;  // the limit left out some items
   bool is_cut = false;    // the page is full
@@ -63,7 +63,7 @@ kv::MvccKeyValue without_value(const KvItem& item) {
           .owner = item.owner};
 }
 
-// Calls `take` for the first `limit` wanted items in the order of their keys, as far as the page reaches.
+// Calls `take` for the first `limit` wanted items in the order of their keys, until the page is full.
 template <class Take>
 Result<Rest> take_in_key_order(const KvStore& store, const kv::RangeOperation& range, std::size_t limit,
                                std::size_t overhead, Take take) {
@@ -83,13 +83,14 @@ Result<Rest> take_in_key_order(const KvStore& store, const kv::RangeOperation& r
   return rest;
 }
 
-// Like take_in_key_order(), but in the order of `is_before`. `has_limit_first`: see RangeOperation.
+// Like take_in_key_order(), but in the order of `is_before`. With `has_limit_first`, the limit applies before the sort.
 template <class IsBefore, class Take>
 Result<Rest> take_sorted(const KvStore& store, const kv::RangeOperation& range, bool has_limit_first,
                          IsBefore is_before, Take take) {
   std::vector<KvItem> items;
   const auto keep_first = [&](std::size_t count) {
-    // A value that is missing spoils the order, and sort() might then leave the list.
+    // Values use heap sort. A value that cannot be read makes the comparison inconsistent, and sort() might then access
+    // memory outside the vector.
     if (range.sorted_by == SortedBy::value) {
       std::ranges::make_heap(items, is_before);
       std::ranges::sort_heap(items, is_before);
@@ -112,7 +113,8 @@ Result<Rest> take_sorted(const KvStore& store, const kv::RangeOperation& range, 
   return rest;
 }
 
-// Equal items stay in the order of their keys.
+// Calls `take` for the items that the range selects, in the requested order. Items that compare equal stay in key
+// order.
 template <class Take>
 Result<Rest> take_chosen(const KvStore& store, ValueReader& values, const kv::RangeOperation& range,
                          std::size_t overhead, Take take) {
@@ -130,7 +132,8 @@ std::size_t size_in(const kv::RangeOperation& range, const KvItem& item) {
   return size_of(item) - (range.without_values ? item.value_size() : 0);
 }
 
-// Copies only the chosen items for which `fits` returns true. A key that was found needs no second search to count it.
+// Reads the range, and copies its items as long as `fits` returns true. If the range is a single key that was found,
+// the count is 1 without a second search.
 template <class Fits>
 Result<kv::RangeResult> read_while(const KvStore& store, ValueReader& values, const kv::RangeOperation& range,
                                    std::size_t overhead, Fits fits) {

@@ -11,7 +11,7 @@
 
 namespace zraft::machines {
 
-constexpr std::size_t item_overhead = 64;  // bytes that a result item counts besides its key and value
+constexpr std::size_t item_overhead = 64;  // size counted for each item of a result, besides its key and value
 
 [[nodiscard]] Result<kv::MvccKeyValue> stored_of(const KvItem& item, ValueReader& values);
 [[nodiscard]] std::size_t size_of(const KvItem& item);
@@ -23,8 +23,9 @@ constexpr std::size_t item_overhead = 64;  // bytes that a result item counts be
 [[nodiscard]] Result<kv::RangeResult> read_within(const KvStore& store, ValueReader& values,
                                                   const kv::RangeOperation& range, std::size_t bytes_max,
                                                   std::size_t& bytes);
-// Returns an upper bound for the size of the items of read(), or any number above `enough`. After writes and deletions,
-// a limit may select any of the current items, so the bound counts the largest items.
+// Returns an upper bound for the size of the items of read(), or stops early and returns a number above `enough`. For a
+// range with a limit, the bound counts the largest items, because writes and deletions before the read can change which
+// items the limit selects.
 [[nodiscard]] Result<std::size_t> result_size(const KvStore& store, const kv::RangeOperation& range,
                                               std::size_t enough);
 

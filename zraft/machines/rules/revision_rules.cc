@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One function for each command and query.
+// See revision_rules.h. Each command has an overload of carry_out(), and each query an overload of answer().
 #include "zraft/machines/rules/revision_rules.h"
 
 #include <algorithm>
@@ -25,7 +25,9 @@ namespace {
 
 constexpr std::size_t freed_at_once = 100'000;  // old items freed by one command; takes some 5 ms
 constexpr std::size_t changes_read = 20'000;    // limit for the changes that one query reads
-constexpr std::size_t results_in_key_list = 3;  // only one member builds the list of a lease, and one at a time
+// The key list of a lease may be this many times the size limit of a result, because only one member builds such a
+// list, and only one at a time.
+constexpr std::size_t results_in_key_list = 3;
 constexpr std::uint32_t page_bytes_usual = 1U << 20;
 
 Refusal refusal_of(Refusal::Why why, const VersionedMap& values) {
@@ -49,7 +51,8 @@ struct Entry {
 
 RevisionOutcome carry_out(Entry& entry, const Txn& operations) {
   if (entry.is_capped() && has_put(operations)) return refusal_of(Refusal::Why::no_space, entry.store.values());
-  // The log holds the command until the next snapshot anyway, which then takes its values.
+  // Large values may point into the command's buffer instead of being copied. The log keeps that buffer in memory
+  // anyway until the next snapshot, which moves the values to disk.
   const bool may_share = entry.command.buffer != nullptr && entry.store.quota().has_values_on_disk();
   auto result = entry.evaluator.run(operations, may_share ? Piece{entry.command.buffer, entry.command.data} : Piece());
   if (!result) return {};  // Evaluator::finish() returns the error instead
@@ -76,7 +79,8 @@ RevisionOutcome carry_out(Entry& entry, const GrantLease& grant) {
   return Granted{.revision = values.revision(), .lease = lease, .seconds = seconds};
 }
 
-// The keys of each lease are deleted in a revision of their own, if revisions are counted.
+// Ends the lease and deletes its keys. Returns false if there is no such lease. A store that counts revisions as etcd
+// does uses one revision per lease.
 bool end(Entry& entry, std::int64_t lease) {
   if (!entry.store.leases().end(lease)) return false;
   entry.evaluator.erase_keys_of(entry.store.owners_of(lease, entry.store.entry().version));
@@ -115,7 +119,7 @@ RevisionOutcome carry_out(Entry& entry, const Compact& compact) {
   if (compact.revision <= values.compacted()) return refusal_of(Refusal::Why::compacted, values);
   if (compact.revision > values.revision()) return refusal_of(Refusal::Why::future_revision, values);
   values.compact(compact.revision);
-  // Before version 10, a moment is noted only at the start of a command.
+  // Skip forget() before group version 10, because such groups sample the history only at the start of a command.
   if (entry.store.quota().has_begun()) entry.store.forget(entry.command.time, 0);
   entry.store.free_compacted(freed_at_once);
   return kv::Applied{values.revision()};
@@ -237,12 +241,12 @@ RevisionAnswer answer(const MemoryStore& store, const ReadLease& query) {
   Leases result{
       .revision = values.revision(), .count = static_cast<std::int64_t>(store.leases().size()), .leases = {*state}};
   if (!query.wants_keys) return result;
-  const std::size_t room = store.result_room().value_or(SIZE_MAX);
+  const std::size_t limit = store.result_limit().value_or(SIZE_MAX);
   std::size_t bytes = 0;
   for (const std::uint64_t owner : store.owners_of(query.lease, versions::v10)) {
     for (auto key = store.first_owned(owner); key; key = store.first_owned(owner, result.keys.back() + '\0')) {
       bytes += sizeof(Bytes) + result.keys.emplace_back(*key).size();
-      if (bytes / results_in_key_list > room) return refusal_of(Refusal::Why::result_too_large, values);
+      if (bytes / results_in_key_list > limit) return refusal_of(Refusal::Why::result_too_large, values);
     }
   }
   return result;
@@ -296,7 +300,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadAlarms&) {
 
 RevisionAnswer answer(const MemoryStore& store, const ReadAccounts& query) { return read_accounts(store, query); }
 
-// Only HeldStates can answer.
+// Refuses a Hold, because only HeldStates can answer this query.
 RevisionAnswer answer(const MemoryStore& store, const Hold&) {
   return refusal_of(Refusal::Why::no_revisions, store.values());
 }

@@ -30,7 +30,8 @@ bool is_possible(const kv::ChangeOfKey& change) {
                                 item.writes > 0 && item.writes <= StoreImport::revision_max);
 }
 
-// Drops the results: nobody reads them, and the store refuses large ones. A range at a revision stays, as it may fail.
+// Makes the operations return no data, because nobody reads the results and the store refuses large ones. A range at an
+// explicit revision is kept as a count, because it can make the transaction fail.
 void drop_results(kv::Txn& operations) {  // NOLINT(misc-no-recursion): as deep as the evaluator goes
   for (std::vector<kv::Operation>* branch : {&operations.then, &operations.otherwise}) {
     std::erase_if(*branch, [](const kv::Operation& one) {
@@ -64,7 +65,8 @@ class StoreImport::SourceFile final : public node::OpenPart {
     return bytes;
   }
 
-  // The error of a value that cannot be read speaks of the snapshot of a member.
+  // Returns an error that names the source. It replaces the store's own error for an unreadable value, which would
+  // wrongly speak of a member's snapshot.
   [[nodiscard]] std::unexpected<Error> why_unread() const {
     if (error_) return std::unexpected(*error_);
     return fail(Code::corrupt, "a value in " + source_.name + " has changed between two reads");
@@ -74,7 +76,7 @@ class StoreImport::SourceFile final : public node::OpenPart {
 
  private:
   const Source source_;
-  mutable std::optional<Error> error_;  // the first one
+  mutable std::optional<Error> error_;  // the first read error
 };
 
 StoreImport::StoreImport(kv::Revision compacted, Source source)
@@ -156,7 +158,8 @@ bool StoreImport::end_history() {
 
 bool StoreImport::record(const kv::ChangeOfKey& change, const Located& value) {
   const kv::MvccKeyValue& item = change.now;
-  // Notes a moment before each new revision, because the history is measured and compacted from moment to moment.
+  // forget() records a VersionedMap::Moment before each new revision, because the history is measured and compacted
+  // only at these samples.
   if (item.mod_revision > store_->revision()) store_->forget({}, 0);
   store_->values().begin_change(kv::number_of(item.mod_revision));
   if (change.is_deletion) return store_->erase(item.key).value();

@@ -2,7 +2,7 @@
 //
 // Fills a store of the backend `memory-counted` with the history of another system, and returns it as the first
 // snapshot of a group. The revisions stay as they are. Call add() for all changes, end_history(), apply() for leases
-// and later commands, and finish(). Any input is safe.
+// and later commands, and finish(). Invalid input is safe to pass.
 //
 // A store derives a key's create revision and write count from the key's previous item. For changes at the compacted
 // revision that item is gone, so the import adds a placeholder without a value, which nobody can read.
@@ -27,17 +27,19 @@ class StoreImport {
   static constexpr kv::Revision revision_max = std::int64_t{1} << 55;
   static constexpr std::int64_t lease_seconds_max = 9'000'000'000;
 
-  // The file that has the values of the history. Until the tasks of finish() have run, one thread at a time reads it.
+  // The other system's file, which holds the values of the history. It is read until the tasks of finish() have run, by
+  // one thread at a time.
   struct Source {
-    std::string name = {};  // for errors
+    std::string name = {};  // used in error messages
     std::function<Result<Bytes>(std::uint64_t offset, std::size_t length)> read = nullptr;
   };
-  // `compacted`: the oldest readable revision; -1: all. Requires: compacted <= revision_max.
+  // `compacted` is the oldest readable revision, or -1 if the history was never compacted.
+  // Requires: compacted <= revision_max.
   StoreImport(kv::Revision compacted, Source source);
 
   // Call add() in the order of the changes. Changes before the compacted revision only build the first state, and may
-  // have gaps. Both functions return false for an impossible change; the import cannot continue then.
-  // `value_offset`: where the source has the value; empty: the store keeps a copy.
+  // have gaps. add() and end_history() return false for an inconsistent change, and the import cannot continue then.
+  // `value_offset` is the position of the value in the source; with nullopt, the store keeps a copy of the value.
   [[nodiscard]] bool add(const kv::ChangeOfKey& change, std::optional<std::uint64_t> value_offset);
   [[nodiscard]] bool end_history();
   void set_accounts(kv::AccountTable accounts) { store_->accounts() = std::move(accounts); }
@@ -46,7 +48,7 @@ class StoreImport {
   [[nodiscard]] Result<> apply(kv::RevisionCommand command, const kv::Caller& caller = {kv::Caller::Kind::node});
 
   [[nodiscard]] const MemoryStore& store() const { return *store_; }
-  // Why a value of the store could not be read: corrupt, or an error of the source.
+  // Returns the reason why a value could not be read from the source: corrupt, or an error of Source::read.
   [[nodiscard]] std::unexpected<Error> why_unread() const;
 
   struct Finished {
@@ -56,13 +58,14 @@ class StoreImport {
     node::SnapshotTask write_again;
     std::string summary;  // describes the import for users
   };
-  // `quota`: the default quota that the group will have; 0: none. If the default retention would drop imported history
-  // under that quota, the store gets a retention by size.
+  // Ends the import, and returns the tasks that write the snapshot. `quota` is the default quota that the group will
+  // have, or 0 for none. If the default retention would drop imported history under that quota, the store gets a
+  // retention by size.
   [[nodiscard]] Finished finish(std::uint64_t quota) &&;
 
  private:
   class SourceFile;
-  // A value that stays in the source. Without a file, the change has its value.
+  // The location of a large value in the source. If `place.file` is null, the change itself holds the value.
   struct Located {
     ValuePlace place = {};
     std::uint32_t head = 0;
@@ -77,7 +80,7 @@ class StoreImport {
   kv::Revision compacted_;
   kv::Revision last_ = 2;  // revision of the last change so far
   CowMap first_;           // the state before the compacted revision
-  // These changes wait until `first_` is complete.
+  // The changes of the compacted revision, which wait here until `first_` is complete.
   std::vector<std::pair<kv::ChangeOfKey, Located>> at_compacted_;
   bool is_first_complete_ = false;
   std::unique_ptr<MemoryStore> store_;

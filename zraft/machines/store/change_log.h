@@ -19,14 +19,14 @@
 
 namespace zraft::machines {
 
-constexpr std::uint64_t change_bytes = 128;  // bytes that a change counts besides the replaced key and value
+constexpr std::uint64_t change_bytes = 128;  // size counted for each change, besides the replaced key and value
 
 class ChangeLog {
  public:
-  // What changes keep until a compaction: the replaced items, and the deletions.
+  // The space that changes occupy until a compaction: the items that they replaced, and the deletion records.
   struct Sizes {
-    std::uint64_t database = 0;  // in etcd's database
-    std::uint64_t memory = 0;    // here, without large values
+    std::uint64_t database = 0;  // the bytes that they would take in etcd's database
+    std::uint64_t memory = 0;    // the bytes that they take in memory, without large values
 
     friend Sizes operator+(Sizes a, Sizes b) { return {a.database + b.database, a.memory + b.memory}; }
     friend Sizes operator-(Sizes a, Sizes b) { return {a.database - b.database, a.memory - b.memory}; }
@@ -34,8 +34,10 @@ class ChangeLog {
 
   struct Change {
     std::uint64_t revision = 0;
-    const CowMap::Item* now = nullptr;     // in a map, or the `before` of a later change; valid as long as this change
-    const CowMap::Item* before = nullptr;  // owned; null: the key is new, or see drop_replaced()
+    // The new item; a map or a later change's `before` owns it, and it is valid as long as this change.
+    const CowMap::Item* now = nullptr;
+    // The replaced item, which the log owns; null if the key is new, or after drop_replaced().
+    const CowMap::Item* before = nullptr;
 
     [[nodiscard]] Sizes sizes() const {
       if (before == nullptr || before->is_deletion()) return {};
@@ -59,9 +61,9 @@ class ChangeLog {
   // Requires: size() is not 0.
   [[nodiscard]] const Change& front() const { return chunks_.front()->changes[first_]; }
   void pop_front();
-  // Drops the older items that the changes of the first revision have replaced, and calls `dropping` before each.
-  // Continues after `passed` changes, and passes at most `count` more. Stops at changes that a copy shares. Returns the
-  // new number of passed changes; empty: all are done. Requires: size() is not 0.
+  // Drops the older items that the changes of the log's first revision replaced, and calls `dropping` before it drops
+  // each. Skips the first `passed` changes, and handles at most `count` more. Stops at changes that a copy of the log
+  // shares. Returns the `passed` for the next call, or nullopt if the revision is done. Requires: size() is not 0.
   [[nodiscard]] std::optional<std::size_t> drop_replaced(std::size_t passed, std::size_t count,
                                                          const std::function<void(const CowMap::Item&)>& dropping);
   // Calls `visit` for the changes from `revision` on, until it returns false. Leaves out the first `passed` changes of
@@ -69,8 +71,8 @@ class ChangeLog {
   template <class Visit>
   void visit_from(std::uint64_t revision, Visit visit, std::uint64_t passed) const;
   [[nodiscard]] std::size_t count_before(std::uint64_t revision) const;
-  // Adds up Change::sizes() from `revision` on, and reads one chunk for that. Requires: pop_front() has
-  // removed none of these changes.
+  // Returns the sum of Change::sizes() from `revision` on. Scans only one chunk. Requires: pop_front() has removed none
+  // of these changes.
   [[nodiscard]] Sizes sizes_from(std::uint64_t revision) const;
   // Returns an upper bound for the number of changes from `revision` on.
   [[nodiscard]] std::size_t count_from(std::uint64_t revision) const {
@@ -82,11 +84,11 @@ class ChangeLog {
   struct Chunk {
     std::atomic<std::uint32_t> holders = 1;
     std::uint32_t count = 0;
-    Sizes sizes;  // of all changes ever added, up to the last one of this chunk
+    Sizes sizes;  // running total of all changes ever added, up to the last change of this chunk
     Change changes[chunk_changes];
   };
   static void drop(Chunk* chunk);
-  // The first chunk with a change from this revision on.
+  // Returns the index of the first chunk that has a change at or after `revision`.
   [[nodiscard]] std::size_t chunk_of(std::uint64_t revision) const;
 
   std::deque<Chunk*> chunks_;

@@ -22,11 +22,12 @@ struct Contents {
   [[nodiscard]] std::uint64_t with_leases(std::int64_t keys) const {
     return static_cast<std::uint64_t>(keys) + leases.size() * std::uint64_t{lease_bytes};
   }
-  // The least size of a database of etcd with these contents.
+  // The minimum size of an etcd database with the same contents.
   [[nodiscard]] std::uint64_t database_bytes() const {
     return values.database_bytes() + leases.size() * lease_database_bytes;
   }
-  // A checksum, in constant time. Members with the same entries have the same, whichever snapshots they have restored.
+  // Returns a checksum of the contents, in constant time. Members that have applied the same entries get the same
+  // checksum, whichever snapshots they have restored.
   [[nodiscard]] std::uint64_t digest() const {
     const std::uint64_t keys = values.now().digest();
     if (!values.has_history()) return keys;

@@ -6,16 +6,16 @@
 // Without copies of the map, nothing is copied.
 //
 // Each map may be used by one thread at a time. Different copies may be used on different threads. The thread that
-// drops the last reference frees the memory, so destroy a large map on a thread that may take its time: move the map
-// there, or a copy of it before clear().
+// drops the last reference frees the memory, so destroy a large map on a thread that may block: move the map to that
+// thread, or give that thread a copy before you call clear().
 //
 // A million keys of 16 bytes with values of 256 bytes take 317 bytes each (inserted in random order; 313 in
 // ascending order). std::map takes 416. Reads and writes take about half as long as with std::map. Destroying the
 // last copy takes 0.5 s. Keys with an owner take 8 bytes more.
 //
 // A store that keeps the history of its keys (versioned_map.h) chains the items of each key: an item then takes 40
-// bytes more, and knows the item that it replaced. It does not own that item: whoever gets it from exchange() does.
-// The items of a chain share a long key, so a deletion takes at most 128 bytes.
+// bytes more, and points to the item that it replaced. The new item does not own the old one; the caller of exchange()
+// does. The items of a chain share a long key, so a deletion takes at most 128 bytes.
 #pragma once
 
 #include <array>
@@ -44,50 +44,55 @@ class CowMap {
     BytesView value;
     std::uint64_t owner = 0;
     bool keeps_past = false;
-    bool is_deletion = false;  // the key was deleted in this revision; for maps of deleted keys. Needs keeps_past
-    std::uint64_t create_revision = 0;  // 0: as follows from the item that it replaces
+    bool is_deletion = false;           // a tombstone, for the map of deleted keys; requires `keeps_past`
+    std::uint64_t create_revision = 0;  // 0: derive it from the replaced item
     std::uint64_t writes = 0;
-    // If not null, it keeps `value` valid and unchanged, and a large value holds it instead of a copy.
+    // If not null, `buffer` keeps `value` valid and unchanged, and a large value refers to `buffer` instead of being
+    // copied.
     std::shared_ptr<const void> buffer = {};
-    // If not null, the value is there instead, and large. `head`: see LargeValue.
+    // If not null, the value is large and is on disk at this place, and `value` is unused. `head` is then the value's
+    // LargeValue::head().
     const ValuePlace* place = nullptr;
     std::uint32_t head = 0;
     const Item* made = nullptr;  // if not null, the map takes over this item instead of making one; `key` is its key
   };
 
-  // One allocation: a LargeValue if the value is large, the members, the past and the owner if there are any, the key
-  // or a pointer to it, and the value if it is small.
+  // A key with its value at one revision. An item is a single allocation that holds, in this order: a LargeValue if the
+  // value is large, the data members, the Past and the owner if the item has them, the key or a pointer to a shared
+  // key, and the value if it is small.
   class Item {
    public:
     [[nodiscard]] std::uint64_t revision() const { return revision_; }
     [[nodiscard]] std::uint64_t owner() const;  // 0: none
-    // The revision in which the key was created, and the number of writes since then. Without a past, the item counts
-    // as the first.
+    // The revision in which the key was created, and the number of writes since then. An item without a Past counts as
+    // the first write of its key.
     [[nodiscard]] std::uint64_t create_revision() const { return has_past_ ? past().create_revision : revision_; }
     [[nodiscard]] std::uint64_t writes() const { return has_past_ ? past().writes : 1; }
     [[nodiscard]] bool is_deletion() const { return is_deletion_; }
-    // The revision since which the key exists, or is deleted.
+    // The revision in which the key was created or, if this item is a deletion, deleted.
     [[nodiscard]] std::uint64_t entered() const { return is_deletion_ ? revision_ : create_revision(); }
     // Returns the item of the same key that was valid at `revision`, or null if the key did not exist. Skips up to 64
     // items at a time. Requires: no item after that revision was dropped.
     [[nodiscard]] static const Item* at(const Item* item, std::uint64_t revision);
-    // The same for each of several items, in place. Their chains are followed in turns, so they are loaded in parallel.
+    // Replaces each of `items` with the result of at(). Follows the chains in an interleaved order, so that the
+    // processor loads their items in parallel.
     static void each_at(std::span<const Item*> items, std::uint64_t revision);
     [[nodiscard]] BytesView key() const { return {shares_key() ? shared_key()->bytes() : text(), key_size_}; }
     [[nodiscard]] std::size_t value_size() const { return value_size_; }
-    // Null if the value is small.
+    // Returns the location of a large value, or null if the value is small.
     [[nodiscard]] const LargeValue* large() const {
       return value_size_ <= small_value_bytes ? nullptr : std::launder(reinterpret_cast<const LargeValue*>(this) - 1);
     }
-    // Empty if the value is large.
+    // Returns the value if it is small, or an empty view if it is large.
     [[nodiscard]] BytesView small_value() const {
       return {text() + (shares_key() ? key_pointer_size : key_size_), large() == nullptr ? value_size_ : 0};
     }
-    // Requires: the value is not on the disk. That holds before version 11 of the group.
+    // Returns the value. Requires: the value is not on disk, which is always true before group version 11.
     [[nodiscard]] Piece value_in_memory() const {
       return large() == nullptr ? Piece{nullptr, small_value()} : std::get<Piece>(large()->find());
     }
-    // Covers the lengths and the first bytes, so the time does not depend on the size.
+    // Returns a checksum of the item. Of the key and the value it covers only the lengths and the first bytes, so it
+    // takes constant time.
     [[nodiscard]] std::uint64_t digest() const;
     [[nodiscard]] std::uint64_t database_bytes() const { return machines::database_bytes(key_size_, value_size_); }
     [[nodiscard]] KvItem view() const;
@@ -96,7 +101,8 @@ class CowMap {
     static void hold(const Item* item);
     static void drop(const Item* item);
 
-    // The revisions of a longer key share it. For a shorter one, that would save little, and cost a miss of the cache.
+    // All revisions of a key longer than this share one copy of the key. Sharing a shorter key would save little memory
+    // and cost a cache miss.
     static constexpr std::size_t own_key_size_max = 64;
 
    private:
@@ -109,7 +115,7 @@ class CowMap {
       std::uint64_t depth : 8 = 0;  // number of previous items, modulo 256
     };
 
-    // Its bytes follow it.
+    // The reference count of a key that several items share. The bytes of the key follow this struct in memory.
     struct SharedKey {
       mutable std::atomic<std::uint32_t> holders = 1;
 
@@ -127,7 +133,8 @@ class CowMap {
     }
     [[nodiscard]] const Item* step_towards(std::uint64_t revision) const;
     [[nodiscard]] Past past_after(const NewItem& fresh) const;
-    // The rest begins directly after the last member, because padding would cost four bytes for each key.
+    // The size of the data members without padding. The variable part of the item begins directly after them, because
+    // padding would cost four bytes for each key.
     static constexpr std::size_t members_size = 20;
     [[nodiscard]] const char* rest() const { return reinterpret_cast<const char*>(this) + members_size; }
     [[nodiscard]] std::size_t past_size() const { return has_past_ ? sizeof(Past) : 0; }
@@ -154,26 +161,28 @@ class CowMap {
   ~CowMap();
 
   [[nodiscard]] std::size_t size() const { return size_; }
-  [[nodiscard]] Growth quota_bytes() const { return quota_bytes_; }  // of all items
+  [[nodiscard]] Growth quota_bytes() const { return quota_bytes_; }  // the sum over all items
   [[nodiscard]] std::uint64_t database_bytes() const { return database_bytes_; }
   // The sum of the digests of all items, so the order of insertion does not matter.
   [[nodiscard]] std::uint64_t digest() const { return digest_; }
 
-  // Valid until the map is changed. Null if the key does not exist.
+  // Returns the item of the key, or null if the key does not exist. The item is valid until the map is changed.
   [[nodiscard]] const Item* find(BytesView key) const;
 
-  // Both return the previous owner of the key, 0 if it had none, or nothing if the key did not exist. Requires: the
-  // key is smaller than 256 MiB, and the value than 4 GiB.
+  // put() and erase() return the previous owner of the key (0 if it had none), or nullopt if the key did not exist.
+  // Requires: the key is smaller than 256 MiB, and the value is smaller than 4 GiB.
   std::optional<std::uint64_t> put(BytesView key, std::uint64_t revision, BytesView value, std::uint64_t owner = 0,
                                    std::shared_ptr<const void> buffer = {});
   std::optional<std::uint64_t> erase(BytesView key);
 
-  // The same for stores with a history: the caller owns the returned `before`, and drops it when no reader needs it.
+  // The result of exchange(), which replaces put() in a store with a history. The caller owns `before`, and drops it
+  // when no reader needs it.
   struct Exchanged {
     const Item* now;
     const Item* before;  // null: the key is new
   };
-  // `below`: what the item continues if the key is not here, because another map has it. May be null.
+  // Inserts or replaces an item. If the key is not in this map, the new item is chained to `below`, the key's last item
+  // in another map. `below` may be null.
   Exchanged exchange(const NewItem& fresh, const Item* below = nullptr);
   const Item* take(BytesView key);  // removes and returns the item; null if there is none
   void clear();

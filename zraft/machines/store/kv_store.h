@@ -23,7 +23,7 @@ namespace zraft::machines {
 // revisions, they are valid until the store changes.
 struct KvItem {
   BytesView key;
-  BytesView value;  // empty if `large` is set; a ValueReader reads either
+  BytesView value;  // empty if `large` is set; a ValueReader reads both kinds of value
   std::uint64_t revision = 0;
   std::uint64_t owner = 0;  // the session or lease that owns the key; 0: none
   std::uint64_t create_revision = 0;
@@ -42,7 +42,7 @@ struct Keys {
   Keys(const kv::KeyRange& range) : key(range.key), end(range.end) {}
   Keys(BytesView first, BytesView after_last) : key(first), end(after_last) {}
   [[nodiscard]] bool is_one_key() const { return end.empty(); }
-  // Requires: `any` is not less than `key`.
+  // True if the key `any` lies beyond the end of the range. Requires: `any` is not less than `key`.
   [[nodiscard]] bool ends_before(BytesView any) const {
     return is_one_key() ? any != key : end != kv::no_end && any >= end;
   }
@@ -53,7 +53,7 @@ struct Keys {
   return static_cast<std::int64_t>(112 + key + value + (has_owner ? 96 + key : 0));
 }
 
-// What stays in memory of a value.
+// The memory that a large value still takes once its bytes are on disk.
 constexpr std::size_t large_value_bytes = 40;
 [[nodiscard]] constexpr std::size_t memory_of_value(std::size_t value) {
   return value <= small_value_bytes ? value : large_value_bytes;
@@ -62,7 +62,7 @@ constexpr std::size_t large_value_bytes = 40;
 // A size, or a change of it, as the quota counts it.
 struct Growth {
   std::int64_t bytes = 0;
-  std::int64_t memory = 0;  // the same without what large values take on the disk
+  std::int64_t memory = 0;  // like `bytes`, but without the bytes that large values take on disk
 
   void operator+=(Growth other) { *this = {bytes + other.bytes, memory + other.memory}; }
   void operator-=(Growth other) { *this = {bytes - other.bytes, memory - other.memory}; }
@@ -72,14 +72,14 @@ struct Growth {
   return {quota_bytes(key, value, has_owner), quota_bytes(key, memory_of_value(value), has_owner)};
 }
 
-// The bytes that an item, or its deletion, takes at least in etcd's database: the element of a leaf page
-// (16), the revision as its key (17), and the fields of the record.
+// The minimum size of an item or a deletion in etcd's database: the element of a leaf page (16 bytes), the revision as
+// its key (17 bytes), and the fields of the record.
 [[nodiscard]] constexpr std::uint64_t database_bytes(std::size_t key, std::size_t value) { return 36 + key + value; }
 
-// What a write needs.
+// The space that a write needs.
 struct Demand {
   Growth growth = {};          // may be negative
-  std::uint64_t database = 0;  // the database_bytes() of its items, for a quota of etcd
+  std::uint64_t database = 0;  // the database_bytes() of the written items, for a quota by etcd's rules
 };
 
 class KvStore {
@@ -87,24 +87,26 @@ class KvStore {
   using Visit = std::function<bool(const KvItem&)>;
   virtual ~KvStore() = default;
 
-  // Calls `visit` for the items of the range, in order, until it returns false. Requires, for both functions: the
+  // Calls `visit` for the items of the range, in order, until it returns false. Requires, here and in count(): the
   // revision is not before compacted().
   virtual Result<> visit(Keys keys, kv::Revision revision, const Visit& visit) const = 0;
   [[nodiscard]] virtual Result<std::int64_t> count(Keys keys, kv::Revision revision) const = 0;
   // Returns the keys of a session or lease, in byte order. The cost depends only on the number of these keys.
   [[nodiscard]] virtual Result<std::vector<Bytes>> owned_by(std::uint64_t owner) const = 0;
-  // The first of these keys. Empty: there is none, or the store cannot tell quickly.
+  // Returns the first key of a session or lease, or nullopt if it has none or the store cannot find one quickly.
   [[nodiscard]] virtual std::optional<BytesView> first_owned(std::uint64_t /*owner*/) const { return std::nullopt; }
 
-  // put() and erase() return whether the key existed. Only commands of kv/revisions.h read their own writes, so other
-  // stores may delay the change until the end of the entry. `buffer` keeps the value valid, holds little else, and may
-  // be null. An item with `large` keeps the value of its key. The store sets `create_revision` and `writes`.
+  // put() and erase() return whether the key existed. Only commands of kv/revisions.h read their own writes, so a store
+  // without revisions may delay the change until the end of the entry. `buffer` may be null; otherwise it keeps the
+  // value valid and holds little else. If `item.large` is set, the key keeps its current value. The store sets
+  // `create_revision` and `writes`.
   virtual Result<bool> put(const KvItem& item, std::shared_ptr<const void> buffer) = 0;
   virtual Result<bool> erase(BytesView key) = 0;
 
   // True if the store can list the changes of this entry itself (node::LongChanges).
   [[nodiscard]] virtual bool can_list_changes() const { return false; }
-  // Makes it do that, when the entry is complete. `first`: the first revision of the entry.
+  // Asks the store to list the changes of the current entry itself. Call it when the entry is complete. `first` is the
+  // first revision of the entry.
   virtual void list_changes(std::uint64_t /*first*/, bool /*have_expired*/) {}
 
   // Starts a revision. Returns the revision that the following changes get.
@@ -114,16 +116,17 @@ class KvStore {
   [[nodiscard]] virtual kv::Revision revision() const { return 1; }    // the revision of the last change
   [[nodiscard]] virtual kv::Revision compacted() const { return -1; }  // the oldest readable revision; -1: all
 
-  // Returns the owner number of the lease, or nothing if the lease does not exist.
+  // Returns the owner number of the lease, or nullopt if the lease does not exist.
   [[nodiscard]] virtual std::optional<std::uint64_t> owner_of(std::int64_t /*lease*/) const { return std::nullopt; }
-  // The limit that the write would exceed.
+  // Returns the limit that a write with this demand would exceed, or Limit::none.
   [[nodiscard]] virtual kv::Limit limit_for(const Demand& /*demand*/) const { return kv::Limit::none; }
-  // Tells the store that a write is refused at this limit, or accepted. Only its reports depend on that.
+  // Records that a write was refused at `limit`, or accepted (Limit::none). Affects only the store's usage reports.
   virtual void note_demand(const Demand& /*demand*/, kv::Limit /*limit*/) {}
-  // True if the result of a refused write names the limit. Members before version 14 give one text for all.
+  // True if the error of a refused write says which limit was reached. Before group version 14, all limits have the
+  // same error text.
   [[nodiscard]] virtual bool names_limits() const { return false; }
-  // The size limit of a result, if the store has one of its own. It is part of the replicated state.
-  [[nodiscard]] virtual std::optional<std::size_t> result_room() const { return std::nullopt; }
+  // Returns the size limit of a result, or nullopt if the store sets none. The limit is part of the replicated state.
+  [[nodiscard]] virtual std::optional<std::size_t> result_limit() const { return std::nullopt; }
 };
 
 }  // namespace zraft::machines

@@ -53,7 +53,7 @@ std::variant<Piece, ValuePlace> LargeValue::find() const {
 }
 
 void LargeValue::move_to(ValuePlace place) const {
-  std::shared_ptr<const void> other = std::move(place.file);  // frees the former holder after the lock has ended
+  std::shared_ptr<const void> other = std::move(place.file);  // frees the previous holder after the unlock
   const Locked locked(*this);
   holder_.swap(other);
   offset_ = place.offset;

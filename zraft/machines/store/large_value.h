@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The one changeable part of an item: where its value is, if the value is large. A new value is in memory. When a
-// durable snapshot holds it, the value moves to that file, and later to the file that replaces it:
+// The location of a large value, which is the only mutable part of an item. A new value is in memory. When a durable
+// snapshot holds the value, it moves to that file, and later to the file that replaces that file:
 //
 //   put --> in memory --snapshot--> part 1..900 --rewrite--> part 1..4000 --last reference--> the file is closed
 //
 // The bytes never change. A reader takes a reference to the memory or the file, so any thread may move a value while
-// others read it. Where a value is differs between members, and no result may depend on it.
+// others read it. The location of a value differs between members, and no result may depend on it.
 #pragma once
 
 #include <atomic>
@@ -18,7 +18,8 @@
 
 namespace zraft::machines {
 
-// Values of up to this size are part of their item. Quota and snapshots depend on it, so it is equal at all members.
+// Values of up to this size are stored inside their item. The quota and the snapshot format depend on this limit, so it
+// must be equal at all members.
 constexpr std::size_t small_value_bytes = 256;
 
 class ValueFile;
@@ -32,28 +33,29 @@ struct ValuePlace {
 
 class LargeValue {
  public:
-  // `buffer` keeps the value valid and unchanged; null: the value is copied.
+  // `buffer` keeps the value valid and unchanged. If `buffer` is null, the value is copied.
   LargeValue(BytesView value, std::shared_ptr<const void> buffer, std::uint32_t head, bool is_hot);
   LargeValue(const ValuePlace& place, std::uint32_t head);
 
   [[nodiscard]] std::uint32_t size() const { return size_; }
-  // checksum_of_some() of the key and the value. With it, replacing an item updates the digest without reading
-  // anything.
+  // The checksum_of_some() of the key and the value. It is stored so that replacing an item can update the map's digest
+  // without reading the value from disk.
   [[nodiscard]] std::uint32_t head() const { return head_; }
-  // Its key was written shortly before too. Such a value goes to the cache when it leaves the memory.
+  // True if this value replaced a recent write of the same key. A hot value is added to the ValueCache when it moves to
+  // disk.
   [[nodiscard]] bool is_hot() const { return is_hot_; }
 
   [[nodiscard]] std::variant<Piece, ValuePlace> find() const;
-  // Requires: the file has the same bytes, and was verified.
+  // Makes `place` the location of the value. Requires: the file has the same bytes there, and was verified.
   void move_to(ValuePlace place) const;
-  // For a value that stays in memory: copies it, so that it no longer keeps the entry of the log that has brought it.
-  // Requires: it is in memory, and no other thread moves it.
+  // Copies the value into its own buffer, so that it no longer keeps its log entry in memory. Use it for a value that
+  // does not move to disk. Requires: the value is in memory, and no other thread moves it.
   void leave_buffer() const;
 
  private:
   class Locked;
 
-  mutable std::shared_ptr<const void> holder_;  // of the memory, or the ValueFile
+  mutable std::shared_ptr<const void> holder_;  // the buffer with the value, or its ValueFile
   union {
     mutable const char* data_;
     mutable std::uint64_t offset_;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Remembers the last message that was decoded. The estimate of a request's work, the check of its rights and its
-// execution follow each other, and so share one decoding.
+// Caches the last decoded message. The store estimates the cost of a request, checks its permissions and runs it in
+// direct succession, so the three steps share one decoding.
 #pragma once
 
 #include <optional>
@@ -14,7 +14,7 @@ namespace zraft::machines {
 template <class Message, Result<Message> (*Decode)(BytesView)>
 class LastDecoded {
  public:
-  // The result is valid until the next call.
+  // Returns the decoded message, which is valid until the next call.
   [[nodiscard]] const Result<Message>& of(BytesView bytes) {
     if (!message_ || bytes != bytes_) {
       message_.emplace(Decode(bytes));

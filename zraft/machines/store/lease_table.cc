@@ -29,7 +29,7 @@ std::uint64_t digest_of(const kv::LeaseState& state) {
 
 ClusterTime LeaseTable::Lease::end(ClusterTime since) const { return {start(since).ns + time_to_live_of(seconds).ns}; }
 
-ClusterTime LeaseTable::Lease::next_look(ClusterTime since) const {
+ClusterTime LeaseTable::Lease::next_check(ClusterTime since) const {
   return std::min(end(since), ClusterTime{std::max(marked_at, since).ns + checkpoint_interval.ns});
 }
 
@@ -50,7 +50,7 @@ void LeaseTable::grant(const kv::LeaseState& lease, ClusterTime time) {
               .renewed = lease.renewed,
               .marked_at = own(time),
               .used = std::clamp(lease.used, Duration{}, time_to_live_of(lease.seconds))};
-  fresh.due = fresh.next_look(fresh.marked_at);
+  fresh.due = fresh.next_check(fresh.marked_at);
   leases_.emplace(lease.lease, fresh);
   by_due_.emplace(fresh.due, lease.lease);
   by_renewal_.emplace(lease.renewed, lease.lease);
@@ -87,7 +87,7 @@ void LeaseTable::checkpoint(const kv::CheckpointLeases::Running& running, Cluste
   digest_ -= digest_of(lease.state(running.lease));
   lease.used.ns = time.ns - std::clamp(running.start.ns, time.ns - time_to_live_of(lease.seconds).ns, time.ns);
   lease.marked_at = std::max(lease.marked_at, own(time));
-  move(running.lease, lease, lease.next_look(lease.marked_at));
+  move(running.lease, lease, lease.next_check(lease.marked_at));
   digest_ += digest_of(lease.state(running.lease));
 }
 
@@ -139,7 +139,7 @@ LeaseTable::Due LeaseTable::due(ClusterTime now, ClusterTime since, bool wants_c
       found.ends.push_back({.lease = id, .renewed = lease.renewed});
       continue;
     }
-    ClusterTime next = lease.next_look(since);
+    ClusterTime next = lease.next_check(since);
     if (next <= now) {
       next = std::min(lease.end(since), ClusterTime{now.ns + checkpoint_interval.ns});
       lease.is_listed |= wants_checkpoints;

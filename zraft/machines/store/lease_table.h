@@ -4,10 +4,10 @@
 // the leader asks which are overdue, and ends them with the command kv::EndLeases. The store's index of owners records
 // which keys a lease owns.
 //
-// Except for the time that a checkpoint says a lease has used, the times in this table are no part of the replicated
-// state. Snapshots omit them, so they are 0 after a restore.
-// A new leader continues the cluster's time from the last entry, which may be long before the last restart(). So the
-// table has a time of its own, which never goes back.
+// The times in this table are not part of the replicated state, except for the used time that a checkpoint records.
+// Snapshots omit them, so they are 0 after a restore.
+// A new leader continues the cluster time from the last log entry, which may be long before the last restart() of a
+// lease. The table therefore keeps its own clock, which never goes backwards.
 #pragma once
 
 #include <algorithm>
@@ -25,61 +25,62 @@ namespace zraft::machines {
 
 // This limit must be equal at all members, or their answers would differ.
 constexpr std::size_t leases_max = 1'000'000;
-constexpr std::int64_t lease_bytes = 128;           // what one lease counts for the quota
-constexpr std::uint64_t lease_database_bytes = 26;  // and at least in etcd's database: element, id and record
+constexpr std::int64_t lease_bytes = 128;           // the size of one lease, as the quota counts it
+constexpr std::uint64_t lease_database_bytes = 26;  // a lease's minimum size in etcd's database: element, id, record
 constexpr Duration checkpoint_interval = Duration::seconds(300);  // as in etcd
 
 class LeaseTable {
  public:
   [[nodiscard]] std::size_t size() const { return leases_.size(); }
   [[nodiscard]] std::optional<kv::LeaseState> find(std::int64_t lease) const;
-  // When the time to live has begun for a leader whose term began at `since`: at the last renewal, or else at the start
-  // of the term, less what the last checkpoint says is used. Requires: the lease exists.
+  // Returns when the lease's time to live started, for a leader whose term began at `since`. That is the later of
+  // `since` and the last renewal or checkpoint, minus the used time that the checkpoint recorded. Requires: the lease
+  // exists.
   [[nodiscard]] ClusterTime start_of(std::int64_t lease, ClusterTime since) const {
     return of_cluster(leases_.at(lease).start(own(since)));
   }
   void grant(const kv::LeaseState& lease, ClusterTime time = {});  // requires: the lease does not exist
-  // Returns the time to live in seconds, 0 if there is no such lease.
+  // Renews the lease. Returns its time to live in seconds, or 0 if there is no such lease.
   std::int64_t renew(std::int64_t lease, kv::Renewal index, ClusterTime time = {});
-  // Like renew(), but changes no replicated state: the time to live begins at the last time that count_from() has got.
+  // Like renew(), but changes no replicated state: the time to live starts at the latest time passed to count_from().
   // Returns kv::Renewed::needs_command if the lease has a checkpoint, or due() has listed it since its last renew().
   [[nodiscard]] std::int64_t restart(std::int64_t lease) const;
   void checkpoint(const kv::CheckpointLeases::Running& running, ClusterTime time);
-  bool end(std::int64_t lease);  // false: there is no such lease
-  // Returns the leases that were renewed after this index, in that order. After `count` of them, the list ends with the
-  // last lease of the same renewal, so that a further call can continue after its index.
+  bool end(std::int64_t lease);  // removes the lease; returns false if there is no such lease
+  // Returns about `count` of the leases that were renewed after `index`, ordered by renewal. The list never splits the
+  // leases of one renewal, so the next call can continue after the last index.
   [[nodiscard]] std::vector<kv::LeaseState> after(kv::Renewal index, std::size_t count) const;
   [[nodiscard]] std::vector<kv::LeaseState> all() const { return after(INT64_MIN, SIZE_MAX); }
   [[nodiscard]] std::uint64_t digest() const { return digest_; }
 
-  // Lets the leases that were granted or renewed from this index on begin their time to live at `time`, if that is
-  // later. A leader also calls this before it answers queries.
+  // Moves the start of the time to live forward to `time`, for the leases granted or renewed at index `first` or later.
+  // A leader also calls this before it answers queries, to set the time that restart() uses.
   void count_from(kv::Renewal first, ClusterTime time);
   void begin_term(ClusterTime time);
-  // due() lists no lease before this time. Empty: there are no leases.
+  // Returns the earliest time at which due() may list a lease, or nullopt if there are no leases.
   [[nodiscard]] std::optional<ClusterTime> first_due() const;
   struct Due {
     std::vector<kv::EndLeases::Overdue> ends;
     kv::CheckpointLeases checkpoints;
   };
-  // Returns some of the leases whose time to live is over at `now`, or that need a checkpoint. `since`: see start_of().
-  // Each call takes a bounded time, so the lists may be empty although first_due() has passed. Requires: `since` never
-  // falls.
+  // Returns some of the leases that have expired at `now`, or that need a checkpoint. `since` is the start of the
+  // leader's term. Each call does a bounded amount of work, so the lists may be empty although first_due() has passed.
+  // Requires: `since` never decreases.
   [[nodiscard]] Due due(ClusterTime now, ClusterTime since, bool wants_checkpoints);
 
  private:
   struct Lease {
     std::int64_t seconds = 0;
     kv::Renewal renewed = 0;
-    mutable ClusterTime marked_at;  // its last renewal or checkpoint
-    Duration used;                  // of its time to live, at that moment
-    ClusterTime due = {};           // its place in `by_due_`
-    bool is_listed = false;         // by due(), since its last renew()
+    mutable ClusterTime marked_at;  // the time of the last renewal or checkpoint
+    Duration used;                  // how much of the time to live was used at `marked_at`
+    ClusterTime due = {};           // the time under which `by_due_` lists the lease
+    bool is_listed = false;         // due() has returned the lease since its last renew()
 
     [[nodiscard]] kv::LeaseState state(std::int64_t lease) const { return {lease, seconds, renewed, used}; }
     [[nodiscard]] ClusterTime start(ClusterTime since) const { return {std::max(marked_at, since).ns - used.ns}; }
     [[nodiscard]] ClusterTime end(ClusterTime since) const;
-    [[nodiscard]] ClusterTime next_look(ClusterTime since) const;  // its end, or its next checkpoint
+    [[nodiscard]] ClusterTime next_check(ClusterTime since) const;  // the earlier of the expiry and the next checkpoint
   };
 
   void move(std::int64_t id, Lease& lease, ClusterTime due);
@@ -88,10 +89,11 @@ class LeaseTable {
 
   std::map<std::int64_t, Lease> leases_;
   std::set<std::pair<kv::Renewal, std::int64_t>> by_renewal_;
-  // A renewal or a new leader only makes a lease live longer. So a lease keeps its place until due() reaches it.
+  // The leases, ordered by when due() must check them. A renewal or a new leader can only extend a lease, so its
+  // position is not updated until due() reaches it.
   std::set<std::pair<ClusterTime, std::int64_t>> by_due_;
-  ClusterTime now_;           // the latest of count_from()
-  Duration ahead_;            // of the cluster's time
+  ClusterTime now_;           // the latest time passed to count_from(), on the table's clock
+  Duration ahead_;            // how far the table's clock is ahead of the cluster time
   std::uint64_t digest_ = 0;  // a sum over the leases, so their order does not matter
 };
 

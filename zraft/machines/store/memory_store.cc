@@ -17,25 +17,28 @@
 namespace zraft::machines {
 namespace {
 
-constexpr std::size_t leases_copied_quickly = 10'000;  // or tokens
+constexpr std::size_t leases_copied_quickly = 10'000;  // also applies to tokens
 constexpr std::size_t account_bytes_copied_quickly = std::size_t{1} << 20;
 constexpr Duration free_interval = Duration::seconds(1);
-// A snapshot in parts sorts and lists all keys, but it only counts the earlier changes of the history.
+// The history counts with only this fraction of its size towards the cost of a snapshot. A snapshot in parts sorts and
+// lists all keys, but only counts the earlier changes of the history.
 constexpr std::uint64_t history_work_divisor = 32;
-// Spared changes keep the files of their values, and a whole deletion at the compacted revision stays. So they go after
-// this time.
+// How long compacted changes are kept for lagging watches ("spared", see quota.h). The time is limited because these
+// changes keep the files of their values open, and a deletion at the compacted revision keeps all deleted items.
 constexpr Duration sparing_time = Duration::seconds(10);
-// A store that has this much to free does it faster, also while it gets other commands.
+// With more compacted history than this to free, the store frees some every `backlog_interval`, even while other
+// commands arrive.
 constexpr std::uint64_t long_backlog_bytes = std::uint64_t{64} << 20;
 constexpr Duration backlog_interval = Duration::milliseconds(200);
 constexpr std::size_t many_changes = 50'000;
 
-// A snapshot passes all keys and parts. So the values between two snapshots grow with both, and the work for each
-// written byte stays the same.
+// These constants set how many bytes of new large values trigger a snapshot. A snapshot visits all keys and parts, so
+// the threshold grows with the store's memory and data size. The snapshot work per written byte then stays constant.
 constexpr std::uint64_t unsaved_bytes_min = std::uint64_t{8} << 20;
 constexpr std::uint64_t unsaved_share_of_memory = 4;
 constexpr std::uint64_t unsaved_share_of_data = 128;
-// Without a history, a later snapshot need not write the values that were replaced meanwhile.
+// Without a history, snapshots are less frequent, because a later snapshot need not write the values that were replaced
+// meanwhile.
 constexpr std::uint64_t unsaved_bytes_min_without_history = std::uint64_t{64} << 20;
 constexpr std::uint64_t much_unsaved_bytes_min = std::uint64_t{128} << 20;
 
@@ -50,8 +53,8 @@ MemoryStore::MemoryStore(bool is_counted, std::shared_ptr<ValueDisk> disk)
 
 // --- revisions ---
 
-// A restore skips many indexes. Clients may have seen changes of the former group that the backup lacks. So the
-// revisions skip as many, and the earlier ones can no longer be read.
+// A group that is restored from a backup skips many log indexes. Clients may have seen changes of the old group that
+// are not in the backup. The store therefore skips as many revisions, and the earlier revisions can no longer be read.
 void MemoryStore::begin_entry(const node::LogEntry& entry) {
   const node::LogEntry before = std::exchange(entry_, entry);
   const std::uint64_t step = entry.index.value - std::min(entry.index, before.index).value;
@@ -61,7 +64,7 @@ void MemoryStore::begin_entry(const node::LogEntry& entry) {
   }
   if (entry.version >= versions::v11 && !quota_.has_values_on_disk()) {
     quota_.begin_values_on_disk();
-    disk_->set_waste(values().has_had_large_values());  // asks for the snapshot that takes them
+    disk_->set_waste(values().has_had_large_values());  // requests a snapshot to move large values
   }
   if (!quota_.has_begun()) {
     if (entry.version < versions::v10) return;
@@ -72,14 +75,16 @@ void MemoryStore::begin_entry(const node::LogEntry& entry) {
   }
 }
 
-// Without the index of the entry before the restore: it skips more indexes than a history of ten minutes can span.
+// Detects a restore from a backup when the index of the previous entry is unknown: a restore skips more indexes than a
+// history of ten minutes can span.
 void MemoryStore::compact_if_restored(std::uint64_t entry) {
   const std::uint64_t oldest = kv::number_of(std::max<kv::Revision>(compacted(), 0));
   const bool is_restored = values().has_history() && entry >= oldest + raft::indexes_skipped_min;
   if (is_restored) values().skip_to(kv::revision_of_number(entry));
 }
 
-// Keys that exist already have no known past. So their revisions before this entry cannot be read.
+// The earlier changes of existing keys are unknown. So if the store has keys, revisions before this entry cannot be
+// read.
 void MemoryStore::begin_history(raft::Index entry) {
   if (values().has_history()) return;
   values().begin_history();
@@ -99,7 +104,8 @@ std::uint64_t MemoryStore::revision_after(raft::Index entry) const {
 
 std::uint64_t MemoryStore::spared_bytes() const { return entry_.version < versions::v10 ? 0 : quota_.spared_bytes(); }
 
-// Before that version, what a member has freed changes what it counts (VersionedMap::begin_change).
+// Has no effect before group version 10. In such a group, the counted size of the history depends on which changes a
+// member has freed (VersionedMap::begin_change), so all members must free the same changes.
 void MemoryStore::keep_changes_from(kv::Revision revision) {
   kept_ = entry_.version < versions::v10 ? kv::Revision(INT64_MAX) : revision;
 }
@@ -148,12 +154,13 @@ std::optional<ClusterTime> MemoryStore::next_freeing() const {
     const bool is_long = values().unfreed_bytes() > quota_.history_bytes(values()) + long_backlog_bytes;
     return is_long ? ClusterTime{last_freed_.ns + backlog_interval.ns} : soon;
   }
-  if (disk_->has_waste()) return soon;  // the next snapshot needs a new entry
+  if (disk_->has_waste()) return soon;  // only a new entry allows the snapshot that frees the disk
   if (!spares_too_much() || (!values().can_free_compacted(0) && !values().can_free_replaced())) return std::nullopt;
   return std::max(soon, ClusterTime{spared_since_.ns + sparing_time.ns});
 }
 
-// The result is a power of two, so that members mostly agree on it, and write the same parts.
+// Returns the log size that should trigger a snapshot to move large values to disk, or nullopt if too few values would
+// move. The result is a power of two, so that members mostly agree on it and write the same parts.
 std::optional<std::uint64_t> MemoryStore::snapshot_after(std::uint64_t memory) const {
   const bool has_history = values().has_history();
   const std::uint64_t work = memory / unsaved_share_of_memory + contents_.database_bytes() / unsaved_share_of_data;
@@ -298,7 +305,7 @@ Result<bool> MemoryStore::erase(BytesView key) {
   return owner_before.has_value();
 }
 
-// The copy keeps the items, whatever later entries compact.
+// The callback reads a copy of the map, so the items stay valid even if later entries compact the history.
 void MemoryStore::list_changes(std::uint64_t first, bool have_expired) {
   long_changes_ = [then = std::make_shared<const VersionedMap>(values().copy()), first,
                    have_expired](const node::ShowChange& show) {
@@ -356,7 +363,8 @@ std::optional<BytesView> MemoryStore::first_owned(std::uint64_t owner, BytesView
   return key == keys->second.end() ? std::nullopt : std::optional<BytesView>(*key);
 }
 
-// The keys that a negative id got before version 10 have the number of its twin. If the twin exists, they stay with it.
+// Before group version 10, a negative lease id shared the owner number of the id that differs only in the sign bit.
+// Keys attached at that time still have that number. If a lease with the positive id exists, they belong to that lease.
 std::vector<std::uint64_t> MemoryStore::owners_of(std::int64_t lease, std::uint16_t version) const {
   const std::uint64_t own = kv::owner_of_lease(lease, version);
   const std::uint64_t earlier = kv::owner_of_lease(lease, versions::v5);
@@ -374,7 +382,7 @@ std::optional<std::uint64_t> MemoryStore::owner_of(std::int64_t lease) const {
 MemoryStore MemoryStore::frozen() {
   MemoryStore copy(false, disk_);
   copy.values() = values().frozen();
-  copy.frozen_result_room_ = result_room();
+  copy.frozen_result_limit_ = result_limit();
   return copy;
 }
 
@@ -384,11 +392,12 @@ MemoryStore MemoryStore::frozen_with_unfreed() {
   return copy;
 }
 
-// Every member builds the result of a command, also at a start, and holds it several times on its way to the client.
-std::optional<std::size_t> MemoryStore::result_room() const {
+// A result is limited to a fraction of the default quota. Every member builds the result of a command, also when it
+// replays its log at startup, and a result is copied several times on its way to the client.
+std::optional<std::size_t> MemoryStore::result_limit() const {
   constexpr std::uint64_t share_of_quota = 16;
   constexpr std::uint64_t least = std::uint64_t{4} << 20;
-  if (version() < versions::v12) return frozen_result_room_;
+  if (version() < versions::v12) return frozen_result_limit_;
   const std::uint64_t quota = quota_.settings().default_quota;
   return quota == 0 ? SIZE_MAX : static_cast<std::size_t>(std::max(quota / share_of_quota, least));
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The store of the backend `memory`: keys and leases (contents.h), the quota (quota.h), the accounts, and the rule that
-// numbers the revisions. An index lists the keys of each owner. It is not part of a snapshot.
+// numbers the revisions. The store also keeps an index of the keys of each owner, which snapshots do not contain.
 #pragma once
 
 #include <cstdint>
@@ -23,12 +23,13 @@
 
 namespace zraft::machines {
 
-// Of an item that only stands for one that an import did not have (store_import.h). No lease has the id 0.
+// The owner number that marks a placeholder for an item that was missing from an import (store_import.h). It is the
+// number of lease 0, which never exists.
 constexpr std::uint64_t owner_of_stand_in = kv::lease_bit;
 
 class MemoryStore final : public KvStore {
  public:
-  // A store that counts its revisions has a history from its start.
+  // With `is_counted`, the store numbers its revisions as etcd does, and keeps a history from the start.
   explicit MemoryStore(bool is_counted = false, std::shared_ptr<ValueDisk> disk = std::make_shared<ValueDisk>());
 
   Result<> visit(Keys keys, kv::Revision revision, const Visit& visit) const override;
@@ -38,7 +39,7 @@ class MemoryStore final : public KvStore {
     return first_owned(owner, {});
   }
   Result<bool> put(const KvItem& item, std::shared_ptr<const void> buffer) override;
-  bool put(CowMap::NewItem item);  // the same, also for a value that is on the disk
+  bool put(CowMap::NewItem item);  // like the overload above, but also accepts a value that is on disk
   Result<bool> erase(BytesView key) override;
   [[nodiscard]] bool can_list_changes() const override { return may_list_changes_ && values().has_history(); }
   void list_changes(std::uint64_t first, bool have_expired) override;
@@ -51,32 +52,36 @@ class MemoryStore final : public KvStore {
   void note_demand(const Demand& demand, kv::Limit limit) override;
   [[nodiscard]] bool names_limits() const override;
   void forget_refusal() { refused_.reset(); }
-  [[nodiscard]] std::optional<std::size_t> result_room() const override;
+  [[nodiscard]] std::optional<std::size_t> result_limit() const override;
 
-  // See node::StateMachine::begin_entry().
+  // Called at the start of every log entry, to note its index, time and group version.
   void begin_entry(const node::LogEntry& entry);
-  // See node::LargeState.
+  // Between these two calls, the store may list the changes of a large entry itself. end_changes() returns that list,
+  // or null (node::LargeState).
   void begin_changes() { may_list_changes_ = true; }
   [[nodiscard]] node::LongChanges end_changes();
-  // Ends old tokens, compacts the history as the retention says, and frees at most so many old items.
+  // Removes expired tokens, compacts the history according to the retention, and calls free_compacted(changes_max).
   void forget(ClusterTime time, std::size_t changes_max);
   void free_compacted(std::size_t changes_max);
-  // See node::LargeState::tidy().
+  // Frees all compacted history now, and makes the next snapshot free as much disk space as possible
+  // (node::LargeState::tidy()).
   void tidy();
-  // Call for each snapshot. Returns true if it is the first after tidy(), or goes on with the work of that one.
+  // Call at the start of each snapshot. Returns true if the snapshot should free as much disk space as possible: it is
+  // the first after tidy(), or the previous such snapshot has left work to do.
   [[nodiscard]] bool begin_snapshot();
   [[nodiscard]] const std::shared_ptr<ValueDisk>& disk() const { return disk_; }
   // Until the next call, no change from this revision on is freed.
   void keep_changes_from(kv::Revision revision);
   [[nodiscard]] std::uint64_t changed_keys() const { return puts_ + deletions_; }  // since the start or restore
-  void begin_history(raft::Index entry);                                           // does nothing if there is one
+  void begin_history(raft::Index entry);  // does nothing if the store already has a history
   [[nodiscard]] const node::LogEntry& entry() const { return entry_; }
-  [[nodiscard]] ClusterTime term_began() const { return term_began_; }  // 0: before the snapshot
+  // 0 if the term began before the restored snapshot.
+  [[nodiscard]] ClusterTime term_began() const { return term_began_; }
   [[nodiscard]] bool is_counted() const { return is_counted_; }
   [[nodiscard]] std::size_t count_owned_by(std::uint64_t owner) const;
   // The first key of this owner that is not before `from`.
   [[nodiscard]] std::optional<BytesView> first_owned(std::uint64_t owner, BytesView from) const;
-  // The numbers under which a lease owns keys, in a group of this version.
+  // Returns the owner numbers that the keys of a lease may have, in a group of this version.
   [[nodiscard]] std::vector<std::uint64_t> owners_of(std::int64_t lease, std::uint16_t version) const;
   [[nodiscard]] kv::StoreUsage usage() const;
   [[nodiscard]] std::vector<Bytes> root_users() const;
@@ -94,20 +99,21 @@ class MemoryStore final : public KvStore {
   [[nodiscard]] const kv::AccountTable& accounts() const { return accounts_; }
   [[nodiscard]] TokenTable& tokens() { return tokens_; }
   [[nodiscard]] const TokenTable& tokens() const { return tokens_; }
-  // See kv::Changes::account_changes.
+  // Returns the number of changes to the accounts so far, or 0 if authentication is off.
   [[nodiscard]] std::uint64_t account_changes() const {
     return accounts_.accounts().is_on ? accounts_.accounts().changes : 0;
   }
 
-  // A store that has only the ranges of this one, at all its revisions. Another thread may read it.
+  // Returns a copy of the store that serves only range reads, at all readable revisions. Another thread may read the
+  // copy.
   [[nodiscard]] MemoryStore frozen();
-  [[nodiscard]] MemoryStore frozen_with_unfreed();  // see VersionedMap
-  [[nodiscard]] std::uint16_t version() const;      // of the group, as far as it decides the format of a snapshot
-  // Tells an empty store what its snapshot knows besides contents, quota and accounts. `last`: the snapshot's last
-  // entry.
+  [[nodiscard]] MemoryStore frozen_with_unfreed();  // like frozen(), but also reads compacted revisions not freed yet
+  [[nodiscard]] std::uint16_t version() const;      // the group version, which decides the format of a snapshot
+  // Sets the fields that a restored store takes from its snapshot, besides contents, quota and accounts. `last` is the
+  // index of the snapshot's last entry.
   void set_origin(bool is_counted, raft::Index last, std::uint16_t version);
 
-  // Return the decoded message, which is valid until the next call.
+  // Both functions return the decoded message, which is cached and valid until the next call.
   [[nodiscard]] const Result<kv::RevisionCommand>& command_in(BytesView bytes) const { return command_.of(bytes); }
   [[nodiscard]] const Result<kv::RevisionQuery>& query_in(BytesView bytes) const { return query_.of(bytes); }
 
@@ -126,28 +132,28 @@ class MemoryStore final : public KvStore {
   kv::AccountTable accounts_;
   TokenTable tokens_;
   bool is_counted_;
-  std::uint16_t restored_version_ = 0;  // the group has at least this one, even before the next entry tells it
-  std::optional<std::size_t> frozen_result_room_;  // a frozen copy has no settings
+  std::uint16_t restored_version_ = 0;  // the group version that the restored snapshot implies; a lower bound
+  std::optional<std::size_t> frozen_result_limit_;  // the result limit of a frozen copy, which has no settings
   node::LogEntry entry_;
   ClusterTime term_began_;
   ClusterTime last_command_;
   kv::Revision kept_ = INT64_MAX;
-  ClusterTime last_freed_;    // the last command that has freed many changes
-  kv::Revision spared_ = -1;  // a compaction whose changes are still spared
+  ClusterTime last_freed_;    // the time of the last command that freed many changes
+  kv::Revision spared_ = -1;  // the revision of a compaction whose changes are still kept for lagging watches
   ClusterTime spared_since_;
-  kv::Revision unspared_ = -1;        // and the newest one whose changes are not
-  std::uint64_t unsaved_bytes_ = 0;   // of the large values that were put since the last snapshot began
-  std::uint64_t unlogged_bytes_ = 0;  // of those, the values that a put has kept
-  std::uint64_t copied_bytes_ = 0;    // of those, the ones that share no buffer
+  kv::Revision unspared_ = -1;        // the revision of the newest compaction whose changes may all be freed
+  std::uint64_t unsaved_bytes_ = 0;   // size of the large values put since the last snapshot began
+  std::uint64_t unlogged_bytes_ = 0;  // the part of `unsaved_bytes_` from puts with `keeps_value`, so not in the log
+  std::uint64_t copied_bytes_ = 0;    // the part of `unsaved_bytes_` that was copied instead of sharing a buffer
   bool is_tidied_ = false;
-  bool was_tidied_ = false;  // for the last snapshot
+  bool was_tidied_ = false;  // the result of the last begin_snapshot()
   bool may_list_changes_ = false;
   node::LongChanges long_changes_;
   std::uint64_t puts_ = 0;  // for metrics; not part of the state
   std::uint64_t deletions_ = 0;
-  std::optional<Demand> refused_;  // see kv::StoreUsage, like the next one
+  std::optional<Demand> refused_;  // the last refused write, for usage()
   raft::Index refused_index_;
-  // Law: a key is here under its owner, if it has one, and nowhere else; no set is empty.
+  // The keys of each owner. Invariant: each key that has an owner is in exactly that owner's set, and no set is empty.
   std::map<std::uint64_t, std::set<Bytes, std::less<>>> owned_;
   mutable LastDecoded<kv::RevisionCommand, kv::decode_revision_command> command_;
   mutable LastDecoded<kv::RevisionQuery, kv::decode_revision_query> query_;

@@ -84,7 +84,7 @@ std::optional<Bytes> Parity::corrected(const node::OpenPart& file, std::uint64_t
   for (std::uint64_t block = offset / parity_bytes; block * parity_bytes < offset + size; ++block) {
     correct(block, offset, *value);
     if (crc32c(*value) == checksum) return value;
-    correct(block, offset, *value);  // undoes it
+    correct(block, offset, *value);  // a second XOR undoes the correction
   }
   return std::nullopt;
 }

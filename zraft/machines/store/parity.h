@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A part ends with one block of parity. It makes the XOR of all blocks zero, where a block is 4 KiB of the file, as on
-// the disk. (In format 2 of a part, it leaves out the keys.)
+// Error correction for the parts of a snapshot. A part ends with one block of parity, which makes the XOR of all blocks
+// zero. A block is 4 KiB of the file, as on the disk. (In format 2 of a part, the parity does not cover the keys.)
 //
 //   | k k k v | v v v v | v v v v | v v p p | p p |      k: keys, v: values, p: parity
 //
-// So if one block is wrong or unreadable, that XOR is the difference to the right bytes. It does not tell which block
-// it is; the checksum of a value or of some keys does. A member thereby survives a bad sector without any other one.
+// If one block is wrong or unreadable, the XOR of all blocks is its difference from the correct bytes. The parity does
+// not show which block is bad; the checksum of a value or of a block of keys does. A member can thus repair a bad
+// sector without help from other members.
 #pragma once
 
 #include <cstddef>
@@ -20,32 +21,36 @@ namespace zraft::machines {
 
 constexpr std::size_t parity_bytes = 4096;
 
-// The bytes of a file that its parity covers, including the parity. Empty: it has none.
+// The byte range of a file that its parity covers, including the parity itself. The range is empty if the file has no
+// parity.
 struct Covered {
   std::uint64_t begin = 0;
   std::uint64_t end = 0;
 };
 
-// An unreadable block appears as zeros. Gives up at the second one, because each may take the disk a long time.
+// Reads a range of the file, and fills one unreadable block with zeros. Returns nullopt at a second unreadable block,
+// because each failed read may take the disk a long time.
 [[nodiscard]] std::optional<Bytes> read_around_bad_block(const node::OpenPart& file, std::uint64_t offset,
                                                          std::size_t size);
 
 class Parity {
  public:
-  // Reads all covered bytes, and blocks. Empty: too much of the file is unreadable.
+  // Computes the XOR of all covered blocks, with blocking reads. Returns nullopt if too much of the file is unreadable.
   [[nodiscard]] static std::optional<Parity> of(const node::OpenPart& file, Covered covered);
 
   void add(std::uint64_t offset, BytesView bytes);
-  // The bytes to write at `offset`, after all others were added.
+  // Returns the parity block to write at `offset`. Requires: add() was called for all other covered bytes.
   [[nodiscard]] Bytes last_block(std::uint64_t offset) const;
-  // Corrects what `bytes`, read at `offset`, have of the block with this number. Requires: of() made this.
+  // Corrects the part of `bytes` that lies in the block number `block`. `offset` is the position of `bytes` in the
+  // file. Requires: this object comes from of().
   void correct(std::uint64_t block, std::uint64_t offset, Bytes& bytes) const;
-  // Reads a value, and corrects one block of it. Empty: no correction gives this CRC32C. Requires: of() made this.
+  // Reads a value, and tries to correct each of its blocks until its CRC32C equals `checksum`. Returns nullopt if no
+  // correction matches. Requires: this object comes from of().
   [[nodiscard]] std::optional<Bytes> corrected(const node::OpenPart& file, std::uint64_t offset, std::size_t size,
                                                std::uint32_t checksum) const;
 
  private:
-  Bytes sum_ = Bytes(parity_bytes, '\0');  // by the offset within a block
+  Bytes sum_ = Bytes(parity_bytes, '\0');  // the XOR of all added blocks
 };
 
 }  // namespace zraft::machines

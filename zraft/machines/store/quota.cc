@@ -14,15 +14,18 @@ using Moment = VersionedMap::Moment;
 
 constexpr std::uint64_t moments_in_limit = 64;
 constexpr std::uint64_t etcd_default_quota = std::uint64_t{2} << 30;
-// An operator who chooses a quota may use the memory that the default leaves to other things, up to this factor.
+// With a chosen quota, the store may use this multiple of the default quota in memory. The extra memory is what the
+// default leaves for other uses.
 constexpr std::uint64_t chosen_memory_factor = 2;
 constexpr std::size_t alarms_max = 64;  // so that the alarms fit into the file `settings`
 constexpr Duration moment_interval = Duration::seconds(1);
 constexpr Duration minute = Duration::seconds(60);
-// etcd applies a retention in revisions at this interval, and an age at intervals of that age, but at least hourly.
+// etcd applies a retention by revisions every 5 minutes. It applies a retention by age at intervals of that age, but at
+// least hourly.
 constexpr Duration etcd_revisions_interval = Duration::seconds(300);
 constexpr Duration etcd_age_interval_max = Duration::seconds(3600);
-constexpr std::int64_t etcd_samples_in_interval = 10;  // of the revision, so an age is a tenth of the interval longer
+// etcd samples its revision this often per interval, so it keeps history for up to a tenth of an interval longer.
+constexpr std::int64_t etcd_samples_in_interval = 10;
 // Larger settings are clamped to these values, so that no sum overflows.
 constexpr std::uint64_t amount_max = std::uint64_t{1} << 60;
 constexpr std::uint64_t seconds_max = std::uint64_t{100} * 365 * 24 * 3600;
@@ -38,13 +41,14 @@ void add_moment(VersionedMap& values, ClusterTime time, std::uint64_t limit) {
   if (is_new && is_due) moments.push_back({.time = time, .revision = numbers.revision, .bytes = numbers.bytes});
 }
 
-// With the retention off, even a write that only replaces a value grows the history permanently.
+// True if a write that adds `growth` bytes stays within `limit` (0: no limit). If `counted` includes history, even a
+// write that only replaces a value is checked, because with the retention off it grows the history permanently.
 bool is_within(std::uint64_t limit, std::uint64_t counted, std::uint64_t data, std::int64_t growth) {
   const bool adds = growth > 0 || counted > data;
   return limit == 0 || !adds || counted + static_cast<std::uint64_t>(std::max<std::int64_t>(growth, 0)) <= limit;
 }
 
-// Members of earlier builds follow this rule, so it holds until the group has version 10.
+// Compacts the history by a fixed age and size, as older builds do. This rule applies until group version 10.
 void forget_by_constants(VersionedMap& values, ClusterTime time) {
   std::deque<Moment>& moments = values.moments();
   while (!moments.empty() && (age_of(moments.front().time, time) >= history_age ||
@@ -105,7 +109,7 @@ kv::Limit Quota::limit_for(const Contents& contents, const Demand& demand) const
   return fits ? kv::Limit::none : kv::Limit::memory;
 }
 
-// Before version 11, the store has one limit, which is either the chosen or the default quota.
+// Before group version 11, the store has one limit, which is either the chosen or the default quota.
 std::uint64_t Quota::chosen_limit() const {
   return !has_values_on_disk_ && etcd_rules_.quota ? 0 : settings_.chosen_quota;
 }
@@ -115,16 +119,17 @@ Quota::Level Quota::memory_level(const Contents& contents) const {
   return {.used = counted_bytes(contents), .limit = chosen_limit() == 0 ? memory_quota() : 0};
 }
 
-// The free memory counts for as much data as it would hold with values like the present ones.
+// To express the memory limit in the unit of `used`, the free memory is scaled by the store's current ratio of size to
+// memory.
 Quota::Level Quota::level(const Contents& contents) const {
   if (!has_values_on_disk_) return {.used = counted_bytes(contents), .limit = memory_quota()};
   const std::uint64_t used = etcd_rules_.quota ? contents.database_bytes() : counted_bytes(contents);
   const std::uint64_t chosen = settings_.chosen_quota;
   if (memory_limit() == 0) return {.used = used, .limit = chosen};
   const std::uint64_t counted = counted_memory(contents);
-  const std::uint64_t room = memory_limit() - std::min(counted, memory_limit());
+  const std::uint64_t free_memory = memory_limit() - std::min(counted, memory_limit());
   const std::uint64_t factor = std::max<std::uint64_t>(used / (counted + 1), 1);
-  const std::uint64_t by_memory = used + std::min(room, amount_max / factor) * factor;
+  const std::uint64_t by_memory = used + std::min(free_memory, amount_max / factor) * factor;
   return {.used = used, .limit = chosen == 0 ? by_memory : std::min(chosen, by_memory)};
 }
 
@@ -166,27 +171,28 @@ std::uint64_t Quota::history_limit(std::uint64_t data, std::uint64_t peak) const
   const bool is_only_in_memory = has_values_on_disk_ && size_limit() == 0;
   std::uint64_t quota = retention.by == By::quota ? 0 : memory_quota();
   if (is_only_in_memory && retention.by == By::off) quota = std::max(quota, etcd_default_quota);
-  const std::uint64_t room = share() + std::max(peak, quota) - data;
+  const std::uint64_t allowed = share() + std::max(peak, quota) - data;
   if (retention.by == By::size) {
-    return std::min(retention.amount + peak - data, memory_quota() == 0 || is_only_in_memory ? UINT64_MAX : room);
+    return std::min(retention.amount + peak - data, memory_quota() == 0 || is_only_in_memory ? UINT64_MAX : allowed);
   }
-  return is_only_in_memory && (retention.by == By::age || retention.by == By::revisions) ? UINT64_MAX : room;
+  return is_only_in_memory && (retention.by == By::age || retention.by == By::revisions) ? UINT64_MAX : allowed;
 }
 
-// A chosen quota raises the memory only for the data. A history that nobody has asked for must not take the memory of
-// the node's other groups.
+// A chosen quota raises the memory limit only for the data. With the default retention, nobody has asked for a long
+// history, so the history must not take the memory of the node's other groups.
 bool Quota::is_history_too_large(const Contents& contents, std::uint64_t peak) const {
   const std::uint64_t data = contents.data_bytes();
   if (history_bytes(contents.values) > history_limit(data, peak)) return true;
   if (memory_limit() == 0) return false;
   const std::uint64_t free = memory_limit() - std::min(contents.data_memory(), memory_limit());
-  const std::uint64_t room = settings_.retention.by == By::quota
-                                 ? settings_.default_quota / kv::history_share + std::min(free, peak - data)
-                                 : memory_limit() / kv::history_share + free;
-  return contents.values.history_memory() > room;
+  const std::uint64_t allowed = settings_.retention.by == By::quota
+                                    ? settings_.default_quota / kv::history_share + std::min(free, peak - data)
+                                    : memory_limit() / kv::history_share + free;
+  return contents.values.history_memory() > allowed;
 }
 
-// The moments at which etcd compacts depend on its start. So its rules here keep a revision until the latest of them.
+// The times at which etcd compacts depend on when it was started. Under etcd's rules, the store therefore keeps a
+// revision until the latest time at which etcd might drop it.
 std::optional<Duration> Quota::age_limit() const {
   if (!has_begun_) return history_age;
   if (settings_.retention.by == By::revisions && etcd_rules_.retention) return etcd_revisions_interval;
@@ -210,8 +216,8 @@ void Quota::note_data(std::uint64_t bytes, ClusterTime time) {
   minute_began_ = time;
 }
 
-// The changes of the compacted revision itself stay. Before version 11, so do the items that they have replaced, and
-// the moment that counts them.
+// The changes of the compacted revision itself are kept. Before group version 11, the items that they replaced are kept
+// too, and so is the Moment that counts their size.
 void Quota::compact(VersionedMap& values, kv::Revision revision) {
   if (revision > values.compacted()) values.compact(revision);
   std::deque<Moment>& moments = values.moments();
@@ -235,7 +241,7 @@ void Quota::forget(Contents& contents, ClusterTime time) {
   const std::deque<Moment>& moments = values.moments();
   if (const std::optional<Duration> age = age_limit()) {
     const auto is_old = [&](const Moment& moment) { return age_of(moment.time, time) >= *age; };
-    // With a number of revisions, old moments stay, so a linear search could be long.
+    // A retention by revisions keeps old moments, so it needs a binary search; a linear search could be slow.
     const auto young = retention.by == By::revisions ? std::ranges::partition_point(moments, is_old)
                                                      : std::ranges::find_if_not(moments, is_old);
     const kv::Revision oldest = young == moments.begin() ? 0 : std::prev(young)->revision - revisions_beyond_age();
@@ -249,7 +255,8 @@ void Quota::forget(Contents& contents, ClusterTime time) {
   }
 }
 
-// A busy store gets a command before these times. An idle store gets one each minute until nothing is left to drop.
+// A busy store receives a command, and so calls forget(), before the returned time. An idle store is sent at most one
+// command a minute for this purpose, until no history is left to drop.
 std::optional<ClusterTime> Quota::next_forget(const Contents& contents, ClusterTime last) const {
   const VersionedMap& values = contents.values;
   if (!values.has_history() || values.changes() == 0 || values.compacted() == values.revision()) return std::nullopt;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Keeps a store within its limits: refuses writes above the quota, and compacts the history as the retention says
-// (kv/store_settings.h). Both follow from the entries of the log, so all members decide alike.
+// (kv/store_settings.h). Both decisions depend only on the log entries, so they are the same at all members.
 //
 // Keys, values and leases may fill the quota, and the history may take another quarter of the quota. A deletion only
 // moves bytes from the data to the history. So the history may also use the bytes that the data lost in the last
@@ -9,11 +9,14 @@
 // use all of the quota that the data leaves free.
 //
 // Since version 11 of the group, large values are on the disk. A chosen quota then limits the whole size, and the
-// default quota only what stays in memory, both in the way described above. Before, one quota limits the whole size.
+// default quota only what stays in memory, both in the way described above. Before version 11, one quota limits the
+// whole size.
 //
-// A quota of etcd (kv::EtcdRules) counts what etcd's database would need at least, so whatever fits there fits here.
+// A quota by etcd's rules (kv::EtcdRules) counts the minimum size that etcd's database would have, so whatever fits
+// into etcd also fits into this store.
 //
-// The history is measured at its moments (VersionedMap::Moment), and compacted from one moment to the next.
+// The size and age of the history are sampled from time to time (VersionedMap::Moment), and compactions advance from
+// one sample to the next.
 #pragma once
 
 #include <cstdint>
@@ -29,8 +32,8 @@ namespace zraft::machines {
 // Age and size limits of the history before group version 10. The size limit also applies to a store without a quota.
 constexpr Duration history_age = Duration::seconds(600);
 constexpr std::uint64_t history_bytes_max = std::uint64_t{256} << 20;
-// A member that lags applies writes and their compaction together, before its watches have read the changes. So the
-// newest changes stay in memory after a compaction, up to this size.
+// A member that lags applies writes and their compaction together, before its watches have read the changes. The newest
+// changes therefore stay in memory after a compaction (they are "spared"), up to this size.
 constexpr std::uint64_t spared_bytes_max = std::uint64_t{8} << 20;
 
 class Quota {
@@ -45,21 +48,25 @@ class Quota {
   void configure(const kv::Configure& wanted);
   [[nodiscard]] kv::EtcdRules& etcd_rules() { return etcd_rules_; }
   [[nodiscard]] const kv::EtcdRules& etcd_rules() const { return etcd_rules_; }
-  // The quota from which the size of the history follows. Before version 11, it limits the data too. 0: none.
+  // Returns the quota from which the size limit of the history is derived, or 0 if there is none. Before group version
+  // 11, this quota also limits the data.
   [[nodiscard]] std::uint64_t memory_quota() const;
-  // Returns false if there are too many alarms.
+  // Raises or clears the alarm for a member. Returns false if too many alarms are raised already.
   [[nodiscard]] bool set_alarm(const kv::SetAlarm& wanted);
   [[nodiscard]] const std::vector<std::uint64_t>& alarms() const { return alarms_; }
 
-  // The limit that the write would exceed. Writes are refused, and reported as refused, by this function alone.
+  // Returns the limit that the write would exceed, or Limit::none. Only this function decides whether writes are
+  // refused, and whether reports say that they are.
   [[nodiscard]] kv::Limit limit_for(const Contents& contents, const Demand& demand) const;
-  // What operators see. The store refuses writes when `used` reaches `limit`, whichever limit is the nearer one.
+  // The usage as operators see it. The store refuses writes when `used` reaches `limit`. level() reports the nearer of
+  // the chosen quota and the memory limit.
   struct Level {
     std::uint64_t used = 0;
     std::uint64_t limit = 0;  // 0: none
   };
   [[nodiscard]] Level level(const Contents& contents) const;
-  // The two limits apart: that of level().used which an operator has chosen, and that of the memory. 0: none.
+  // Report separately the two limits that level() combines: the operator's limit on level().used, and the memory limit.
+  // A limit of 0 means none.
   [[nodiscard]] std::uint64_t chosen_limit() const;
   [[nodiscard]] Level memory_level(const Contents& contents) const;
   // Returns the size of the history. It overestimates by at most the changes between two moments.
@@ -68,7 +75,8 @@ class Quota {
   [[nodiscard]] std::uint64_t spared_bytes() const;
   // Compacts the history that is too old or too large. Call forget() before each command and after a compaction.
   void forget(Contents& contents, ClusterTime time);
-  // When forget() should be called if no command comes. `last`: the time of the last command.
+  // Returns when forget() must be called if no command arrives, or nullopt if there is no need. `last` is the time of
+  // the last command.
   [[nodiscard]] std::optional<ClusterTime> next_forget(const Contents& contents, ClusterTime last) const;
 
   // The fields that a snapshot stores, besides etcd_rules().
@@ -79,11 +87,12 @@ class Quota {
   }
 
  private:
-  [[nodiscard]] bool counts_history() const;  // a full store refuses writes, and does not compact
+  [[nodiscard]] bool counts_history() const;  // if true, a full store refuses writes instead of compacting
   // The limits of counted_bytes() and counted_memory(). 0: none.
   [[nodiscard]] std::uint64_t size_limit() const;
   [[nodiscard]] std::uint64_t memory_limit() const;
-  // The data, and with counts_history() also the history beyond its share.
+  // The size and the memory that count towards the limits: the data and, if counts_history(), the history beyond its
+  // share.
   [[nodiscard]] std::uint64_t counted_bytes(const Contents& contents) const;
   [[nodiscard]] std::uint64_t counted_memory(const Contents& contents) const;
   [[nodiscard]] bool is_history_too_large(const Contents& contents, std::uint64_t peak) const;
@@ -91,16 +100,18 @@ class Quota {
   [[nodiscard]] std::uint64_t retained_share() const;  // share(), or the size of the retention if that is less
   // Returns the size limit of the history. `peak`: the largest size of the data in the last minute.
   [[nodiscard]] std::uint64_t history_limit(std::uint64_t data, std::uint64_t peak) const;
-  // Returns the history bytes that a compaction kept only because watches may start at the compacted revision.
+  // Returns the size of the history that the last compaction kept only because watches may start at the compacted
+  // revision.
   [[nodiscard]] std::uint64_t compacted_bytes(const VersionedMap& values) const;
-  // A moment of this age is compacted, except for its last revisions_beyond_age().
+  // Returns the age at which history is compacted, or nullopt if age does not matter. Of the revisions that are this
+  // old, the newest revisions_beyond_age() are kept.
   [[nodiscard]] std::optional<Duration> age_limit() const;
   [[nodiscard]] std::int64_t revisions_beyond_age() const;
   void note_data(std::uint64_t bytes, ClusterTime time);
   void compact(VersionedMap& values, kv::Revision revision);
 
   bool has_begun_ = false;
-  bool has_values_on_disk_ = false;  // a snapshot tells it by the version of its table
+  bool has_values_on_disk_ = false;  // a restore derives this from the format version of the file `table`
   kv::StoreSettings settings_;
   kv::EtcdRules etcd_rules_;
   std::uint64_t forgotten_bytes_ = 0;  // size of all changes that compactions have dropped

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The simple tokens of a store. The table keeps only their SHA-256, so no log or backup reveals a token.
+// etcd's simple (non-JWT) authentication tokens. The table keeps only their SHA-256, so no log or backup reveals a
+// token.
 #pragma once
 
 #include <cstddef>
@@ -40,7 +41,7 @@ class TokenTable {
   void end_those_of(BytesView user);
 
  private:
-  static constexpr std::size_t token_overhead = 368;  // in both indexes
+  static constexpr std::size_t token_overhead = 368;  // bytes that a token takes in `tokens_` and `by_end_`
 
   void erase(const Bytes& digest);
 

@@ -8,8 +8,8 @@
 namespace zraft::machines {
 namespace {
 
-constexpr std::size_t cache_entry_bytes = 160;  // besides the value
-constexpr std::size_t cached_values_min = 4;    // one value may take this part of the cache at most
+constexpr std::size_t cache_entry_bytes = 160;  // memory of an entry, besides its value
+constexpr std::size_t cached_values_min = 4;    // one value may take at most a quarter of the cache
 
 }  // namespace
 
@@ -34,15 +34,15 @@ void ValueCache::add(std::uint64_t slot, Key key, BytesView value) {
   if (is_new) order_.push_back(slot);
   bytes_ += value.size() + (is_new ? cache_entry_bytes : 0) - entry->second.value.bytes.size();
   entry->second = {key, std::move(copy), !is_new};
-  make_room();
+  evict_to_fit();
 }
 
 void ValueCache::shrink() {
   const std::scoped_lock lock(mutex_);
-  make_room();
+  evict_to_fit();
 }
 
-void ValueCache::make_room() {
+void ValueCache::evict_to_fit() {
   for (const std::size_t size = bytes_max_.size(); bytes_ > size; order_.pop_front()) {
     const auto oldest = entries_.find(order_.front());
     if (std::exchange(oldest->second.was_used, false)) {

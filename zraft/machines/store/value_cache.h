@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Values on the disk that will probably be read soon: those that a client has read by their key, and those of keys that
-// are written often. The system's page cache is the large cache; this one saves the way to a worker and back. The
-// stores of a host can share it. Thread-safe.
+// Caches values from the disk that will probably be read soon: those that a client has read by their key, and those of
+// keys that are written often. The operating system's page cache is the main cache; this small cache saves the round
+// trip to a worker thread. The stores of a host can share one ValueCache. Thread-safe.
 //
-// Each key has one slot, so a new value drives out the old one. When the cache is full, the oldest value leaves that
-// was not used since it was last passed over (the clock algorithm).
+// Each key has one slot, so a new value evicts the key's old value. A full cache evicts with the clock algorithm: the
+// oldest value goes, unless it was used since the last sweep.
 #pragma once
 
 #include <atomic>
@@ -28,7 +28,8 @@ class ValueCache {
     friend auto operator<=>(const Key&, const Key&) = default;
   };
 
-  // While all files fit into `page_cache_bytes` of the system's cache, lists read them in large pieces.
+  // `page_cache_bytes` is the assumed size of the operating system's page cache. While all value files fit into it,
+  // reads of many values load the files in large pieces (ValueFile::load_around()).
   explicit ValueCache(const node::Allowance& bytes_max, std::uint64_t page_cache_bytes = std::uint64_t{1} << 30)
       : bytes_max_(bytes_max), page_cache_bytes_(page_cache_bytes) {}
 
@@ -36,11 +37,12 @@ class ValueCache {
   void remove_file(std::uint64_t bytes) { file_bytes_ -= bytes; }
   [[nodiscard]] bool do_files_fit_page_cache() const { return file_bytes_ <= page_cache_bytes_; }
 
-  [[nodiscard]] std::uint64_t new_number();  // for files and stores; never the same twice
-  // `slot`: see ValueDisk::slot_of(). Keys may share one.
+  [[nodiscard]] std::uint64_t new_number();  // returns a unique id for a file or a store
+  // Returns the cached value, or nullopt. `slot` is a hash of the store's key (ValueDisk::slot_of()), so several keys
+  // may share a slot.
   [[nodiscard]] std::optional<Piece> find(std::uint64_t slot, Key key);
-  void add(std::uint64_t slot, Key key, BytesView value);  // copies it
-  void shrink();                                           // to what its allowance has now
+  void add(std::uint64_t slot, Key key, BytesView value);  // copies the value
+  void shrink();  // evicts values until the cache fits into its current memory allowance
 
  private:
   struct Entry {
@@ -49,7 +51,7 @@ class ValueCache {
     bool was_used = false;
   };
 
-  void make_room();
+  void evict_to_fit();
 
   const node::Allowance bytes_max_;
   const std::uint64_t page_cache_bytes_;

@@ -11,11 +11,11 @@
 namespace zraft::machines {
 namespace {
 
-constexpr std::uint64_t read_gap_max = 8 << 10;  // reading this much in vain is faster than a second read
+constexpr std::uint64_t read_gap_max = 8 << 10;  // reading across a gap of this size is faster than a second read
 constexpr std::uint64_t joined_read_max = 256 << 10;
 constexpr std::uint64_t loaded_at_once = 1 << 20;
 
-// The first places of a list, as far as one read covers them.
+// A run of neighbouring values in one file, which a single read covers.
 struct Stretch {
   std::span<const ValuePlace> places;
   std::uint64_t offset = 0;
@@ -43,7 +43,8 @@ std::unexpected<Error> lost_value(const ValuePlace& place, const std::string& wh
   return std::unexpected(error);
 }
 
-// After a failed read, which may have failed because of a neighbour.
+// Reads one value on its own, and corrects it if necessary. Used after a joined read has failed, because the damage may
+// be in a neighbouring value.
 Result<Piece> read_alone(const ValuePlace& place) {
   Result<Bytes> bytes = place.file->part().read(place.offset, place.size);
   if (bytes && bytes->size() == place.size && crc32c(*bytes) == place.checksum) return piece_of(std::move(*bytes));
@@ -108,7 +109,8 @@ ValueFile::~ValueFile() {
   disk_->retire(std::move(part_));
 }
 
-// Waits for the disk, because the log's next write would wait behind many such reads.
+// Waits until the disk has read the range. Otherwise many such reads could queue up and delay the next write of the
+// log.
 void ValueFile::load_around(std::uint64_t offset) const {
   if (offset >= covered_.end || !disk_->cache().do_files_fit_page_cache()) return;
   if (needs_[offset / loaded_at_once].fetch_add(1, std::memory_order_relaxed) != 1) return;

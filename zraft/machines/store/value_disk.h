@@ -31,16 +31,17 @@ class ValueDisk {
 
   void note_damage(const Error& why);
   [[nodiscard]] std::optional<Error> damage() const;
-  // The names of the files in which a value needed a correction. Each is reported once.
+  // Record and collect the names of the files in which a value needed a correction. Each file is reported once.
   void note_corrected(std::string name);
   [[nodiscard]] std::vector<std::string> take_corrected();
 
-  // Closing the last descriptor of a removed file blocks while the system frees it, and a value may be dropped on the
-  // loop. So files wait here until a worker takes them.
+  // Queues a file, so that a worker thread closes it (take_retired()). The last value of a file may be dropped on the
+  // event loop, and closing a deleted file blocks while the system frees its space.
   void retire(std::shared_ptr<const node::OpenPart> part);
   [[nodiscard]] std::vector<std::shared_ptr<const node::OpenPart>> take_retired();
 
-  // Whether the last snapshot has left sparse parts to the next one (part_plan.h).
+  // `has_waste` is true if the last snapshot has left parts with many obsolete records for the next snapshot to rewrite
+  // (part_plan.h).
   void set_waste(bool has_waste) { has_waste_ = has_waste; }
   [[nodiscard]] bool has_waste() const { return has_waste_; }
 
@@ -51,13 +52,14 @@ class ValueDisk {
   std::optional<Error> damage_;
   std::vector<std::shared_ptr<const node::OpenPart>> retired_;
   std::vector<std::string> corrected_;
-  std::atomic<bool> has_damage_ = false;  // this and the next two save the lock
+  std::atomic<bool> has_damage_ = false;  // this flag and the next two let readers skip the mutex
   std::atomic<bool> has_corrected_ = false;
   std::atomic<bool> has_retired_ = false;
   std::atomic<bool> has_waste_ = false;
 };
 
-// Stays open as long as a value refers to it, also when its snapshot is removed.
+// An open snapshot part that holds large values. The file stays open as long as a value refers to it, even after its
+// snapshot is removed.
 class ValueFile {
  public:
   ValueFile(std::shared_ptr<ValueDisk> disk, std::string name, std::shared_ptr<const node::OpenPart> part,
@@ -70,10 +72,11 @@ class ValueFile {
   [[nodiscard]] const std::string& name() const { return name_; }
   [[nodiscard]] const node::OpenPart& part() const { return *part_; }
   [[nodiscard]] std::uint64_t number() const { return number_; }
-  // For a value that could not be read as it was written. Blocks; the first call reads the whole file.
+  // Recovers a damaged or unreadable value with the file's parity. Returns nullopt if that fails. Blocks; the first
+  // call reads the whole file.
   [[nodiscard]] std::optional<Bytes> corrected(const ValuePlace& place) const;
-  // Call for each value that a list needs. From the second one in a MiB of the file, the list will probably need the
-  // others too, so this loads that MiB into the system's cache. Blocks.
+  // Call for each value of a request that reads many values. The second call within one MiB of the file loads that
+  // whole MiB into the page cache, because the request will probably need its other values too. Blocks.
   void load_around(std::uint64_t offset) const;
 
  private:
@@ -84,16 +87,18 @@ class ValueFile {
   const Covered covered_;
   mutable std::once_flag summed_;
   mutable std::optional<Parity> parity_;
-  // The calls of load_around() for each MiB. They overflow, so that what the system has dropped is loaded again.
+  // Counts the calls of load_around() for each MiB. The counters wrap around on purpose, so that a MiB that the page
+  // cache has evicted is eventually loaded again.
   mutable std::vector<std::atomic<std::uint8_t>> needs_;
 };
 
 [[nodiscard]] inline ValueCache::Key key_of(const ValuePlace& place) { return {place.file->number(), place.offset}; }
 
-// Both functions block, and join neighbours into one read. Requires: the places are sorted by key_of().
-// Lets the disk begin with all reads at once.
+// announce_values() and read_values() block, and join neighbouring values into one read. Requires: the places are
+// sorted by key_of().
+// announce_values() issues read-ahead hints, so that the disk can work on all reads at once.
 void announce_values(std::span<const ValuePlace> places);
-// Returns the values in the same order. Errors: io, which is the damage() of their disk from then on.
+// Returns the values in the order of `places`. Errors: io, which is also recorded as ValueDisk::damage().
 [[nodiscard]] Result<Pieces> read_values(std::span<const ValuePlace> places);
 
 }  // namespace zraft::machines

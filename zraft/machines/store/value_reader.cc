@@ -10,13 +10,14 @@
 namespace zraft::machines {
 namespace {
 
-constexpr std::uint64_t missed_bytes_max = std::uint64_t{32} << 20;  // a trial notes no more
+// A trial records at most this many bytes of missing values for its fetch.
+constexpr std::uint64_t missed_bytes_max = std::uint64_t{32} << 20;
 constexpr std::size_t values_of_list_min = 16;
 
 }  // namespace
 
-// A later trial of the same request may miss other values, because the store has changed. Its fetch then keeps the
-// earlier one.
+// Loads the values that a trial has missed. A later trial of the same request may miss other values, because the store
+// has changed. The new fetch then keeps the `earlier` fetch and its values.
 class ValueReader::Fetch final : public node::Fetch {
  public:
   Fetch(Missed missed, std::shared_ptr<node::Fetch> earlier)

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Gives the rules the value of an item, wherever it is. Off the loop, a reader simply waits for the disk. On the loop
-// the request runs as a trial, in which the reader only notes what is missing:
+// Reads the value of an item, whether it is in memory or on disk. On a worker thread, a reader simply waits for the
+// disk. On the event loop, the request runs as a trial, in which the reader only records the values that are not in
+// memory:
 //
 //   begin_trial() --> the query runs --> end_trial() --+-- nothing was missing: the answer counts
 //         ^                                            '-- a worker runs the fetch --.
 //         '--------------------------------------------------------------------------'
 //
-// In a trial, a value that is missing appears empty, and the answer is void. Each thread needs its own reader.
+// In a trial, a missing value appears empty, and the answer must be discarded. Each thread needs its own reader.
 #pragma once
 
 #include <memory>
@@ -22,19 +23,20 @@ namespace zraft::machines {
 
 class ValueReader {
  public:
-  // The result of a small value is valid as long as the item's views. `is_sought`: a client has named the key, so a
-  // fetch adds the value to the cache. Errors: those of read_values().
+  // Returns the value of the item. A small value is valid as long as the item's views. Set `is_sought` if a client has
+  // asked for this single key; a fetch then adds the value to the cache. Errors: those of read_values().
   [[nodiscard]] Result<Piece> read(const KvItem& item, bool is_sought = false) {
     return item.large == nullptr ? Piece{nullptr, item.value} : read_large(item, is_sought);
   }
 
-  // `fetched`: the result of end_trial() for the same request, after it has run. May be null.
+  // Begins a trial, in which read() never touches the disk. `fetched` is null, or the fetch that the previous trial of
+  // the same request returned, after it has run.
   void begin_trial(std::shared_ptr<node::Fetch> fetched = nullptr);
-  // Begins the trial of a command. Until unpin(), the reader keeps the values that it finds, so that the command
-  // needs no disk even if they leave the memory in between.
+  // Begins the trial of a command. Until unpin(), the reader keeps the values that it finds, so that the command needs
+  // no disk even if a snapshot moves them to disk before it runs.
   void begin_pinning();
   [[nodiscard]] bool has_missed() const { return missed_.bytes != 0; }
-  // Returns null if nothing was missing.
+  // Ends the trial. Returns a fetch that loads the missing values, or null if no value was missing.
   [[nodiscard]] std::shared_ptr<node::Fetch> end_trial();
   void unpin() { pinned_.clear(); }
 
@@ -45,7 +47,7 @@ class ValueReader {
   struct Missed {
     std::vector<ValuePlace> places;
     std::uint64_t bytes = 0;
-    std::vector<std::pair<std::uint64_t, ValuePlace>> sought;  // with their slots in the cache
+    std::vector<std::pair<std::uint64_t, ValuePlace>> sought;  // the values to cache, with their cache slots
   };
 
   [[nodiscard]] Result<Piece> read_large(const KvItem& item, bool is_sought);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The keys of the backend `memory`, and since begin_history() also their earlier items. Each write makes a revision:
+// The keys of the backend `memory` and, after begin_history(), also their earlier items. Each write makes a revision:
 //
 //   revision  write     find("a", revision)                               the items of "a", newest first
 //   2         put a=x   x, create_revision 2, mod_revision 2, writes 1    x@2
@@ -14,10 +14,10 @@
 // x@2 and ends reads before revision 4; z@4 stays, because it is the value at that revision. Between 5 and 6, "a" is in
 // a second map, of deleted keys. So a write costs about the same with and without a history.
 //
-// After a compaction, memory is freed in small steps with the next entries. The law: revisions from compacted() on
-// can be read. No command, digest or snapshot depends on older revisions, or on how many of them are freed already.
-// Only watches and held states read older ones, from first_unfreed() on. Since version 11 of the group, this holds for
-// the items that the compacted revision has replaced too.
+// After a compaction, memory is freed in small steps while the next entries are applied. Invariant: revisions from
+// compacted() on can be read, and no command, digest or snapshot depends on older revisions, or on how many of them are
+// freed already. Only watches and held states (held_states.h) read older revisions, from first_unfreed() on. Since
+// group version 11, the items that the compacted revision has replaced are treated like older revisions.
 //
 // A copy shares the keys and their history, and can be read on another thread.
 #pragma once
@@ -40,7 +40,8 @@ namespace zraft::machines {
 class VersionedMap {
  public:
   using Item = CowMap::Item;
-  // The store had this revision at this time.
+  // A sample of the history: the store had `revision` at `time`. The retention uses these samples to compact by age and
+  // size.
   struct Moment {
     ClusterTime time;
     kv::Revision revision = 0;
@@ -58,9 +59,9 @@ class VersionedMap {
   // Like frozen(), but the copy can read all revisions from first_unfreed() on.
   [[nodiscard]] VersionedMap frozen_with_unfreed();
 
-  // All changes until the next call have this revision. With `counts_unfreed`, a put adds the key of a compacted
-  // deletion to Numbers::bytes until that deletion is freed. This breaks the law, but members before group version 10
-  // count so.
+  // Sets the revision of all changes until the next call. With `counts_unfreed`, a put after a compacted deletion adds
+  // the key's size to Numbers::bytes unless that deletion is already freed. The count then depends on what a member has
+  // freed, which breaks the invariant at the top of this file, but members before group version 10 count this way.
   void begin_change(std::uint64_t revision, bool counts_unfreed = false) {
     changing_ = revision;
     counts_unfreed_ = counts_unfreed;
@@ -68,36 +69,39 @@ class VersionedMap {
   void begin_history();  // does nothing if the map already has a history
   [[nodiscard]] bool has_history() const { return history_ != nullptr; }
 
-  // put() and erase() return the previous owner of the key (0: no owner), or nothing if the key did not exist.
-  // `buffer`: see CowMap::NewItem.
+  // put() and erase() return the previous owner of the key (0: no owner), or nullopt if the key did not exist. If
+  // `buffer` is not null, it keeps `value` valid, and a large value is not copied.
   std::optional<std::uint64_t> put(BytesView key, BytesView value, std::uint64_t owner,
                                    std::shared_ptr<const void> buffer = {});
-  std::optional<std::uint64_t> put(CowMap::NewItem item);  // sets its revision
+  std::optional<std::uint64_t> put(CowMap::NewItem item);  // sets `item.revision` to that of begin_change()
   std::optional<std::uint64_t> erase(BytesView key);
   [[nodiscard]] bool has_had_large_values() const { return has_had_large_values_; }
 
   [[nodiscard]] const CowMap& now() const { return now_; }
-  // Returns the least size of a database of etcd with these keys, and the history since compacted().
+  // Returns the minimum size of an etcd database with the same keys and the history since compacted().
   [[nodiscard]] std::uint64_t database_bytes() const;
   // The memory of the history since compacted(), without large values. It is equal at all members.
   [[nodiscard]] std::uint64_t history_memory() const { return history_ == nullptr ? 0 : history_->sizes.memory; }
-  // What the history really takes at this member: with the deletions, and with the changes that it has not freed yet.
+  // The memory that the history really takes at this member, including tombstones and compacted changes that are not
+  // freed yet.
   [[nodiscard]] std::uint64_t held_memory() const { return history_ == nullptr ? 0 : history_->held_memory; }
-  // What a deletion of all keys would add to the sum of that and the memory of the keys, at most.
+  // Returns an upper bound for how much a deletion of all keys would add to the sum of held_memory() and the memory of
+  // the keys.
   [[nodiscard]] std::uint64_t deletion_memory() const;
 
-  // --- revisions; without a history, everything was written in the first one ---
+  // --- revisions; a map without a history is always at revision 1 ---
 
   [[nodiscard]] kv::Revision revision() const;   // the revision of the last change; at least 1
   [[nodiscard]] kv::Revision compacted() const;  // the oldest readable revision; -1: all
-  // Requires, here and below: the revision can be read.
+  // Returns the item of the key at `revision`, or null. Requires, here and below: the revision is readable.
   [[nodiscard]] const Item* find(BytesView key, kv::Revision revision) const;
   // Calls `visit` for the items of a range, in order, until it returns false.
   template <class Visit>
   void visit(Keys keys, kv::Revision revision, Visit visit) const;
   // Counts the keys of the range. The cost grows only with the range's keys created or deleted since the revision.
   [[nodiscard]] std::int64_t count(Keys keys, kv::Revision revision) const;
-  // See ChangeLog::visit_from().
+  // Calls `visit` for the changes from the revision `from` on, until it returns false. Skips the first `passed` changes
+  // of that revision.
   template <class Visit>
   void visit_changes(kv::Revision from, Visit visit, std::uint64_t passed = 0) const {
     if (history_ != nullptr) history_->log.visit_from(kv::number_of(std::max<kv::Revision>(from, 0)), visit, passed);
@@ -107,6 +111,7 @@ class VersionedMap {
   // The number of changes in memory, and how many of them are before compacted().
   [[nodiscard]] std::size_t changes() const { return history_ == nullptr ? 0 : history_->log.size(); }
   [[nodiscard]] std::size_t compacted_changes() const;
+  // Makes `revision` the oldest readable revision, but frees nothing yet.
   // Requires: compacted() < revision <= revision().
   void compact(kv::Revision revision);
   // Jumps to a later revision, which becomes both the current and the oldest readable revision.
@@ -126,7 +131,7 @@ class VersionedMap {
   // changes are freed. Watches then get these changes without their previous values, as in etcd.
   void free_replaced(std::size_t changes_max);
   [[nodiscard]] bool can_free_replaced() const;
-  // The item that a watch reports as the previous one. Null: there is none, or it is freed.
+  // Returns the item that a watch reports as the previous value of the change, or null if there is none or it is freed.
   [[nodiscard]] const Item* previous_of(const ChangeLog::Change& change) const;
 
   // --- for snapshots (history_file.h) ---
@@ -144,7 +149,7 @@ class VersionedMap {
   void visit_first_state(Visit visit) const {
     this->visit({{}, kv::no_end}, first_state(), visit);
   }
-  // The same without the items that the compacted revision has replaced.
+  // Like visit_first_state(), but omits the items that the compacted revision has replaced.
   template <class Visit>
   void visit_lasting_state(Visit visit) const {
     const kv::Revision first = first_state() + 1;
@@ -153,26 +158,27 @@ class VersionedMap {
   }
   // To restore a map, call add_first() for each item of the first state, then put() or erase() for each change.
   void add_first(const CowMap::NewItem& item);
-  // For a change of the compacted revision that deletes a key which the lasting state lacks.
+  // Restores a deletion at the compacted revision. Use it instead of erase() if the snapshot omits the deleted item, as
+  // visit_lasting_state() does.
   void add_deletion(BytesView key);
   void set_numbers(const Numbers& numbers, std::deque<Moment> moments);
 
  private:
-  static constexpr std::size_t keys_at_once = 16;  // for Item::each_at()
+  static constexpr std::size_t keys_at_once = 16;  // number of keys that visit() passes to Item::each_at() at once
 
   struct History {
-    CowMap deleted;  // the last item of each key whose deletion is kept
+    CowMap deleted;  // the tombstones of the deleted keys that the history still has
     ChangeLog log;
     Numbers numbers;
     std::deque<Moment> moments;
     kv::Revision first_unfreed = -1;
     std::uint64_t unfreed_bytes = 0;  // total size of the changes in `log`
-    std::uint64_t freed_bytes = 0;    // and of those that have left it
+    std::uint64_t freed_bytes = 0;    // total size of the changes that were removed from `log`
     std::uint64_t freed_on_disk = 0;
     std::uint64_t held_memory = 0;
-    ChangeLog::Sizes sizes = {};                   // of the changes after the compacted revision
-    kv::Revision bare = -1;                        // free_replaced() has begun with this revision
-    std::optional<std::size_t> bare_changes = {};  // and has passed so many of its changes; empty: all
+    ChangeLog::Sizes sizes = {};                   // the sum over the changes after the compacted revision
+    kv::Revision bare = -1;                        // the revision that free_replaced() last worked on
+    std::optional<std::size_t> bare_changes = {};  // how many changes of `bare` are done; nullopt if all are
   };
 
   void add_change(const Item* now, const Item* before);
