@@ -19,10 +19,12 @@ namespace {
 constexpr BytesView bookmark_magic = "zraftbmk";
 constexpr std::uint16_t bookmark_format = 1;
 constexpr std::uint16_t format_with_journal = 2;
-// The journal needs a sync, which costs about as much as storing `repeated_bytes_max`.
+// Sessions move to the journal once they take `small_sessions_bytes`, and bookmarks have stored `repeated_bytes_max` of
+// them in total. A write to the journal needs a sync, which costs about as much as storing that many bytes.
 constexpr std::size_t small_sessions_bytes = std::size_t{16} << 10;
 constexpr std::uint64_t repeated_bytes_max = std::uint64_t{256} << 10;
-// A journal begins anew when it is larger than this, and than so many tables.
+// The journal starts over in its other file when it has outgrown both `small_journal_bytes` and `tables_in_journal`
+// times the size of the session table.
 constexpr std::uint64_t small_journal_bytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t tables_in_journal = 4;
 
@@ -31,7 +33,8 @@ std::unexpected<Error> failed_in(const char* function, const Result<T>& result) 
   return fail(result.error().code, std::string(function) + " of the state machine has failed: " + result.error().text);
 }
 
-// `sessions`: the table, or its changes since the end of the journal.
+// Encodes a bookmark. `sessions` is the encoded session table or, with a journal, the changes since the end of the
+// journal.
 Bytes bookmark_of(std::uint64_t owner, raft::Index index, const std::optional<JournalEnd>& journal,
                   BytesView sessions) {
   Bytes bytes;
@@ -98,7 +101,7 @@ Result<Stored> Bookmarks::load() {
   Result<Bookmark> bookmark = decode_bookmark(*bytes);
   if (!bookmark && bookmark.error().code != Code::corrupt) return fail(bookmark);
   if (!bookmark) return Stored{.doubt = breach("bookmark() returns other bytes than commit() has got")};
-  // A snapshot must not replace the state of somebody else.
+  // Return an error, not a Stored::doubt: that would restore a snapshot over the state of another member.
   if (bookmark->owner != place_.owner && bookmark->index != raft::Index{}) {
     return fail(Code::wrong_owner,
                 "open() of the state machine has opened the state of another member or group: keep each state in "
@@ -122,13 +125,14 @@ Result<> Bookmarks::load_journal(Bookmark& bookmark) {
   return {};
 }
 
-// Follows a commit. If the journal cannot be written, the next bookmarks just stay large.
-Result<> Bookmarks::relieve(raft::Index index, SessionTable& table, BytesView sessions) {
+// Called after a commit. Moves the sessions to the journal once bookmarks have repeated enough of them. A failed write
+// to the journal is no error: the next bookmarks just stay large.
+Result<> Bookmarks::write_journal_if_due(raft::Index index, SessionTable& table, BytesView sessions) {
   const bool is_due = sessions.size() >= small_sessions_bytes && repeated_bytes_ >= repeated_bytes_max;
   repeated_bytes_ = is_due ? 0 : repeated_bytes_ + sessions.size();
   if (!is_due || table.version() < versions::v12 || place_.journal.write == nullptr) return {};
   const bool goes_on = journal_ && journal_->size < std::max(small_journal_bytes, table.memory() * tables_in_journal);
-  // Afterwards, no crash can bring back a bookmark that names the other file.
+  // Sync before the other file is overwritten, so that no crash can bring back a bookmark that refers to that file.
   if (Result<> synced = goes_on ? Result<>() : sync(); !synced) return synced;
   const JournalEnd other{.file = static_cast<std::uint8_t>(journal_ ? 1 - journal_->file : 0), .index = {}};
   const Result<JournalEnd> end = goes_on ? append_to_journal(place_.journal, *journal_, sessions, index)
@@ -143,7 +147,8 @@ Result<> Bookmarks::end_batch(raft::Index index, SessionTable& table) {
   const Bytes sessions = journal_ ? table.encode_changes(journal_->index) : table.encode();
   bookmark_ = bookmark_of(place_.owner, index, journal_, sessions);
   if (const Result<> committed = machine_.commit(bookmark_); !committed) return failed_in("commit()", committed);
-  if (!place_.is_restoring) return std::exchange(is_read_back_, true) ? relieve(index, table, sessions) : read_back();
+  if (!place_.is_restoring)
+    return std::exchange(is_read_back_, true) ? write_journal_if_due(index, table, sessions) : read_back();
   if (Result<> synced = sync(); !synced) return synced;
   return set_restoring(false);
 }
@@ -167,7 +172,8 @@ Result<node::SnapshotTask> Bookmarks::snapshot() {
   return task ? with_file(std::move(*task), node::bookmark_file, bookmark_) : std::move(task);
 }
 
-// The snapshot of a StateMachine has no bookmark. A program that moves its state to the disk can still read it.
+// Accepts a snapshot without a bookmark, as a plain StateMachine writes it. A program that switches to a
+// DiskStateMachine can thus still restore its old snapshots.
 Result<> Bookmarks::restore(node::SnapshotReader& reader) {
   const Result<Bytes> captured = read_file(reader, node::bookmark_file);
   if (!captured && captured.error().code != Code::not_found) return fail(captured);

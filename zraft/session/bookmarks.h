@@ -4,8 +4,8 @@
 //
 //   8 bytes "zraftbmk", u16 format (1), u64 owner, u64 index, the session table, u32 checksum of all bytes before it
 //
-// From version 12 of the group on, sessions that would be stored again and again move to a journal (session_journal.h).
-// The format is then 2, and has this in place of the table:
+// Since group version 12, sessions that each bookmark would otherwise repeat move to a journal (session_journal.h). The
+// format is then 2, and has these fields in place of the table:
 //
 //   the end of the journal: u8 file, u64 size, u32 checksum, u64 index; the changes of the table since then
 //
@@ -29,12 +29,12 @@ namespace zraft::session {
 struct DiskPlace {
   node::MachinePlace place = {};
   std::uint64_t owner = 0;    // identifies the member
-  bool has_history = false;   // the state may contain commands: the member has some, and its directory has files
+  bool has_history = false;   // the state may contain commands: the member has some, and the directory has files
   bool is_restoring = false;  // a restore has begun, and has not ended
-  // Stores `is_restoring` durably. Null: nothing is stored.
+  // Stores `is_restoring` durably. If this function is null, the flag is not stored.
   std::function<Result<>(bool is_restoring)> set_restoring = nullptr;
   JournalFiles journal = {};
-  std::function<std::uint64_t()> measure = nullptr;  // the size of the directory
+  std::function<std::uint64_t()> measure = nullptr;  // returns the size of the directory in bytes
 };
 
 struct Bookmark {
@@ -42,10 +42,10 @@ struct Bookmark {
   raft::Index index;
   SessionTable table;  // empty if there is a journal
   std::optional<JournalEnd> journal = {};
-  Bytes changes = {};  // since its end
+  Bytes changes = {};  // the changes of the session table since the end of the journal
 };
 [[nodiscard]] Bytes encode_bookmark(std::uint64_t owner, raft::Index index, const SessionTable& table);
-// Accepts any input. Errors: corrupt, unsupported.
+// Decodes a bookmark; the bytes need not be valid. Errors: corrupt, unsupported.
 [[nodiscard]] Result<Bookmark> decode_bookmark(BytesView bytes);
 
 class Bookmarks final : public MachineStorage {
@@ -65,16 +65,16 @@ class Bookmarks final : public MachineStorage {
 
  private:
   [[nodiscard]] Result<> load_journal(Bookmark& bookmark);
-  [[nodiscard]] Result<> relieve(raft::Index index, SessionTable& table, BytesView sessions);
+  [[nodiscard]] Result<> write_journal_if_due(raft::Index index, SessionTable& table, BytesView sessions);
   [[nodiscard]] Result<> read_back();
   [[nodiscard]] Result<> set_restoring(bool is_restoring);
 
   node::DiskStateMachine& machine_;
   DiskPlace place_;
-  Bytes bookmark_;  // of the last commit
+  Bytes bookmark_;  // the bookmark of the last commit
   bool is_read_back_ = false;
   std::optional<JournalEnd> journal_;
-  std::uint64_t repeated_bytes_ = 0;  // of the sessions in all bookmarks since the journal has grown
+  std::uint64_t repeated_bytes_ = 0;  // total size of the sessions in all bookmarks since the last journal write
   std::atomic<std::uint64_t> disk_bytes_ = 0;
 };
 

@@ -12,12 +12,13 @@
 namespace zraft::session {
 namespace {
 
-// The memory that an entry and a change need when they are reported, besides their bytes. More than in a block.
+// The memory that an entry and a change need when they are reported to a watch, besides their keys and events. In a
+// packed block they need less.
 constexpr std::size_t entry_overhead = 48;
 constexpr std::size_t change_overhead = 64;
 constexpr std::size_t packed_max = std::size_t{1} << 10;  // the largest entry that is packed
 constexpr std::size_t block_max = std::size_t{8} << 10;
-constexpr std::size_t blocks_min = 32;  // in a full history, so that little is forgotten at once
+constexpr std::size_t blocks_min = 32;  // minimum number of blocks in a full history, so that little is dropped at once
 
 }  // namespace
 
@@ -50,7 +51,7 @@ std::size_t ChangeHistory::add(raft::Index index, std::vector<node::Change> chan
   return size;
 }
 
-// Forgets the oldest blocks if the history is full.
+// Adds `size` to the size of the history, and drops the oldest blocks while the history is over its limit.
 void ChangeHistory::count(std::size_t size) {
   for (counted_ += size; counted_ > bytes_max_; blocks_.pop_front()) {
     known_from_ = blocks_.front().last;

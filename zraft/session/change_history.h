@@ -23,7 +23,7 @@ struct Changed {
   std::shared_ptr<const std::vector<node::Change>> changes;
 };
 
-// What a change, and all changes of one entry, count towards the limit of the history.
+// Return the size that one change, or all changes of one entry, count towards the limit of the history.
 [[nodiscard]] std::size_t counted_size(const node::Change& change);
 [[nodiscard]] std::size_t counted_size(const std::vector<node::Change>& changes);
 
@@ -39,7 +39,7 @@ class ChangeHistory {
 
   // Both overloads return counted_size(). Requires: the indexes increase from call to call.
   std::size_t add(const Changed& entry);
-  std::size_t add(raft::Index index, std::vector<node::Change> changes);  // for changes that nobody shares
+  std::size_t add(raft::Index index, std::vector<node::Change> changes);  // for changes that no watch shares
   // Forgets everything. The next changes are those after `index`.
   void begin_after(raft::Index index);
 

@@ -12,17 +12,17 @@ namespace zraft::session {
 
 constexpr const char* sessions_file = "zraft.sessions";
 
-// Files whose names begin so have entries that follow the state of the snapshot (replay.h).
+// Files with this prefix hold log entries that follow the state of the snapshot (replay.h).
 constexpr BytesView entries_file_prefix = "zraft.entries-";
 [[nodiscard]] inline bool is_entries_file(const std::string& name) { return name.starts_with(entries_file_prefix); }
 
 // Returns a task that runs `task`, and then writes one more file.
 [[nodiscard]] node::SnapshotTask with_file(node::SnapshotTask task, const char* name, Bytes content);
 
-// Errors: not_found, corrupt, io.
+// Reads a whole file of the snapshot. Errors: not_found, corrupt, io.
 [[nodiscard]] Result<Bytes> read_file(node::SnapshotReader& reader, const std::string& name);
 
-// Lists only the files that the state machine has written.
+// A view of a snapshot whose files() lists only the files that the state machine has written.
 class MachineFiles final : public node::SnapshotReader {
  public:
   explicit MachineFiles(node::SnapshotReader& all) : all_(all) {}

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // How a state machine stores the session table and its position in the log, together with its own state. A
-// DiskStateMachine stores a bookmark for each batch (bookmarks.h). Any other one stores records for each entry, or
-// nothing (session_records.h). User code stores both, so neither is trusted unchecked.
+// DiskStateMachine stores a bookmark for each batch (bookmarks.h). Any other state machine stores session records for
+// each entry, or nothing (session_records.h). User code stores the bookmarks and the records, so zraft verifies both.
 //
 // Each function may call user code, and may therefore throw.
 #pragma once
@@ -17,10 +17,10 @@ namespace zraft::session {
 
 // What a state machine has found on its disk.
 struct Stored {
-  raft::Index index = {};  // of the last entry that it contains
+  raft::Index index = {};  // the last entry that the stored state contains
   SessionTable table{false};
-  bool is_new = false;                    // its first bookmark was stored just now
-  std::optional<std::string> doubt = {};  // why the state must be replaced by a snapshot
+  bool is_new = false;                    // the state is new: load() has just stored its first bookmark
+  std::optional<std::string> doubt = {};  // if set, why the state is not trusted and a snapshot must replace it
 };
 
 [[nodiscard]] inline std::string breach(const std::string& how) {
@@ -31,16 +31,17 @@ class MachineStorage {
  public:
   virtual ~MachineStorage() = default;
 
-  // Called first. Errors: those of the machine; corrupt, unsupported, wrong_owner.
+  // Loads what the machine has stored. Called before all other functions. Errors: those of the machine; corrupt,
+  // unsupported, wrong_owner.
   virtual Result<Stored> load() = 0;
-  // Whether end_entry() takes the records of the table.
+  // True if end_entry() stores the session records of the table, so the table must collect them.
   [[nodiscard]] virtual bool takes_records() const = 0;
   virtual Result<> end_entry(raft::Index index, SessionTable& table) = 0;
-  // Also ends a restore.
+  // Called after each batch of entries, and at the end of a restore.
   virtual Result<> end_batch(raft::Index index, SessionTable& table) = 0;
   [[nodiscard]] virtual bool can_sync() const = 0;
   virtual Result<> sync() = 0;
-  [[nodiscard]] virtual std::uint64_t disk_bytes() const { return 0; }  // see node::Machine
+  [[nodiscard]] virtual std::uint64_t disk_bytes() const { return 0; }  // the size of the machine's own files
   virtual Result<node::SnapshotTask> snapshot() = 0;
   virtual Result<> restore(node::SnapshotReader& reader) = 0;
 };

@@ -32,7 +32,8 @@ Replies replies_of(const SessionTable& table) {
   return replies;
 }
 
-// Any other write may have been refused, because the results of earlier ones were large.
+// Adds a write to `certain`, the replies that the table must have, if it is its session's oldest unacknowledged write.
+// Any other write may have been refused, because the results of earlier writes were too large.
 void add_if_oldest(const raft::Record& record, Replies& certain) {
   if (record.type() != raft::EntryType::session) return;
   const auto entry = decode_entry(split(record.payload()).entry);

@@ -15,13 +15,14 @@
 namespace zraft::session {
 
 struct RecordsCheck {
-  std::optional<std::string> breach = {};  // empty: the records are right
-  // The right table, if the machine has no records at all, and no result of a command is needed.
+  std::optional<std::string> breach = {};  // how the machine breaks its contract; nullopt if the records are right
+  // The correct table to use instead of the stored one. Set only if the machine has no records at all, and the table
+  // needs no result of a command applied after the snapshot.
   std::optional<SessionTable> instead = {};
 };
 
-// `stored`: from the machine. `snapshot`: null if the log begins at index 1. `entries`: those after the snapshot that
-// the machine has applied. Errors: those of the snapshot.
+// Checks `stored`, the session table that the machine has loaded. `snapshot` is null if the log begins at index 1.
+// `entries` are the entries after the snapshot that the machine has applied. Errors: those of the snapshot.
 [[nodiscard]] Result<RecordsCheck> check_records(const SessionTable& stored, bool is_on_disk,
                                                  node::SnapshotReader* snapshot, std::span<const raft::Record> entries);
 

@@ -13,7 +13,8 @@ namespace {
 
 constexpr std::size_t replay_batch_bytes = std::size_t{1} << 20;
 
-// Returns the whole records in about `replay_batch_bytes` from `offset` on, at least one.
+// Reads about `replay_batch_bytes` from `offset` on, and returns the complete records in them. Returns at least one
+// record, however large it is.
 Result<std::vector<raft::Record>> read_records(node::SnapshotReader& reader, const std::string& file,
                                                std::uint64_t offset) {
   Result<Bytes> read = reader.read(file, offset, replay_batch_bytes);
@@ -44,7 +45,8 @@ class Replay {
   Replay(SessionMachine& machine, node::SnapshotReader& reader, const AfterBatch& after_batch)
       : machine_(machine), reader_(reader), after_batch_(after_batch) {}
 
-  // `has_state`: the machine was restored to the state before the first entry.
+  // Applies the entries of one file. `has_state` is true if the machine was just restored to the state before the
+  // file's first entry.
   Result<> run(const std::string& file, bool has_state) {
     const Result<std::uint64_t> size = reader_.size(file);
     if (!size) return fail(size);
@@ -69,7 +71,8 @@ class Replay {
     return {};
   }
 
-  // Nothing has replaced the state of a machine with its own storage, so it may have some entries from an earlier run.
+  // Skips the entries that the machine already has. If no restore has replaced its state, a machine with its own
+  // storage may have kept some entries from an earlier run.
   void skip_stored_entries() { held_ = machine_.durable(); }
 
  private:

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A restore from an archive hands over a snapshot that also has log entries, because only the new members have the
-// state machine. Each file `zraft.entries-<first index, 20 digits>` is a sequence of records (raft/record.h) that
-// continue the state of the other files. A snapshot with no other files begins with an empty state.
+// Applies the log entries that are stored inside a snapshot. A restore from an archive produces such a snapshot,
+// because only the new members have the state machine that can apply the entries.
+// Each file `zraft.entries-<first index, 20 digits>` is a sequence of records (raft/record.h) that continue the state
+// in the other files. A snapshot with no other files begins with an empty state.
 //
-// The entries reach only the state machine, never the log of the new group. So their memberships have no effect.
+// The entries reach only the state machine, never the log of the new group. So membership changes among them have no
+// effect.
 //
-// The first member replaces such a snapshot with an ordinary one (snapshots/replay_saver.h). Only if the state
-// machine has no snapshots, the entries stay, and each member applies them at each start.
+// The first member replaces such a snapshot with an ordinary one (snapshots/replay_saver.h). If the state machine
+// cannot write snapshots, the entries stay, and each member applies them at each start.
 #pragma once
 
 #include <cstdint>

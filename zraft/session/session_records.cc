@@ -25,7 +25,8 @@ Result<Stored> SessionRecords::load() {
   if (stored.index != raft::Index{}) return stored;
   if (has_records) return Stored{.doubt = breach("durable() returns 0, although commit() has stored records")};
   if (!has_commands_) return stored;
-  // The whole log will be applied. That is right only if the machine could tell that it has applied a part of it.
+  // durable() is 0, so the whole log will be applied. That is safe only if the machine implements durable() and
+  // commit(); otherwise it may have applied some entries without being able to report that.
   if (lacks_durable) return Stored{.doubt = breach("is_on_disk() is true, but durable() is not implemented")};
   if (node::runs_default([&] { good = machine_.commit({}, {}); })) {
     return Stored{.doubt = breach("is_on_disk() is true, but commit() is not implemented")};

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Drives the storage of a StateMachine, if it has one: each entry ends with the changes of the session table. Any of
-// the four functions for this may be missing, and nothing but the log tells which records a machine should have. So
-// records_check.h compares them with the log at each start.
+// Drives the storage of a StateMachine that keeps its state on disk: each entry ends with a commit() of the changes of
+// the session table. The machine may fail to implement any of the four functions of node/older_forms.h, and only the
+// log shows which records it should have. So records_check.h compares the records with the log at each start.
 #pragma once
 
 #include "zraft/session/machine_storage.h"
@@ -11,7 +11,8 @@ namespace zraft::session {
 
 class SessionRecords final : public MachineStorage {
  public:
-  // `has_commands`: the log or a snapshot of the member has some. Requires: the machine outlives this object.
+  // `has_commands` is true if the member's log or snapshot contains commands. Requires: the machine outlives this
+  // object.
   SessionRecords(node::StateMachine& machine, bool has_commands)
       : machine_(machine), is_on_disk_(machine.is_on_disk()), has_commands_(has_commands) {}
 
@@ -31,7 +32,7 @@ class SessionRecords final : public MachineStorage {
   node::StateMachine& machine_;
   const bool is_on_disk_;
   const bool has_commands_;
-  raft::Index restored_;  // what durable() says after a restore that has not ended; 0: nothing new
+  raft::Index restored_;  // durable() after restore(), until end_batch() checks it; 0 if it did not change
 };
 
 }  // namespace zraft::session
