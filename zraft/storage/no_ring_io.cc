@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Takes the place of ring_io.cc in a build without liburing. The log is then written by a thread.
+// Replaces ring_io.cc in a build without liburing. The log is then written by a thread.
 #include "zraft/storage/async_io.h"
 
 namespace zraft::storage {

@@ -15,8 +15,9 @@ namespace zraft::storage {
 namespace {
 
 constexpr std::uint64_t passed_at_once = std::uint64_t{32} << 20;
-constexpr std::uint64_t stretch_bytes = std::uint64_t{256} << 10;  // in the file
-// The segments have the entries of other groups too. Passing them costs less than sending and restoring as much.
+constexpr std::uint64_t stretch_bytes = std::uint64_t{256} << 10;  // a Stretch spans about this much of a file
+// A snapshot is preferred if the reader would scan more than this many bytes of log per byte of state. The segments
+// also hold entries of other groups, but scanning a byte costs less than sending and restoring one.
 constexpr std::uint64_t passed_for_state_byte = 4;
 
 std::unexpected<Error> entries_are_gone() { return fail(Code::not_found, "the log on the disk does not reach back"); }
@@ -26,7 +27,7 @@ std::unexpected<Error> state_is_smaller() { return fail(Code::too_large, "the st
 
 Result<std::optional<OldLog::Found>> OldLog::read(const Wanted& wanted) {
   Result<std::optional<Found>> found = read_some(wanted);
-  file_.reset();  // or a removed file would keep its space
+  file_.reset();  // an open file would keep its disk space after it is removed
   return found;
 }
 
@@ -56,7 +57,8 @@ Result<std::optional<OldLog::Found>> OldLog::read_some(const Wanted& wanted) {
 
 // --- files ---
 
-// A segment may become a spare at any time, but not the other way round.
+// Tries the segment's name first and then its name as a spare, because a segment may be renamed to a spare at any time,
+// but never back.
 Result<> OldLog::open(std::uint64_t segment) {
   if (file_ != nullptr && file_number_ == segment) return {};
   const std::string spare = join(source_.directory, spare_name(segment));
@@ -91,7 +93,8 @@ Result<std::optional<OldLog::Batch>> OldLog::batch_at(Cursor& cursor) {
   return Batch{.place = place, .size = header->extent(), .items = std::move(*items)};
 }
 
-// The chain tells the end of a segment from a damaged batch.
+// Reads the batch at the cursor or, at the end of a segment, the first batch of the next segment. The checksum chain
+// distinguishes the end of a segment from a damaged batch: after damage, the next segment does not continue the chain.
 Result<OldLog::Batch> OldLog::next_batch(Cursor& cursor) {
   const std::uint64_t segment = cursor.place.segment;
   auto batch = batch_at(cursor);
@@ -106,7 +109,8 @@ Result<OldLog::Batch> OldLog::next_batch(Cursor& cursor) {
 
 // --- the first pass ---
 
-// An entry that the log lacks at the start of a segment is written there or later.
+// Finds the segment where the first pass begins: the newest one at whose start the group's log ended before the bound.
+// An entry that did not exist at the start of a segment is in that segment or a later one.
 Result<> OldLog::begin(const Wanted& wanted) {
   const auto names = files_.list(source_.directory);
   if (!names) return fail(names);
@@ -120,7 +124,7 @@ Result<> OldLog::begin(const Wanted& wanted) {
     if (!batch) return fail(batch);
     const std::optional<Batch>& first = *batch;
     if (!first && is_used) return entries_are_gone();
-    if (!first) continue;  // it was made in advance
+    if (!first) continue;  // the segment was preallocated and is not used yet
     is_used = true;
     const auto* carry = first->items.empty() ? nullptr : std::get_if<CarryItem>(&first->items.front().body);
     last = carry == nullptr ? raft::Index{} : carry->last;
@@ -145,7 +149,8 @@ void OldLog::begin_after(raft::Position base) {
   ready_.clear();
 }
 
-// Returns true when it has reached the base.
+// Continues the first pass. Returns true when it has reached the base of the log, or false after `passed_at_once`
+// bytes.
 Result<bool> OldLog::pass_on_to(const Wanted& wanted) {
   for (std::uint64_t bytes = 0; term_at(wanted.base.index) != wanted.base.term;) {
     if (bytes >= passed_at_once) return false;
@@ -176,7 +181,8 @@ Result<> OldLog::note(const Item& item, Place place) {
   } else if (const auto* start = std::get_if<GroupStartItem>(&item.body)) {
     begin_after(start->base.last);
   } else if (const auto* mark = std::get_if<MarkItem>(&item.body)) {
-    // The snapshot of another member may replace entries that were never committed.
+    // Start over if the mark's base does not match the noted entries: a snapshot from another member may replace
+    // entries that were never committed.
     const raft::Position base = mark->base.last;
     if (last_ < base.index || term_at(base.index).value_or(base.term) != base.term) begin_after(base);
   }
@@ -197,7 +203,7 @@ Result<> OldLog::note(const raft::Record& record, Place place) {
   return {};
 }
 
-// --- what it has noted ---
+// --- lookups in the notes of the first pass ---
 
 const OldLog::Stretch* OldLog::stretch_of(raft::Index index) const {
   const auto after =
@@ -211,7 +217,8 @@ std::optional<raft::Term> OldLog::term_at(raft::Index index) const {
   return stretch == nullptr ? std::nullopt : std::optional(stretch->first.term);
 }
 
-// If all noted terms are later, the member rejects the first entry, and the next bound is before it.
+// Returns the last index whose entry exceeds neither the index nor the term of `bound`. If all noted terms are higher,
+// returns first_known(). The lagging member then rejects the entries, and the next bound is earlier.
 raft::Index OldLog::last_within(raft::Position bound) const {
   raft::Index index = bound.index;
   for (const Stretch* at = stretch_of(index); at != nullptr && bound.term < at->first.term; at = stretch_of(index)) {
@@ -222,10 +229,12 @@ raft::Index OldLog::last_within(raft::Position bound) const {
 
 // --- the second pass ---
 
-// Ensures: the entry is the first of `ready_`. Requires: it is noted and verified.
+// Reads on until the entry `wanted` is at the front of `ready_`. Requires: the first pass has noted and verified that
+// entry.
 Result<> OldLog::take_more(raft::Index wanted) {
   if (!ready_.empty() && ready_.front().index() == wanted) return {};
-  // After the last verified entry, the cursor may have passed later ones.
+  // Move the cursor to the entry's stretch unless this read continues the last one. A read after the last verified
+  // entry (`next_` is 0) also moves it, because the cursor may have skipped later entries.
   if (!ready_.empty() || next_ != wanted) taken_ = {.place = stretch_of(wanted)->place, .chain = std::nullopt};
   ready_.clear();
   next_ = wanted;
@@ -239,7 +248,7 @@ Result<> OldLog::take_more(raft::Index wanted) {
         if (next_ < record.index() || record.last().index < next_ || term_at(next_) != record.term()) continue;
         // A later leader may have replaced the end of the record.
         const raft::Index last = last_within({record.term(), std::min(record.last().index, verified_)});
-        // In a buffer of its own, a small entry does not keep a large batch in memory.
+        // alone() gives the entries their own buffer, so that a small entry does not keep a large batch in memory.
         ready_.push_back(record.part(next_, last).alone());
         next_ = last == verified_ ? raft::Index{} : next(last);
       }

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reads entries of one group that a snapshot covers from the old segments of the log, and from the spares that still
-// have their content (segment_pool.h). Nothing is kept in memory for this before it is needed:
+// Serves a lagging member with entries of one group that a snapshot already covers. It reads them from the old segments
+// of the log, and from the spare files that still have their content (segment_pool.h). No index of these entries is
+// kept in memory in advance, so the reader works in three steps:
 //
-// 1. The first batch of each segment tells the last index of every group. So the reader finds where to begin.
-// 2. It passes the batches from there on, and notes the terms and some places of the entries. It follows truncations,
-//    until it has seen the base of the log. The base is committed, so all that it has noted before is committed too.
-// 3. It passes the batches again, and takes the entries that have the noted terms: a position names only one entry.
+// 1. It finds the segment to begin with. The first batch of each segment records the last index of every group.
+// 2. The first pass scans the batches from there on, and notes the terms and some file offsets of the entries. It
+//    applies truncations, and stops at the base of the log. The base is committed, so all entries before it are too.
+// 3. The second pass scans the batches again, and takes the entries that have the noted terms. A term and an index
+//    identify exactly one entry.
 //
-// The writer and the pool go on meanwhile, and may rename, reuse or remove any file. The checksums and the chain of the
-// batches show that, and the member then gets a snapshot.
+// The log writer and the segment pool keep running meanwhile, and may rename, reuse or remove any file. The checksums
+// and the checksum chain of the batches reveal that, and the lagging member then gets a snapshot instead.
 #pragma once
 
 #include <cstdint>
@@ -44,26 +46,27 @@ class OldLog final : public node::OldLogReader {
     std::uint64_t segment = 0;
     std::uint64_t offset = first_batch_offset;
   };
-  // Before a batch.
+  // A read position at the start of a batch.
   struct Cursor {
     Place place;
-    std::optional<std::uint32_t> chain;  // empty: the batch before is unknown
+    std::optional<std::uint32_t> chain;  // the header checksum of the previous batch; nullopt if it is unknown
   };
   struct Batch {
     Place place;
     std::uint64_t size = 0;
-    std::vector<Item> items;  // of the group
+    std::vector<Item> items;  // only the items of this reader's group
   };
-  // Entries of one term, up to the next stretch.
+  // A run of entries with the same term. It ends where the next Stretch begins.
   struct Stretch {
     raft::Position first;
-    Place place;                     // of the batch with that entry
-    std::uint64_t bytes_before = 0;  // of the earlier entries
+    Place place;                     // the location of the batch that holds the entry `first`
+    std::uint64_t bytes_before = 0;  // total size of the entries noted before `first`
   };
 
   [[nodiscard]] Result<std::optional<Found>> read_some(const Wanted& wanted);
   [[nodiscard]] Result<> open(std::uint64_t segment);
-  // Returns nothing if the segment has no batch of the log there.
+  // Reads the batch at the cursor, and advances the cursor. Returns nullopt if there is no valid batch of this log at
+  // that place.
   [[nodiscard]] Result<std::optional<Batch>> batch_at(Cursor& cursor);
   [[nodiscard]] Result<Batch> next_batch(Cursor& cursor);
 
@@ -74,7 +77,7 @@ class OldLog final : public node::OldLogReader {
   void begin_after(raft::Position base);
 
   [[nodiscard]] raft::Index first_known() const { return before_ ? before_->index : first_; }
-  [[nodiscard]] const Stretch* stretch_of(raft::Index index) const;  // null: the entry is not noted
+  [[nodiscard]] const Stretch* stretch_of(raft::Index index) const;  // null if the first pass has not noted the entry
   [[nodiscard]] std::optional<raft::Term> term_at(raft::Index index) const;
   [[nodiscard]] raft::Index last_within(raft::Position bound) const;
   [[nodiscard]] Result<> take_more(raft::Index wanted);
@@ -82,21 +85,21 @@ class OldLog final : public node::OldLogReader {
   Files& files_;
   const Source source_;
   const raft::GroupId group_;
-  std::unique_ptr<File> file_;  // only during read()
+  std::unique_ptr<File> file_;  // open only during read()
   std::uint64_t file_number_ = 0;
 
   std::optional<raft::Index> begun_for_;
-  Cursor passed_;                         // of the first pass
+  Cursor passed_;                         // the position of the first pass
   std::optional<raft::Position> before_;  // the entry before `first_`, if it is known
   raft::Index first_;
   raft::Index last_;
   raft::Index verified_;  // the noted entries up to here are committed
   std::vector<Stretch> stretches_;
-  std::uint64_t bytes_ = 0;  // of all noted entries
+  std::uint64_t bytes_ = 0;  // total size of all noted entries
 
-  Cursor taken_;                    // of the second pass
-  raft::Index next_;                // the entry that it takes next; 0: it has not begun
-  std::deque<raft::Record> ready_;  // those before it
+  Cursor taken_;                    // the position of the second pass
+  raft::Index next_;                // the entry that the second pass takes next; 0 if the pass must seek first
+  std::deque<raft::Record> ready_;  // entries that the second pass has taken, but read() has not returned yet
 };
 
 }  // namespace zraft::storage

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Folders in a snapshot. On disk and on the wire, all files of a snapshot are in one directory, and have short names.
-// A file with another path is stored as "zraft.file-<n>". The file `zraft.paths` lists these paths in the order of n:
-// u32 number, then each as bytes. A path that ends with "/" is an empty folder, and has no file.
+// Supports folders in a snapshot. On disk and on the wire, all files of a snapshot are in one directory, and have short
+// names. A file whose path is not such a name is stored as "zraft.file-<n>". The file `zraft.paths` lists these paths
+// in the order of n: a u32 count, then each path as `bytes`. A path that ends with "/" is an empty folder, and has no
+// file.
 #pragma once
 
 #include <cstddef>
@@ -26,18 +27,20 @@ constexpr BytesView renamed_prefix = "zraft.file-";
 
 // True if the path is relative, and stays inside its directory.
 [[nodiscard]] bool is_inner_path(BytesView path);
-// True for the name of a snapshot file, which folders with such names may precede.
+// True if each component of the path is a valid name for a snapshot file, and the path is not too long.
 [[nodiscard]] bool is_snapshot_path(BytesView path);
 
 [[nodiscard]] Bytes encode_paths(const std::vector<std::string>& paths);
-// Accepts any input. Errors: corrupt.
+// Decodes the file `zraft.paths`; the bytes need not be valid. Errors: corrupt.
 [[nodiscard]] Result<std::vector<std::string>> decode_paths(BytesView bytes);
 
-// By the path that the state machine has used: the position of the file in the manifest. Empty: it is an empty folder.
+// Maps each path that the state machine has used to the position of its file in the manifest, or to nullopt for an
+// empty folder.
 using SnapshotPaths = std::map<std::string, std::optional<std::size_t>>;
-// The files under the names that they have in the manifest.
+// Returns the files of a snapshot under their stored names, as the manifest lists them.
 [[nodiscard]] SnapshotPaths stored_paths(const SnapshotManifest& manifest);
-// Gives the files their paths back. `listed`: the content of `paths_file`. Errors: corrupt.
+// Replaces the stored names with the paths that the state machine has used. `listed` is the content of `paths_file`.
+// Errors: corrupt.
 [[nodiscard]] Result<SnapshotPaths> original_paths(SnapshotPaths stored, BytesView listed);
 
 }  // namespace zraft::storage
