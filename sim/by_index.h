@@ -13,7 +13,7 @@ namespace zraft::sim {
 template <class T>
 class ByIndex {
  public:
-  // `base`: the index before the first entry of the log. It has a value as well.
+  // `base` is the index before the first entry of the log. It has a value too, which is `value`.
   ByIndex() : ByIndex(raft::Index{}) {}
   explicit ByIndex(raft::Index base, T value = {}) : base_(base), values_{std::move(value)} {}
 

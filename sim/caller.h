@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The clients of a service run (service_cluster.h). They write exactly once, and do not wait for their answers. The
-// Ledger judges each outcome.
+// The clients of a service run (service_cluster.h). Their writes have exactly-once semantics, and they send further
+// requests without waiting for answers. The Ledger checks the outcome of each write.
 #pragma once
 
 #include <algorithm>
@@ -22,14 +22,14 @@ class Caller {
   Caller(const Caller&) = delete;
   Caller& operator=(const Caller&) = delete;
 
-  // Sends `count` writes in one turn. `answer_limit`: see Ledger::on_outcome().
+  // Sends `count` writes at once. If `answer_limit` is set, each must be answered within that time of being applied.
   void write(std::uint64_t count, Duration timeout, std::optional<Duration> answer_limit = {});
   void set_command_bytes(std::size_t bytes) { command_bytes_ = bytes; }
   void read(Duration timeout);
-  // Sends up to `count_max` writes at once from now on, with this mean time in between.
+  // From now on, sends bursts of 1 to `count_max` writes. `every` is the mean time between two bursts.
   void keep_writing(Duration every, Duration timeout, std::uint64_t count_max = 1);
 
-  // A write and a read have succeeded that began at this time or later.
+  // True if both a write and a read that began at `since` or later have succeeded.
   [[nodiscard]] bool is_served_since(Instant since) const { return since <= std::min(written_, read_); }
   [[nodiscard]] bool is_idle() const { return under_way_ == 0; }
   [[nodiscard]] std::uint64_t writes() const { return writes_; }
@@ -40,7 +40,7 @@ class Caller {
   Caller(World& world, Ledger& ledger, HostId host)
       : world_(world), ledger_(ledger), random_(world.fork()), host_(host) {}
 
-  // The command for a number of the Ledger, and the callback for its outcome.
+  // Returns the command for `write`, a number from Ledger::add_write(), and the callback that reports its outcome.
   [[nodiscard]] std::pair<Bytes, client::Done> prepare(std::uint64_t write, std::optional<Duration> answer_limit);
   [[nodiscard]] client::Done prepare_read();
 
@@ -54,16 +54,16 @@ class Caller {
   void end(const client::Outcome& outcome, Instant began, Instant& newest_success);
 
   const HostId host_;
-  std::size_t command_bytes_ = 0;  // at least
+  std::size_t command_bytes_ = 0;  // shorter commands are padded to this size
   std::uint64_t writes_ = 0;
   std::uint64_t under_way_ = 0;
-  Instant written_;  // when the newest write began that has succeeded
-  Instant read_;     // the same of reads
+  Instant written_;  // when the newest successful write began
+  Instant read_;     // when the newest successful read began
   std::string last_error_;
   node::Lifetime lifetime_;
 };
 
-// A process of its own, which writes as Client::propose() does.
+// A client in a process of its own. It writes as Client::propose() does.
 class RemoteCaller final : public Caller {
  public:
   RemoteCaller(World& world, Fabric& fabric, Ledger& ledger, client::Settings settings);

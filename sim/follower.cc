@@ -94,7 +94,7 @@ void Follower::compare(const kv::ChangeOfKey& told, const kv::ChangeOfKey& expec
     return broken("I40: " + shown(told) + " is " + shown(told.now) + ", but should be " + shown(expected.now));
   }
   if (!wants_previous_ || told.previous == expected.previous) return;
-  if (!told.previous && told.now.mod_revision <= checker_.compacted()) return;  // as in etcd
+  if (!told.previous && told.now.mod_revision <= checker_.compacted()) return;  // etcd also omits a compacted value
   broken("I40: the previous value of " + shown(told) + " is " + (told.previous ? shown(*told.previous) : "missing") +
          ", but should be " + (expected.previous ? shown(*expected.previous) : "missing"));
 }

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Follows the changes of some keys at one member, with the production watches of the etcd API. If its front end ends,
-// the follower resumes at the next. It sometimes reads slowly, and compares each change with the checker's:
+// A watcher (not a Raft follower): it watches some keys at one member, with the production watches of the etcd API. If
+// its front end stops, it resumes at the next front end. It sometimes reads slowly, and it compares each change with
+// the RevisionChecker's. It checks these invariants:
 //   I33, I35 changes are in the order of the log, and none is reported twice
 //   I34 no change is missing, unless it was compacted
 //   I37 only committed changes are reported
 //   I39 the reported progress never skips a change
-//   I40 each change has the right value, creation, number of writes and previous value
+//   I40 each change has the right value, create revision, number of writes and previous value
 #pragma once
 
 #include <cstdint>
@@ -52,7 +53,7 @@ class Follower final : private etcd::WatchHub::Watcher {
   Random random_;
   node::Loop* loop_ = nullptr;
   etcd::WatchHub* hub_ = nullptr;
-  std::uint64_t watch_ = 0;  // 0: none
+  std::uint64_t watch_ = 0;  // the id of the watch in `hub_`; 0 if there is no watch
   bool wants_previous_ = false;
   std::vector<kv::ChangeOfKey> unfinished_;  // the received changes of a revision that is larger than a page
   kv::Revision next_ = 1;                    // all changes before this revision were reported

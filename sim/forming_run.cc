@@ -28,13 +28,14 @@ namespace {
 
 constexpr const char* formed_group = "kv";
 constexpr Duration forming_timeout = Duration::milliseconds(150);
-constexpr Duration forming_glance = Duration::milliseconds(5);
+constexpr Duration forming_poll_interval = Duration::milliseconds(5);
 constexpr Duration write_pause = Duration::milliseconds(25);
 constexpr Duration idle_time = Duration::seconds(2);
-constexpr Duration operator_patience = Duration::seconds(8);  // before it helps a node with two volumes
+// How long the operator waits before repairing a node with two volumes.
+constexpr Duration operator_delay = Duration::seconds(8);
 
-// A client in a process, which may be destroyed when that has ended. Like a handle, the client of a program reaches its
-// own host without the network.
+// A client in a simulated process. It may be destroyed after the process has ended. With `own_host`, the client reaches
+// that host without the network, as a LocalMember does.
 struct ClientProcess {
   ClientProcess(World& world, Fabric& fabric, Process own, std::vector<std::string> hosts,
                 host::Host* own_host = nullptr)
@@ -125,7 +126,7 @@ class FormingRun {
   bool run_until(Duration limit, const std::function<bool()>& is_over) {
     for (const Instant end = world_.now() + limit; result_.broken.empty() && world_.now() < end;) {
       if (is_over()) return true;
-      world_.run_until(world_.now() + forming_glance);
+      world_.run_until(world_.now() + forming_poll_interval);
       for (const std::string& refusal : nemesis_->take_refusals()) expect(false, "I42: " + refusal);
     }
     return false;
@@ -156,7 +157,8 @@ class FormingRun {
     ensure(*program);
   }
 
-  // A member that was undone or has given way. If the operator dies during an undo, nobody learns what remains.
+  // Notices members of unused groups that `host` has deleted, because their creation was undone or another group won.
+  // The group may then need an operator: if the creator dies during an undo, nobody learns which members remain.
   void note_deleted(SimHost& host) {
     std::set<directories::PeerKey> now;
     for (const host::Group* member : members_at(host)) now.emplace(member->entry().group_id, member->entry().self);
@@ -166,7 +168,7 @@ class FormingRun {
     }
   }
 
-  // One call is enough, because the node goes on after a timeout.
+  // Calls ensure_group(). One call is enough, because the node keeps forming the group after the call has timed out.
   void ensure(ClientProcess& program) {
     const Instant deadline = program.loop.now() + draw_between(random_, forming_timeout, Duration::seconds(10));
     client::NewGroup wanted = wanted_;
@@ -177,8 +179,8 @@ class FormingRun {
         program.loop, program.client, wanted, deadline, random_.fork(),
         [this, &program](const Result<>& ensured) {
           world_.narrate(program.process.host, "ensure_group: " + (ensured ? "done" : ensured.error().text));
-          if (twin_ != nullptr && program.process.host == twin_->id()) return;  // its call never succeeds
-          // It may not even have reached its own node, if that was paused.
+          if (twin_ != nullptr && program.process.host == twin_->id()) return;  // the twin's call never succeeds
+          // Retry after the faults: the call may not even have reached its own node, if that node was paused.
           if (!ensured && ensured.error().code != Code::not_found && is_healed_) ensure(program);
           if (!ensured) unsure_.insert(program.process);
         },
@@ -231,17 +233,17 @@ class FormingRun {
       world_.narrate({}, "the operator: " + (made ? "done" : made.error().text));
       may_need_operator_ |= !made && made.error().text.contains("may remain");
     };
-    have_programs_ = plan_.rival != FormingPlan::Rival::import;  // or they would begin an empty group
-    if (restorer_) restorer_->restore(formed_group, wanted_.peers, plan_.rival_patience, 0, note);
+    have_programs_ = plan_.rival != FormingPlan::Rival::import;  // programs would form an empty group
+    if (restorer_) restorer_->restore(formed_group, wanted_.peers, plan_.rival_timeout, 0, note);
     if (plan_.rival == FormingPlan::Rival::creation) {
       operator_.emplace(world_, fabric_, world_.add_host("creator"), addresses_);
-      operator_->create(formed_group, wanted_.peers, plan_.rival_patience, note);
+      operator_->create(formed_group, wanted_.peers, plan_.rival_timeout, note);
     }
-    // The creation fails late, when the others may have begun to serve.
+    // Pausing one member makes the creation fail late, when the other members may already serve requests.
     if (plan_.hang_at > Duration{}) {
-      after(plan_.hang_at, [this] { world_.pause(hosts_[plan_.members - 1]->id(), plan_.rival_patience * 2); });
+      after(plan_.hang_at, [this] { world_.pause(hosts_[plan_.members - 1]->id(), plan_.rival_timeout * 2); });
     }
-    after(plan_.rival_life, [this] {
+    after(plan_.rival_lifetime, [this] {
       if (!plan_.has_image) operator_.reset();
       restorer_.reset();
       have_programs_ = true;
@@ -249,7 +251,7 @@ class FormingRun {
     if (plan_.wipe_every > Duration{}) wipe_later();
     if (plan_.unmount_every > Duration{}) unmount_later();
     if (plan_.has_image) take_image();
-    if (plan_.move_at > Duration{}) after(plan_.rival_life + plan_.move_at, [this] { move(); });
+    if (plan_.move_at > Duration{}) after(plan_.rival_lifetime + plan_.move_at, [this] { move(); });
     if (plan_.death_at > Duration{}) after(plan_.death_at, [this] { let_one_die(); });
   }
 
@@ -269,7 +271,7 @@ class FormingRun {
            });
   }
 
-  // Any disk may go until the first election, also that of the founder.
+  // Wipes a random host's disk at random times. Before the first election it may be any disk, even the founder's.
   void wipe_later() {
     after(draw_exponential(random_, plan_.wipe_every), [this] {
       if (is_healed_) return;
@@ -293,8 +295,8 @@ class FormingRun {
            std::ranges::none_of(checkers_, [](auto& one) { return one.second.has_had_vote(); });
   }
 
-  // One node has two volumes. The second is empty at first, and they take turns at any moment. A founder keeps its
-  // volume until the election, or it could found a second group on the other one.
+  // Gives one node two volumes, and swaps them at random times. The second volume is empty at first. A founder keeps
+  // its volume until the election, because it could found a second group on the empty volume.
   void unmount_later() {
     after(draw_exponential(random_, plan_.unmount_every), [this] {
       if (is_healed_) return;
@@ -347,7 +349,7 @@ class FormingRun {
     exchange_volume();
   }
 
-  // The programs go on naming the former address.
+  // Changes the address of a random member. The programs keep passing the old address to ensure_group().
   void move() {
     if (is_healed_) return;
     if (!can_lose_one()) return after(forming_timeout, [this] { move(); });
@@ -372,7 +374,7 @@ class FormingRun {
     nemesis_->kill_for_good(*dead_);
   }
 
-  // --- the end ---
+  // --- checks at the end of the run ---
 
   [[nodiscard]] static Members members_at(SimHost& host) {
     Members members;
@@ -396,7 +398,7 @@ class FormingRun {
     const host::Group* leader = this->leader();
     if (leader == nullptr) return false;
     const raft::Membership& now = leader->node().core().membership();
-    // A spare that was replaced in its turn stays out until an operator destroys its member.
+    // A spare that has joined and was then replaced is not available until an operator destroys its member.
     const bool has_spare =
         std::ranges::any_of(hosts_ | std::views::drop(plan_.members) | std::views::take(plan_.spares), [&](auto& host) {
           const Members there = members_at(*host);
@@ -445,11 +447,11 @@ class FormingRun {
     }
     if (image_runs_) {
       const auto has_stopped = [this] { return unmounted_->is_loaded() && members_at(*unmounted_).empty(); };
-      expect(run_until(operator_patience, has_stopped), "I91: an old image goes on running");
+      expect(run_until(operator_delay, has_stopped), "I91: an old image goes on running");
       image_runs_ = false;
     }
     const auto is_over = [this] { return is_whole(); };
-    for (int attempt = 0; unmounted_ != nullptr && attempt < 3 && !run_until(operator_patience, is_over); ++attempt) {
+    for (int attempt = 0; unmounted_ != nullptr && attempt < 3 && !run_until(operator_delay, is_over); ++attempt) {
       if (leader() == nullptr) {
         if (!plan_.has_image) exchange_volume();
       } else if (is_removed(*unmounted_)) {
@@ -458,7 +460,7 @@ class FormingRun {
     }
     const bool is_formed = run_until(Duration::seconds(40), is_over);
     if (!is_formed && has_restarted_survivor()) return;
-    // An undo that has reached only some of the members can leave too few of them, but never of a group with writes.
+    // A partial undo of a creation can leave too few members. That is accepted only if the group has no writes.
     if (!is_formed && may_need_operator_ && used_.empty()) return;
     expect(is_formed, "I86: the group does not get all its members");
     const std::size_t before = acknowledged_.size();
@@ -468,7 +470,7 @@ class FormingRun {
       std::optional<client::Outcome> read;
       writer_->client.query(encode(kv::Query(kv::Get{key})), {}, writer_->loop.now() + Duration::seconds(10),
                             [&read](client::Outcome outcome) { read = std::move(outcome); });
-      while (!read) world_.run_until(world_.now() + forming_glance);
+      while (!read) world_.run_until(world_.now() + forming_poll_interval);
       const auto answer = kv::decode_answer(read->data);
       expect(answer && std::holds_alternative<kv::Found>(*answer),
              "I85: the write " + key + " is lost " + read->error.text);
@@ -557,8 +559,8 @@ FormingPlan draw_forming_plan(std::uint64_t seed) {
                           FormingPlan::Rival::import}
                    .at(random.below(4));
   plan.founds_with_majority = plan.rival != FormingPlan::Rival::import && random.below(2) == 0;
-  plan.rival_patience = ms(100, 2'000);
-  plan.rival_life = random.below(2) == 0 ? ms(1, 60) : ms(60, 5'000);
+  plan.rival_timeout = ms(100, 2'000);
+  plan.rival_lifetime = random.below(2) == 0 ? ms(1, 60) : ms(60, 5'000);
   plan.hang_at = plan.rival == FormingPlan::Rival::none ? Duration{} : maybe(ms(1, 12));
   plan.start_spread = plan.hang_at > Duration{} ? Duration{} : maybe(ms(1, 3'000));
   plan.wipe_every = maybe(ms(100, 1'500));
@@ -581,7 +583,7 @@ FormingPlan draw_forming_plan(std::uint64_t seed) {
                  .stale_names_length = ms(100, 2'000)};
   plan.unmount_every = plan.members >= 3 ? maybe(ms(200, 2'000)) : Duration{};
   plan.idle_every = maybe(ms(200, 3'000));
-  // With another empty node, a twin would be a majority of the first members.
+  // A twin needs founding by all members: otherwise the twin and one empty node could form a majority.
   plan.has_twin =
       plan.members >= 2 && !plan.founds_with_majority && plan.faults.swap_every == Duration{} && random.below(4) == 0;
   plan.edits_settings = random.below(3) == 0;

@@ -17,9 +17,10 @@ namespace {
 
 const kv::KeyRange all_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 constexpr std::uint64_t ample_quota = std::uint64_t{1} << 40;
-constexpr Duration sickness_max = Duration::seconds(3);
-constexpr Duration patience_mean = Duration::milliseconds(50);
-constexpr Duration time_to_end_write = Duration::milliseconds(1'100);  // two such waits outlast the wait for the member
+constexpr Duration unhealthy_max = Duration::seconds(3);
+constexpr Duration give_up_mean = Duration::milliseconds(50);
+// Twice this time is longer than a write waits for the node's member.
+constexpr Duration time_to_end_write = Duration::milliseconds(1'100);
 
 }  // namespace
 
@@ -90,7 +91,8 @@ void FrontEnd::come_up() {
   think();
 }
 
-// Reads the group's revision before the followers start, as a client's watch does. That read begins the history.
+// Reads the group's revision before the followers start, as a client's watch does. That read makes the store begin to
+// keep a history of revisions.
 void FrontEnd::begin_following() {
   life_->group.read(nullptr, kv::ReadOverview{}, [this](const auto& answer) {
     if (!answer) return begin_following();
@@ -110,7 +112,7 @@ void FrontEnd::crash() {
 
 void FrontEnd::check_health() {
   if (life_->group.status().problem().empty()) life_->healthy = world_.now();
-  if (world_.now() - life_->healthy <= sickness_max) return;
+  if (world_.now() - life_->healthy <= unhealthy_max) return;
   life_->healthy = world_.now();
   world_.after({}, the_world, EventKind::world, host_.value, [this] { go_to_next_node(); });
 }
@@ -177,7 +179,7 @@ void FrontEnd::write_and_give_up() {
                        if (done != nullptr) life_->shown = std::max(life_->shown, done->revision);
                        if (!outcome && outcome.error().code == etcd::Status::Code::cancelled) never_sent_.insert(value);
                      });
-  life_->loop.wake_at(life_->loop.now() + draw_exponential(random_, patience_mean), [this, caller, has_ended, value] {
+  life_->loop.wake_at(life_->loop.now() + draw_exponential(random_, give_up_mean), [this, caller, has_ended, value] {
     if (!*has_ended) ++counts_["writes given up"];
     caller->end_call();
     life_->loop.wake_at(life_->loop.now() + time_to_end_write, [this, has_ended, value] {
@@ -213,7 +215,8 @@ void FrontEnd::compact() {
 }
 
 // Writes a random quota and retention. The checker cannot tell when a store with the retention off is full, so such a
-// store gets an ample quota or none. After the faults the quota is ample, because all clients need room.
+// store gets an ample quota or none. After the faults the quota is ample, because the writes of all clients must
+// succeed.
 void FrontEnd::configure() {
   using By = kv::Retention::By;
   const auto by = lifts_quota_ ? By::quota : static_cast<By>(random_.below(static_cast<std::uint64_t>(By::last) + 1));
@@ -226,11 +229,11 @@ void FrontEnd::configure() {
               .retention = kv::Retention{.by = By::off},
               .is_of_etcd = true};
   } else if (!lifts_quota_ && random_.chance(300'000)) {
-    // The default quota then limits the memory, whatever is chosen.
+    // Under etcd's rules, the default quota limits the memory, whichever quota is chosen.
     wanted.chosen_quota = quota == 0 || (by == By::off && options_.has_default_quota) ? 0 : ample_quota;
     wanted.is_of_etcd = true;
   } else if (by == By::off && options_.has_default_quota) {
-    wanted.retention = kv::Retention{};  // no chosen quota lifts the limit of the memory
+    wanted.retention = kv::Retention{};  // no chosen quota could lift the memory limit, so keep the retention on
   }
   life_->group.write(nullptr, wanted, [](const auto&) {});
 }
@@ -251,7 +254,7 @@ void FrontEnd::read() {
   life_->group.read_here(nullptr, query, std::move(then));
 }
 
-// Reads some time after the freeze, so that writes, compactions and snapshots come between.
+// Freezes a state of the store and reads it later, so that writes, compactions and snapshots happen in between.
 void FrontEnd::read_held(const kv::RangeOperation& range) {
   const auto held = std::make_shared<etcd::HeldState>(life_->group);
   const auto read = [this, held, range] {

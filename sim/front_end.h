@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A node's front end of the etcd API in a simulated cluster: a process with the production etcd::GroupClient, WatchHub
-// and LeaseRenewals, but no protocols. Its users follow changes, hold leases and locks, read, abandon writes, and
-// compact. The process is paused and killed. If its health check fails for a while, the users move to the next node,
-// because a front end that starts without a member of the group does not know where the members are. The front end
-// checks these laws:
+// and LeaseRenewals, but without gRPC or HTTP. Its users watch changes, hold leases and locks, read, abandon writes,
+// and compact. The process is paused and killed. If its health check fails for a while, the users move to the next
+// node, because a front end that starts without a member of the group does not know where the members are. The front
+// end checks these invariants:
 //   I56 a read of a revision always has the same result, at every member, until the revision is compacted
 //   I60 a local read shows no older state than the front end or the node's member has shown before; while the
 //       member is cut off, only what the member has shown counts
@@ -36,7 +36,7 @@ struct FrontEndOptions {
   std::int64_t drift_ppm_max = 0;
   Duration think_mean = Duration::milliseconds(100);
   std::vector<Bytes> keys;
-  std::size_t followers = 2;  // the first follower follows all keys
+  std::size_t followers = 2;  // the number of watchers; the first watches all keys
   std::size_t holders = 1;
   LeaseHolderOptions lease;
   // Shares of the actions, in parts per million. The rest are reads of old revisions.
@@ -63,16 +63,16 @@ class FrontEnd {
   FrontEnd& operator=(const FrontEnd&) = delete;
 
   void start() { come_up(); }
-  // Makes the front end give the store room for all writes from now on.
+  // Makes the front end set a quota that is large enough for all further writes.
   void lift_quota() { lifts_quota_ = true; }
-  // To be called after the faults are healed. The process is neither paused nor killed any more.
+  // Call this after the faults are healed. From then on, the process is neither paused nor killed.
   void calm();
-  // See LeaseHolder.
+  // Allows the loss of leases that were last renewed before `end`, even after calm().
   void expect_fault_until(Instant end);
   [[nodiscard]] const std::string& node_address() const { return options_.addresses[node_]; }
   // Ends the process.
   void leave();
-  // After calm(): every follower has seen all changes up to this revision, and every holder has a lease.
+  // True if every follower has seen all changes up to `revision`, and every holder has renewed a lease since calm().
   [[nodiscard]] bool is_served(kv::Revision revision) const;
   // Returns the leases that the users of this front end renew.
   [[nodiscard]] std::vector<std::int64_t> leases() const;
@@ -92,8 +92,8 @@ class FrontEnd {
     std::vector<std::unique_ptr<LeaseHolder>> holders;
     std::unique_ptr<Lockers> lockers;
     Instant healthy;         // when the health check last passed
-    bool has_begun = false;  // the history has begun, as far as `group` knows
-    kv::Revision shown = 0;  // the highest revision in an answer
+    bool has_begun = false;  // `group` has read once, so the store keeps a history of revisions
+    kv::Revision shown = 0;  // the highest revision that this process has returned to a user
   };
 
   void come_up();
@@ -120,9 +120,10 @@ class FrontEnd {
   Random random_;
   std::vector<std::unique_ptr<Follower>> followers_;
   std::unique_ptr<Life> life_;
-  std::size_t node_ = 0;                                 // index of the current node in `options_.addresses`
-  std::map<std::size_t, kv::Revision> shown_by_member_;  // by node; outlasts the process
-  std::set<Bytes> never_sent_;                           // values of writes that were given up
+  std::size_t node_ = 0;  // index of the current node in `options_.addresses`
+  // The highest revision that each node's member has shown; survives restarts of the front end.
+  std::map<std::size_t, kv::Revision> shown_by_member_;
+  std::set<Bytes> never_sent_;  // the values of abandoned writes that were reported as not sent
   std::uint64_t last_value_ = 0;
   bool is_calm_ = false;
   bool lifts_quota_ = false;

@@ -13,8 +13,8 @@ namespace zraft::sim {
 
 namespace {
 
-// Like many state machines of users, it needs time for a command, and it is left with wrong contents if a restore fails
-// in the middle. If it is used afterwards, its state differs from that of the other members.
+// Wraps the store `Kv` to behave like many state machines of users: a command takes time, and a restore that fails half
+// way leaves wrong contents. If a node uses the machine after that, its state differs from that of the other members.
 template <class Kv>
 class FragileKv final : public Kv {
  public:
@@ -80,7 +80,8 @@ std::function<void()> KvMachines::begin_machine(Process process, const std::stri
   return [this, life = lifetime_.watch(), process, group, which] {
     if (life.is_over() || !world_.is_alive(process)) return;
     if (!world_.is_on_worker()) broken_.push_back(which + " is destroyed on the loop");
-    // The simulated worker waits by the true time, and the clock of the process may be slower. So a margin follows.
+    // The simulated worker waits in true time, but the process's clock may be slower. So the end is recorded early, and
+    // the last quarter of the wait is a margin.
     world_.spend_on_worker(options_.closing_time * 3 / 4);
     ends_[{process, group}] = world_.local_now(process);
     world_.spend_on_worker(options_.closing_time / 4);

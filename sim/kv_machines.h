@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The state machines of zraft-sim: the backend `memory`, with the checkers of its sessions, revisions and snapshots.
-// It also checks that a machine ends off the loop, and before the next one of its group begins in the same process.
+// KvMachines also checks that a state machine is destroyed off the loop, and before the same process creates the next
+// state machine of that group.
 #pragma once
 
 #include <functional>
@@ -17,13 +18,13 @@
 namespace zraft::sim {
 
 struct KvOptions {
-  bool has_blocking_machines = false;  // state machines run off the loop, as those that use a disk
-  Duration command_time{};             // that the others need for a command, on the loop
-  Duration closing_time{};             // that the destructor of any machine needs
+  bool has_blocking_machines = false;  // state machines run on a worker, like those that use a disk
+  Duration command_time{};             // how long a non-blocking machine takes for a command, on the loop
+  Duration closing_time{};             // how long the destructor of any state machine takes
   machines::Revisions revisions = machines::Revisions::index;
   machines::KvLimits limits = {};
-  std::size_t cache_bytes = 0;  // for the values of each store
-  // For tests of the checkers: replaces the commands that the first host applies. Null: it applies those in its log.
+  std::size_t cache_bytes = 0;  // the size of each store's value cache
+  // For tests of the checkers: if set, the first host applies what this function returns instead of each command.
   std::function<Bytes(BytesView command)> distort = {};
 };
 
@@ -32,7 +33,8 @@ class KvMachines final : public Machines {
   using SessionCheckers = std::map<raft::GroupId, SessionChecker>;
   using RevisionCheckers = std::map<raft::GroupId, RevisionChecker>;
 
-  // Checkers that are null: their laws are not checked. Requires: the referenced objects outlive this one.
+  // `sessions` and `revisions` may be null, which turns their checks off. Requires: the referenced objects outlive this
+  // one.
   KvMachines(World& world, KvOptions options, SessionCheckers* sessions, RevisionCheckers* revisions)
       : world_(world), options_(std::move(options)), sessions_(sessions), revisions_(revisions) {}
 
@@ -54,7 +56,8 @@ class KvMachines final : public Machines {
   const KvOptions options_;
   SessionCheckers* const sessions_;
   RevisionCheckers* const revisions_;
-  std::map<std::pair<Process, std::string>, Instant> ends_;  // of the last machine of a group, by its own clock
+  // When the last state machine of each process and group ended, on that process's clock.
+  std::map<std::pair<Process, std::string>, Instant> ends_;
   std::vector<std::string> broken_;
   node::Lifetime lifetime_;
 };

@@ -79,7 +79,8 @@ void LeaseHolder::renew() {
   later(time_to_live_ / 3, &LeaseHolder::renew);
 }
 
-// Most renewals are not in the log, so the checker cannot know them. The timer is late if the process was paused.
+// Checks that `lease` still exists just before `end`. The RevisionChecker cannot check this, because most renewals are
+// not in the log. The check is skipped if its timer fires late, as it does when the process is paused.
 void LeaseHolder::expect_until(std::int64_t lease, Instant end) {
   group_.loop().wake_at(group_.loop().now() + (end - world_.now()) - Duration::milliseconds(10), [this, lease, end] {
     if (end < world_.now() || checker_.leases().contains(lease)) return;
@@ -100,7 +101,7 @@ void LeaseHolder::on_renewed(std::int64_t lease, Instant called, std::int64_t se
   ++counts_["leases lost"];
   say("has lost");
   const Duration age = world_.now() - renewed_;
-  // An answer that faults have delayed may arrive after them, when its lease has already ended.
+  // Faults may delay an answer until after calm(), when its lease has ended. So the renewal must have begun later.
   const bool had_no_fault = is_kept_ && calm_since_ <= renewed_;
   if (had_no_fault || age < time_to_live_ - time_to_live_ / 1'000) {
     broken_.push_back("I54: " + name_ + " lost lease " + std::to_string(lease) + " of " +

@@ -30,11 +30,11 @@ class LeaseHolder {
               etcd::LeaseRenewals& renewals, const RevisionChecker& checker);
 
   void start() { grant(); }
-  // To be called after the faults are healed.
+  // Call this after the faults are healed. From then on, the holder abandons no lease and expects to lose none.
   void calm();
-  // A lease that was last renewed before `end` may be lost in spite of calm().
+  // Allows the loss of a lease that was last renewed before `end`, even after calm().
   void expect_fault_until(Instant end) { calm_since_ = end; }
-  [[nodiscard]] std::int64_t lease() const { return lease_; }  // 0: none
+  [[nodiscard]] std::int64_t lease() const { return lease_; }  // 0 if the holder has no lease
   // Returns the holder's lease if it was renewed since calm(), otherwise 0.
   [[nodiscard]] std::int64_t kept() const { return is_kept_ ? lease_ : 0; }
   [[nodiscard]] std::map<std::string, std::uint64_t> take_counts() { return std::exchange(counts_, {}); }
@@ -59,7 +59,7 @@ class LeaseHolder {
   Random random_;
   std::int64_t lease_ = 0;
   Duration time_to_live_;
-  Instant renewed_;  // when the newest answered renewal was called
+  Instant renewed_;  // when the newest successful renewal was sent
   std::uint64_t last_key_ = 0;
   Instant calm_since_;
   bool is_calm_ = false;

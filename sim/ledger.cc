@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See ledger.h. The machines have no state of their own: RaftChecker compares the entries that they get.
+// See ledger.h. The state machines have no state of their own, because RaftChecker compares the entries that they get.
 #include "sim/ledger.h"
 
 #include <algorithm>
@@ -109,7 +109,7 @@ Duration Ledger::lag_after(raft::Index applied) const {
   return missing == applied_at_.end() ? Duration{} : world_.now() - missing->second;
 }
 
-// One fault often concerns hundreds of writes at once.
+// Records only the first violation, because one fault often affects hundreds of writes at once.
 void Ledger::broken(const std::string& law, std::uint64_t write, const std::string& what) {
   if (broken_.empty()) broken_.push_back(law + ": write " + std::to_string(write) + " " + what);
 }

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The state machines of a service run (service_cluster.h), and the record of what they have applied. A command is a
-// number that is used once, and its answer is the same number. On a worker, it takes SimHost::command_time(). Laws:
-//   I27 a write is applied at most once in a life of its group
+// unique number, and its result is the same number. On a worker, applying it takes SimHost::command_time(). A "life" is
+// one incarnation of the group, from its creation to its destruction. The invariants:
+//   I27 a write is applied at most once in each life of its group
 //   I28 a write that was reported as not applied is never applied
-//   I72 the answer to a write follows its effect soon
-//   I73 a write that succeeds was applied, and gets its own answer, also after its group was created again
-//   I88 the writes of a handle take effect in their order; only one for a term may overtake, and none of its own kind
+//   I72 a write is answered soon after it is applied
+//   I73 a write that succeeds was applied, and gets its own answer, even after its group was created again
+//   I88 the writes of a handle (LocalMember) take effect in order. The exception: a write that is bound to a term may
+//       overtake writes that are not
 #pragma once
 
 #include <cstdint>
@@ -30,20 +32,22 @@ class Ledger final : public Machines {
   [[nodiscard]] host::Backends backends_of(SimHost& host) override;
   void on_applied(SimHost& host, const directories::CatalogueEntry& peer, const raft::Record& record,
                   const node::Outcome& outcome) override;
-  // The group is about to be created. Requires: no member of an earlier one runs.
+  // Call this before each creation of the group. Requires: no member of an earlier incarnation of the group runs.
   void begin_life();
 
-  // Returns a new number for a handle.
+  // Registers a LocalMember, and returns the number that identifies it in add_write().
   [[nodiscard]] std::size_t add_handle();
-  // Returns a new command. Without a handle, it may take effect in any order.
+  // Registers a write, and returns its unique number. If `handle` is nullopt, the write may take effect in any order.
   [[nodiscard]] std::uint64_t add_write(std::optional<std::size_t> handle = {}, bool is_for_term = false);
-  // `answer_limit`: the longest time between the first effect of the write and now. Nothing: any.
+  // Checks the outcome of `write`. If `answer_limit` is set, at most that time may have passed since the write was
+  // first applied.
   void on_outcome(std::uint64_t write, const client::Outcome& outcome, std::optional<Duration> answer_limit);
 
-  // For how long a member that has applied up to here has been behind another one.
+  // Returns how long ago any member first applied an entry after `applied`, or 0 if no member has.
   [[nodiscard]] Duration lag_after(raft::Index applied) const;
   [[nodiscard]] std::uint64_t writes() const { return writes_.size(); }
-  [[nodiscard]] std::uint64_t applied_bytes() const { return applied_bytes_; }  // of all entries, also of repeated ones
+  // The size of all applied entries, including repeated writes.
+  [[nodiscard]] std::uint64_t applied_bytes() const { return applied_bytes_; }
   [[nodiscard]] std::uint64_t successes() const { return successes_; }
   void broken(const std::string& law, std::uint64_t write, const std::string& what);
   [[nodiscard]] std::vector<std::string> take_broken() { return std::exchange(broken_, {}); }
@@ -51,14 +55,14 @@ class Ledger final : public Machines {
  private:
   class Machine;
   struct Write {
-    std::uint64_t life = 0;  // in which it was last applied; 0: never
+    std::uint64_t life = 0;  // the incarnation of the group that last applied the write; 0 if none has
     raft::Index index;
-    Instant applied_at;  // by the first member
+    Instant applied_at;  // when the first member applied the write
     bool is_refused = false;
     std::optional<std::size_t> handle;
     bool is_for_term = false;
   };
-  // The newest writes of a handle that have taken effect in this life.
+  // The newest writes of one handle that have taken effect in the current incarnation of the group.
   struct Newest {
     std::uint64_t for_any_leader = 0;
     std::uint64_t for_a_term = 0;
@@ -70,9 +74,9 @@ class Ledger final : public Machines {
   World& world_;
   const bool may_block_;
   std::uint64_t life_ = 0;
-  std::vector<Write> writes_;  // by command
+  std::vector<Write> writes_;  // indexed by the number of the write
   std::vector<Newest> handles_;
-  std::map<raft::Index, Instant> applied_at_;  // all entries of this life, by the first member
+  std::map<raft::Index, Instant> applied_at_;  // when each entry of the current incarnation was first applied
   std::uint64_t successes_ = 0;
   std::uint64_t applied_bytes_ = 0;
   std::vector<std::string> broken_;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A program in the process of a host, which uses a LocalMember. It opens a new handle after each start of the host, and
-// does nothing while the host is down. Law, besides those of the Ledger:
+// A client inside the process of a host, which uses a LocalMember (a handle). It opens a new handle after each start of
+// the host, and does nothing while the host is down. It checks one invariant in addition to the Ledger's:
 //   I89 the callbacks of a handle's proposals run in the order of the calls, except for a refusal with `busy`, and
 //       for the errors of a caller that wants them at once
 #pragma once
@@ -21,7 +21,8 @@ namespace zraft::sim {
 
 class LocalCaller final : public Caller {
  public:
-  // `mixes`: while its member leads, a third of its writes are for that term. Requires: the host outlives this object.
+  // If `mixes` is true, a third of the writes are bound to the current term while the member leads, and a third of all
+  // writes want their errors at once. Requires: the host outlives this object.
   LocalCaller(World& world, Ledger& ledger, SimHost& host, std::string group, bool mixes)
       : Caller(world, ledger, host.id()), own_host_(host), group_(std::move(group)), mixes_(mixes) {}
   ~LocalCaller() override;
@@ -33,14 +34,14 @@ class LocalCaller final : public Caller {
  private:
   void send_write(Duration timeout, std::optional<Duration> answer_limit) override;
   void send_read(Duration timeout) override;
-  [[nodiscard]] std::shared_ptr<host::LocalMember::State> handle();  // null: the host is down
+  [[nodiscard]] std::shared_ptr<host::LocalMember::State> handle();  // returns null while the host is down
 
   SimHost& own_host_;
   const std::string group_;
   const bool mixes_;
   std::weak_ptr<host::LocalMember::State> handle_;
-  std::size_t handle_number_ = 0;                        // in the Ledger
-  std::shared_ptr<std::set<std::uint64_t>> unanswered_;  // the writes of this handle
+  std::size_t handle_number_ = 0;                        // the number of `handle_` in the Ledger
+  std::shared_ptr<std::set<std::uint64_t>> unanswered_;  // the writes of `handle_` that have no outcome yet
 };
 
 }  // namespace zraft::sim

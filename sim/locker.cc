@@ -74,7 +74,8 @@ void Lockers::unlock() {
   const kv::DeleteOperation deletion{.keys = {.key = held_->key}};
   group_.write_patiently(nullptr, etcd::if_created(held_->key, held_->create_revision, deletion),
                          [this](const auto& outcome) {
-                           if (!outcome) return;  // then this user stops, because the write may still be applied
+                           // The etcd client stops for good, because the deletion may still be applied.
+                           if (!outcome) return;
                            held_.reset();
                            is_unlocking_ = false;
                          });

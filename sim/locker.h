@@ -4,7 +4,7 @@
 // native client with the production client::LockQueue and a session. The etcd client abandons calls, and calls again
 // while an earlier call waits or while it holds the lock.
 //   I61 nobody gets a lock while an earlier candidate of either kind exists
-//   I62 the key of a holder, or of a call that waits, exists until it unlocks or its lease ends
+//   I62 the key of a lock holder or of a waiting call exists until its owner unlocks or its lease ends
 #pragma once
 
 #include <cstdint>
@@ -39,11 +39,12 @@ class Lockers {
     std::map<std::string, std::uint64_t>& counts;
     std::vector<std::string>& broken;
   };
-  // `holder` supplies the lease; null: there is no etcd client. Requires: the referenced objects outlive this one.
+  // `holder` supplies the lease of the etcd client. If it is null, only the native client runs. Requires: the
+  // referenced objects outlive this one.
   Lockers(const RevisionChecker& checker, etcd::GroupClient& group, etcd::WatchHub& hub, const LeaseHolder* holder,
           Findings findings, Random random);
 
-  // One of the two users takes a step.
+  // Lets the etcd client or the native client take one random step.
   void act();
 
  private:

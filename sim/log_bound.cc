@@ -11,20 +11,22 @@
 namespace zraft::sim {
 namespace {
 
-constexpr Duration log_look_interval = Duration::milliseconds(100);
-// The next segment is made in advance, an unneeded one waits for another, and a member is asked twice.
+constexpr Duration log_check_interval = Duration::milliseconds(100);
+// The segments that any log may have beyond its limit: the next segment is created in advance, the removal of a segment
+// waits for another segment, and a member is asked twice to free its entries.
 constexpr std::uint64_t spare_segments = 6;
-// Entries are rewritten when that frees twice their size, and the rewritten ones take space too.
+// The segments allowed for each segment's worth of live entries. A host rewrites entries only when that frees twice
+// their size, and the rewritten entries take space too.
 constexpr std::uint64_t segments_for_one_of_entries = 4;
 constexpr std::uint64_t overdue_segments_max = 8;
-constexpr Duration overdue_time_max = Duration::milliseconds(500);  // for the tasks that remove files
+constexpr Duration overdue_time_max = Duration::milliseconds(500);  // time for the tasks that remove files
 
 }  // namespace
 
 std::vector<std::string> LogBound::look(const World& world, const std::vector<std::unique_ptr<SimHost>>& hosts) {
   std::vector<std::string> broken;
   if (bytes_max_ == 0 || world.now() < next_) return broken;
-  next_ = world.now() + log_look_interval;
+  next_ = world.now() + log_check_interval;
   for (const auto& host : hosts) {
     if (!host->is_loaded() || host->has_died() || host->keeps_segments()) continue;
     for (std::size_t shard = 0; shard < host->host()->shards().size(); ++shard) {
@@ -48,7 +50,7 @@ std::string LogBound::look(Instant now, SimHost& host, std::size_t shard) {
   const host::Shard& its = *host.host()->shards()[shard];
   const std::uint64_t allowed =
       spare_segments + ((bytes_max_ + (segments_for_one_of_entries * its.entry_bytes())) / segment_size_);
-  // A member that lacks entries keeps the damaged files, because they may be the only copy.
+  // A damaged log is exempt: a member that has lost entries keeps the damaged files, which may be their only copy.
   const bool has_damage = std::ranges::any_of(its.members().all(), [](const auto& row) {
     return row.second.damage() != nullptr && row.second.damage()->code == Code::corrupt;
   });

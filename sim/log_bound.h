@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Checks that no member keeps the log of its host from shrinking, during the faults too: not one that was removed, has
-// failed, or has no majority. A log may have a few segments, and a few more for each segment of entries that its
-// members hold. Beyond that, its oldest segment must go before many others are written. A host that could
-// not remove a segment is exempt until its next start (storage/segment_pool.cc).
+// Checks that no member keeps the shared log of its host from shrinking, even during faults, and even if the member was
+// removed, has failed, or has no majority. A log may have a few segments, and a few more for each segment's worth of
+// entries that its members hold. Beyond that limit, the oldest segment must be removed before many more are written. A
+// host that has failed to remove a segment is exempt until its next start (storage/segment_pool.cc).
 #pragma once
 
 #include <cstdint>
@@ -22,11 +22,11 @@ class LogBound {
   explicit LogBound(const host::Options& options)
       : bytes_max_(options.max_log_size), segment_size_(options.max_segment_size) {}
 
-  // Returns the broken laws. May be called often.
+  // Checks the logs of all hosts, and returns the violations. Frequent calls are cheap: it checks only every 100 ms.
   [[nodiscard]] std::vector<std::string> look(const World& world, const std::vector<std::unique_ptr<SimHost>>& hosts);
 
  private:
-  // Since when the oldest segment of a log should have gone.
+  // The time at which a log was first seen over its limit, and its oldest and newest segment at that time.
   struct Overdue {
     Instant since;
     std::uint64_t oldest = 0;
@@ -38,7 +38,7 @@ class LogBound {
   const std::uint64_t bytes_max_;
   const std::uint64_t segment_size_;
   Instant next_;
-  std::map<std::pair<Process, std::size_t>, Overdue> overdue_;  // by shard
+  std::map<std::pair<Process, std::size_t>, Overdue> overdue_;  // by process and shard
 };
 
 }  // namespace zraft::sim

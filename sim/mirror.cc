@@ -14,7 +14,8 @@
 namespace zraft::sim {
 namespace {
 
-// Sorted, so that the order of the file system does not reach the trace. Empty if there is no such directory.
+// Returns the entries of a real directory, or none if it does not exist. They are sorted, so that the order of the file
+// system does not affect the trace.
 std::vector<std::filesystem::path> real_entries_of(const std::filesystem::path& directory) {
   std::error_code missing;
   std::vector<std::filesystem::path> entries(std::filesystem::directory_iterator(directory, missing), {});
@@ -34,7 +35,7 @@ Result<std::string> Mirror::lend(const Disk& disk, const std::string& directory)
     const Disk::InodePtr inode = disk.find(directory + "/" + name);
     if (inode->is_directory) {
       if (auto lent = lend(disk, directory + "/" + name); !lent) return lent;
-    } else if (!std::filesystem::exists(twin / name, error)) {  // a state machine may have a link to one that exists
+    } else if (!std::filesystem::exists(twin / name, error)) {  // never overwrite: a machine may have linked to it
       std::ofstream file(twin / name, std::ios::binary);
       if (!(file << inode->seen << std::flush)) return fail(Code::io, "cannot write " + (twin / name).string());
     }
@@ -48,7 +49,7 @@ Result<> Mirror::take_back(Disk& disk, const std::string& directory) {
     if (disk.find(path) != nullptr) continue;
     auto inode = std::make_shared<Disk::Inode>();
     std::error_code error;
-    // A snapshot takes a link to a file as a copy of the file.
+    // In a snapshot's directory, a symbolic link to a regular file counts as a copy of that file.
     inode->is_link = std::filesystem::is_symlink(entry, error) &&
                      (is_of_machine(directory) || !std::filesystem::is_regular_file(entry, error));
     inode->is_directory = !inode->is_link && std::filesystem::is_directory(entry, error);

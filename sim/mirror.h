@@ -26,7 +26,7 @@ class Mirror {
   Result<std::string> lend(const Disk& disk, const std::string& directory);
   // Adds the files and folders that only the twin has to the simulated directory. Errors: io.
   Result<> take_back(Disk& disk, const std::string& directory);
-  // The simulated file or directory was removed or renamed.
+  // Deletes the twin of `path`. Call this when the simulated file or directory is removed or renamed.
   void forget(const std::string& path);
   void on_end_of_process();
 

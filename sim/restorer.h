@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// An administrator with a disk of its own, who takes a backup of a group and restores it. Uses the same jobs as the
-// commands of `zraft`.
+// A simulated administrator process with its own disk, which takes a backup of a group and restores it. It uses the
+// same jobs as the commands of `zraft`.
 #pragma once
 
 #include <cstdint>
@@ -29,8 +29,8 @@ class Restorer {
 
   // Takes the backup of a group, once.
   void take(const std::string& group, std::function<void(Result<backup::Backup>)> done);
-  // Restores that backup to a new group. `now`: the time on the administrator's clock, in microseconds since 1970.
-  // Requires: the backup was taken, and the last restoration has ended.
+  // Restores the backup from take() to a new group. `now` is the time on the administrator's clock, in microseconds
+  // since 1970. Requires: the backup was taken, and the previous restore has ended.
   void restore(const std::string& group, std::vector<std::string> peers, Duration patience, std::uint64_t now,
                std::function<void(Result<backup::Restoration>)> done);
 

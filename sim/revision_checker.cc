@@ -68,7 +68,7 @@ void RevisionChecker::on_applied(raft::NodeId member, const raft::Record& record
     const auto event = kv::decode_event(one.event);
     return event && std::holds_alternative<kv::PutEvent>(*event);
   };
-  // The quota must have room for the puts, but not for the deletions beside them.
+  // Only puts must fit into the quota, so an entry that also deletes keys is not checked.
   const bool is_checked = etcd_rules_.quota && !outcome.changes.empty() && std::ranges::all_of(outcome.changes, is_put);
   if (is_checked && !fits_database(0)) broken("I65: " + where + " has a larger database than the quota allows");
 }
@@ -102,7 +102,7 @@ std::uint64_t RevisionChecker::memory_quota() const {
   return etcd_rules_.quota ? settings_.default_quota : settings_.quota();
 }
 
-// Counts as etcd stores: the keys at the compacted revision, and a record for each later change.
+// Counts the size as etcd stores the data: the keys at the compacted revision, and a record for each later change.
 bool RevisionChecker::fits_database(std::uint64_t bytes) const {
   if (!etcd_rules_.quota || settings_.chosen_quota == 0 || settings_.chosen_quota > UINT32_MAX) return true;
   const auto add = [&bytes](const kv::MvccKeyValue& one) {
@@ -127,7 +127,8 @@ std::array<RevisionChecker::Level, 2> RevisionChecker::levels() const {
           Level{static_cast<std::uint64_t>(used.memory), settings_.default_quota * (chosen == 0 ? 1 : 2)}};
 }
 
-// The store measures its history in steps. So once the history may be too large, the model allows any compaction.
+// Advances `retained_` to the newest revision that the retention may have compacted. The store measures its history
+// only at intervals, so once the history may be too large, the model allows any compaction.
 void RevisionChecker::retain(ClusterTime now) {
   using By = kv::Retention::By;
   const auto& [by, amount] = settings_.retention;
@@ -272,7 +273,7 @@ void RevisionChecker::change(kv::Revision revision, const node::Change& change) 
   if (before != keys_.end()) here.previous = before->second;
   changed_bytes_ += 128 + change.key.size() + (here.previous ? here.previous->value.size() : 0);
   if (const auto* put = std::get_if<kv::PutEvent>(&*event)) {
-    // Without a history, each write counts as the first.
+    // A store that keeps no history counts each put as the first write of its key.
     const bool continues = here.previous && has_history_;
     here.now.value = put->value;
     here.now.owner = put->owner;

@@ -5,7 +5,7 @@
 // lease_holder.h, front_end.h). It checks by itself:
 //   I13 every member changes the same keys in the same way
 //   I54 a lease does not end before its time to live has passed since its last renewal
-//   I55 the keys of a lease are deleted by the entry that ends it, and only they
+//   I55 the entry that ends a lease deletes exactly the keys of that lease
 //   I64 a change has the index of its entry as its version; or, if revisions are counted, the next revision
 //   I65 no entry makes the data larger than the quota, and no put makes the database larger than a quota of etcd
 #pragma once
@@ -36,9 +36,10 @@ class RevisionChecker {
     Instant seen;  // when the first member applied the grant or renewal
   };
 
-  // The log of a restored group begins after this index. Requires: no other call came before.
+  // Sets the index after which the log of a restored group begins. Requires: no other function was called before.
   void begin_after(raft::Index index, bool is_counted = false);
-  // A restored group has its version from the backup, and not from an entry. Counts only before the first entry.
+  // Sets the version of a restored group, which comes from the backup and not from an entry. Has no effect after the
+  // first entry, or on a group that was not restored.
   void learn_restored_version(raft::Version version);
   // Records that a restore has skipped this number of counted revisions.
   void skip(std::uint64_t revisions);
@@ -47,9 +48,9 @@ class RevisionChecker {
 
   // The revision of the last change that some member has applied; at least 1.
   [[nodiscard]] kv::Revision revision() const { return revision_; }
-  // Every member can read the revisions from this one on, once it has applied them. -1: all
+  // The oldest revision that every member can still read once it has applied it. -1 if nothing can be compacted yet.
   [[nodiscard]] kv::Revision compacted() const { return std::max(compacted_, retained_); }
-  // No member that has applied everything can read earlier revisions.
+  // The revision of the newest compaction by a client. A member that has applied all entries cannot read earlier ones.
   [[nodiscard]] kv::Revision compacted_by_clients() const { return compacted_; }
   [[nodiscard]] const kv::StoreSettings& settings() const { return settings_; }
   [[nodiscard]] std::uint64_t memory_quota() const;
@@ -84,22 +85,23 @@ class RevisionChecker {
   void change(kv::Revision revision, const node::Change& change);
   void check_ended(raft::Index index, const std::vector<node::Change>& changes);
   void retain(ClusterTime now);
-  // What a quota counts, and its size. 0: no limit.
+  // The bytes that count against a quota, and the size of that quota. A `limit` of 0 means no limit.
   struct Level {
     std::uint64_t used = 0;
     std::uint64_t limit = 0;
   };
-  [[nodiscard]] std::array<Level, 2> levels() const;  // of the whole size, and of the memory
-  // Whether a quota of etcd has room for these bytes. Requires: the quota is ample, or only clients have compacted.
+  [[nodiscard]] std::array<Level, 2> levels() const;  // the quota on the whole size, then the quota on memory
+  // True if `bytes` more fit into the quota under etcd's rules. Requires: the quota is ample, or only clients have
+  // compacted.
   [[nodiscard]] bool fits_database(std::uint64_t bytes) const;
   void broken(std::string law) { broken_.push_back(std::move(law)); }
 
   std::map<Bytes, kv::MvccKeyValue> keys_;
-  // By key and revision: the state of the key from that revision on. No value: the key does not exist.
+  // For each key and revision, the state of the key from that revision on. nullopt if the key does not exist then.
   std::map<Bytes, std::map<kv::Revision, std::optional<kv::MvccKeyValue>>> past_;
   std::map<kv::Revision, std::vector<kv::ChangeOfKey>> changes_;
   std::map<std::int64_t, Lease> leases_;
-  std::set<std::uint64_t> ended_;  // the owners that the present entry has ended
+  std::set<std::uint64_t> ended_;  // the leases that the current entry has ended, as owner ids of keys
   kv::Revision revision_ = 1;
   kv::Revision compacted_ = -1;
   kv::Revision retained_ = -1;  // the retention may have compacted up to here
@@ -111,7 +113,7 @@ class RevisionChecker {
   bool is_counted_ = false;
   bool has_history_ = false;
   std::set<std::pair<node::SessionId, std::uint64_t>> written_;  // session and sequence of the writes that were applied
-  ByIndex<std::uint32_t> changed_;                               // a checksum for each entry
+  ByIndex<std::uint32_t> changed_;                               // a checksum of each entry's changes
   std::map<std::string, std::uint64_t> counts_;
   std::vector<std::string> broken_;
 };

@@ -13,7 +13,7 @@
 namespace zraft::sim {
 
 struct RunResult {
-  std::vector<std::string> broken;  // descriptions of broken laws; empty if the seed passed
+  std::vector<std::string> broken;  // descriptions of violated invariants; empty if the seed passed
   std::uint64_t events = 0;
   std::uint64_t faults = 0;
   std::uint64_t trace_hash = 0;

@@ -20,7 +20,7 @@ constexpr std::size_t first_callers = 2;
 constexpr std::uint32_t old_program = 1;
 constexpr std::uint32_t new_program = 2;
 constexpr Duration check_interval = Duration::milliseconds(5);
-constexpr std::int64_t far_behind = 4;  // election timeouts
+constexpr std::int64_t far_behind = 4;  // a state machine that lags by more election timeouts is far behind (I69)
 
 const char* words_for(Harm harm) {
   switch (harm) {
@@ -103,7 +103,7 @@ void ServiceCluster::create_group(const Hosts& voters) {
   if (settle() && options_.has_old_program) raise_program_version();
 }
 
-// The leader refuses until it has heard the versions of all hosts.
+// Retries, because the leader refuses the upgrade until it has learned the versions of all hosts.
 void ServiceCluster::raise_program_version() {
   const auto is_raised = [this] {
     const host::Group* leader = leader_of(hosts_, group_);
@@ -116,7 +116,7 @@ void ServiceCluster::raise_program_version() {
   expect(is_raised(), "creation: the version of the program is not raised");
 }
 
-// A link to a host that has lost power fails at its first use. The error then asks for a second attempt.
+// Tries twice: a link to a host that has lost power fails at its first use, and the error advises a second attempt.
 void ServiceCluster::destroy_group() {
   const auto attempt = [this] {
     operator_->destroy(group_name, "", patience(), [this](const Result<>& result) { answer_ = result; });
@@ -177,7 +177,7 @@ void ServiceCluster::transfer(const SimHost* to) {
   const Duration patience = timeout() * 2 + Duration::seconds(2);
   operator_->transfer(group_name, to == nullptr ? "" : peer_at(to->address()), patience,
                       [this](const Result<std::string>& result) { answer_ = result ? Result<>() : fail(result); });
-  if (!await_answer(patience)) pass(timeout() * 2);  // the leader may still try
+  if (!await_answer(patience)) pass(timeout() * 2);  // the leader may still be trying to hand over
 }
 
 void ServiceCluster::hand_over(SimHost& host) {
@@ -289,7 +289,7 @@ bool ServiceCluster::demand_service() {
   });
 }
 
-// --- laws ---
+// --- invariants ---
 
 void ServiceCluster::expect(bool is_met, const std::string& law) {
   if (!is_met && !has_failed()) result_.broken.push_back(law + "\n" + state());
@@ -319,8 +319,9 @@ void ServiceCluster::on_sent(SimHost& sender, const raft::Message& message) {
   if (std::holds_alternative<raft::TimeoutNow>(message.body)) check_successor(message.to);
 }
 
-// A slow machine that lacks only a few old entries will soon have applied them. Some entries are no commands.
-// The leader needs a heartbeat to learn of a restart.
+// Checks I69 for the target of a handover. A slow state machine is accepted if it is only a few entries behind, because
+// it applies them soon and some entries are not commands. The check is skipped just after a fault, because the leader
+// needs a heartbeat to learn of a restart.
 void ServiceCluster::check_successor(raft::NodeId successor) {
   if (world_.now() < inflicted_at_ + timeout()) return;
   for (const auto& host : hosts_) {

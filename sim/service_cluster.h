@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The cluster of a service run: one group on a good network, whose hosts get faults that last. A Cluster shows that
-// nothing wrong happens under faults that come and go. Here all times are known, so the laws can demand service while a
-// fault lasts. service_steps.h has what happens. Laws, besides those of RaftChecker and Ledger:
-//   I68 while the hosts without a fault are a quorum, the group has a leader, they catch up, and clients are served
-//   I69 a leader hands over to no member whose machine is far behind
+// The cluster of a service run: one group on a reliable network, whose hosts get lasting faults. The class Cluster
+// checks safety under faults that come and go. Here all delays are known, so the invariants can require service while a
+// fault lasts. service_steps.h lists the steps of a run. The invariants, in addition to those of RaftChecker and
+// Ledger:
+//   I68 while the hosts without a fault are a quorum, the group has a leader, those hosts catch up, and clients are
+//       served
+//   I69 a leader never hands over to a member whose state machine is far behind
 //   I70 a member whose program is too old for the group never becomes a voter
-// After a law is broken, no more time passes, and all functions that wait return false.
+// After a violation, simulated time stops, and all functions that wait return false.
 #pragma once
 
 #include <cstdint>
@@ -39,7 +41,7 @@ class ServiceCluster {
     SimHost::Options host;
     NetworkSettings network;
     bool has_blocking_machines = true;
-    bool has_old_program = false;  // on the last spare host
+    bool has_old_program = false;  // the last spare host runs a program that is too old for the group
     bool is_idle = false;          // clients write only to see whether they are served
   };
 
@@ -58,12 +60,12 @@ class ServiceCluster {
   void cure(SimHost& host);
   // Gives a host without a member an empty disk.
   void wipe(SimHost& host);
-  // A request of the operator. Both wait for its end.
+  // change() and transfer() send a request of the operator, and wait for its end.
   Result<> change(client::MemberChange change, Duration patience);
-  void transfer(const SimHost* to);  // null: to any member
-  // The host hands over, as before a stop. Requires: it is up.
+  void transfer(const SimHost* to);  // if `to` is null, the leader chooses the target
+  // Makes the host hand over its leadership, as it does before a stop. Requires: the host is up.
   void hand_over(SimHost& host);
-  // Makes the links long and slow; with 0, as they were.
+  // Gives all links this latency and bandwidth. With 0 for both, the links are as fast as at the start.
   void set_links(Duration distance, std::int64_t bytes_per_second);
   [[nodiscard]] std::unique_ptr<Caller> make_caller();
   [[nodiscard]] std::unique_ptr<Caller> make_caller_inside(SimHost& host);
@@ -71,29 +73,29 @@ class ServiceCluster {
 
   // --- time ---
   void pass(Duration length);
-  // Breaks the law unless `is_over` holds within the limit.
+  // Runs until `is_over` holds. If that takes longer than `limit`, reports `law` as violated and returns false.
   bool await(Duration limit, const std::string& law, const std::function<bool()>& is_over);
   // Waits until there is a leader, no change of members is in progress, and the members without a fault have caught up.
   bool settle();
-  // The caller writes and reads until both succeed.
+  // Makes `caller` write and read until both succeed. If that takes longer than `limit`, reports `law` as violated.
   bool demand_service(Caller& caller, Duration limit, const std::string& law);
-  bool demand_service();  // for all callers
+  bool demand_service();  // requires service for each of callers(), within patience()
   void expect(bool is_met, const std::string& law);
 
   // --- the state ---
   [[nodiscard]] const Options& options() const { return options_; }
   [[nodiscard]] World& world() { return world_; }
   [[nodiscard]] const Ledger& ledger() const { return ledger_; }
-  [[nodiscard]] Duration timeout() const { return options_.host.longest_timeout(); }  // of an election
-  // Time enough to notice a fault, and for a few elections and handovers, of which one fails.
+  [[nodiscard]] Duration timeout() const { return options_.host.longest_timeout(); }  // the longest election timeout
+  // A time limit that is long enough to detect a fault, and to hold a few elections and handovers of which one fails.
   [[nodiscard]] Duration patience() const { return timeout() * 25 + Duration::seconds(5); }
   [[nodiscard]] Harm harm_of(const SimHost& host) const { return harms_[host.id().value - 1]; }
   [[nodiscard]] bool is_old(const SimHost& host) const;
-  // As of the last settle(): the leader, and the hosts with and without a member.
+  // The hosts as of the last settle(): the leader's, those of the voters, and those without a member.
   [[nodiscard]] SimHost& leader() const { return *leader_; }
   [[nodiscard]] const Hosts& voters() const { return voters_; }
   [[nodiscard]] const Hosts& spares() const { return spares_; }
-  [[nodiscard]] const raft::Core* core_at(SimHost& host) const;  // null: it runs no member
+  [[nodiscard]] const raft::Core* core_at(SimHost& host) const;  // null if the host runs no member
   [[nodiscard]] bool has_failed() const { return !result_.broken.empty(); }
   void count(const std::string& what) { ++result_.counts[what]; }
   [[nodiscard]] RunResult result() const;
@@ -121,11 +123,11 @@ class ServiceCluster {
   Ledger ledger_;
   std::vector<std::unique_ptr<SimHost>> hosts_;
   std::vector<Harm> harms_;  // by host
-  Instant inflicted_at_;     // the newest one
+  Instant inflicted_at_;     // when the newest fault was injected
   std::unique_ptr<Operator> operator_;
-  std::optional<Result<>> answer_;  // to its last request
+  std::optional<Result<>> answer_;  // the answer to the operator's last request
   std::vector<std::unique_ptr<Caller>> callers_;
-  // One inside each host, whose faults it shares. So no law demands that they are served.
+  // One caller inside each host. They suffer the faults of their hosts, so no invariant requires that they are served.
   std::vector<std::unique_ptr<Caller>> residents_;
   raft::GroupId group_;
   SimHost* leader_ = nullptr;

@@ -18,7 +18,7 @@ using Hosts = ServiceCluster::Hosts;
 
 constexpr std::uint64_t half = 500'000;
 constexpr std::size_t voters_max = 5;
-constexpr Duration answer_limit = Duration::milliseconds(500);  // ten batches of a machine
+constexpr Duration answer_limit = Duration::milliseconds(500);  // the time for ten batches of a state machine
 
 Hosts without(Hosts hosts, const SimHost* one) {
   std::erase(hosts, one);
@@ -37,7 +37,8 @@ class Steps {
   bool hang_log() { return inflict(draw_victim(), Harm::hung_log); }
   bool hang_machine() { return cluster_.options().has_blocking_machines && inflict(draw_victim(), Harm::hung_machine); }
 
-  // A leader that is cut off still has its lease, while the others may restart with shorter timeouts.
+  // Isolates a voter and restarts some others. An isolated leader still has its lease, while the other voters may
+  // restart with shorter election timeouts.
   bool cut_off() {
     SimHost* victim = draw_victim();
     if (victim == nullptr) return false;
@@ -56,17 +57,19 @@ class Steps {
     return await_idle(*caller) && cluster_.settle() && inflict(draw_victim(), Harm::slow_machine);
   }
 
-  // Two voters survive this too, because the other one has all committed entries.
+  // Makes a voter lose its newest log writes. Even a group of two survives this: the other voter has all committed
+  // entries.
   bool lose_entries() {
     SimHost* host = cluster_.voters().size() == 2 ? draw_voter(cluster_.voters()) : draw_victim();
     if (host == nullptr || cluster_.options().host.shards > 1) return false;
     const bool has_lost = host->lose_newest_batches(random_.below(3) + 1);
     cluster_.cure(*host);
-    if (cluster_.settle()) cluster_.pass(cluster_.timeout());  // until the end of the repair is durable
+    if (cluster_.settle()) cluster_.pass(cluster_.timeout());  // wait until the end of the repair is durable
     return has_lost;
   }
 
-  // With more voters, the leader cannot know whether the others reach each other.
+  // Pauses the leader's disk (I74). Only for one or two voters: with more, the leader cannot know whether the others
+  // reach each other.
   bool pause_needed_disk() {
     if (cluster_.voters().size() > 2 || !calm_down()) return false;
     SimHost& leader = cluster_.leader();
@@ -112,7 +115,8 @@ class Steps {
     return true;
   }
 
-  // The group cannot know whether a log or a machine will work again, but it knows who is silent.
+  // Removes a voter. The group must refuse if unreachable voters would then block the quorum. It cannot know whether a
+  // hung log or state machine will work again, so the step is skipped if those would block the quorum.
   bool remove() {
     SimHost* host = draw_voter(cluster_.voters());
     const Hosts rest = without(cluster_.voters(), host);
@@ -126,7 +130,7 @@ class Steps {
     return true;
   }
 
-  // A small group sometimes keeps the old member.
+  // Adds a spare as a voter and removes a voter. A group below `voters_max` sometimes grows instead.
   bool replace() {
     SimHost* added = draw(cluster_.spares());
     if (added == nullptr) return false;
@@ -144,7 +148,8 @@ class Steps {
     return (!is_member || demand({.gone = {peer_of(*added)}}, "remove it again")) && retire(*added);
   }
 
-  // New clients open their sessions as the first ones did, and so may get the same ids and sequence numbers.
+  // Destroys the group and creates it again. New clients open their sessions as the old clients did, so they may get
+  // the same session ids and sequence numbers.
   bool create_again() {
     for (SimHost* host : cluster_.voters()) cluster_.cure(*host);
     if (!cluster_.settle()) return false;
@@ -165,7 +170,8 @@ class Steps {
 
   // --- load ---
 
-  // The machines can apply only about half of the writes before their timeout. Another client does not wait for them.
+  // Sends a burst of which the state machines can apply only about half before the timeout. A second client must not
+  // wait behind that backlog.
   bool burst() {
     const std::unique_ptr<Caller> caller = begin_load();
     const std::unique_ptr<Caller> light = cluster_.make_caller();
@@ -184,7 +190,7 @@ class Steps {
     const std::unique_ptr<Caller> caller = begin_load();
     if (caller == nullptr) return false;
     const Duration timeout = draw_between(random_, Duration::seconds(2), Duration::seconds(3));
-    // Returns the successes while the machines have time for so many commands.
+    // Offers ten times `capacity` writes in the time that `capacity` commands take. Returns how many writes succeeded.
     const auto offer = [&](std::int64_t capacity) {
       const std::uint64_t before = cluster_.ledger().successes();
       for (; capacity > 0; capacity -= 2) {
@@ -204,7 +210,7 @@ class Steps {
     return true;
   }
 
-  // Two large writes fill the leader's uplink for seconds. They come from outside, or through a member.
+  // Sends two large writes that fill the leader's uplink for seconds. The client is remote, or inside a member's host.
   bool flood() {
     if (cluster_.voters().size() == 1 || !calm_down()) return false;
     const std::size_t bytes = (std::size_t{500} << 10) + random_.below(std::size_t{500} << 10);
@@ -219,7 +225,7 @@ class Steps {
     return true;
   }
 
-  // A group without writes must find a leader and repair its members too, so they are not always demanded.
+  // In an idle run, only half of the steps end with a write: an idle group must elect and repair its members too.
   void end_step() {
     if (random_.chance(half)) cluster_.pass(draw_between(random_, {}, cluster_.timeout() * 8));
     if (!cluster_.options().is_idle || random_.chance(half)) cluster_.demand_service();
@@ -231,13 +237,13 @@ class Steps {
   [[nodiscard]] bool is_silent(const SimHost* host) const {
     return cluster_.harm_of(*host) == Harm::dead || cluster_.harm_of(*host) == Harm::cut_off;
   }
-  // The voters without a fault are a quorum, even if this one gets a fault.
+  // True if the voters without a fault remain a quorum even if `one` gets a fault too.
   [[nodiscard]] bool is_well_without(const Hosts& voters, const SimHost* one) const {
     return std::ranges::count_if(voters, [&](SimHost* host) { return host != one && is_well(host); }) * 2 >
            std::ssize(voters);
   }
 
-  // Null if there is none.
+  // Returns a random element of `hosts`, or null if `hosts` is empty.
   SimHost* draw(const Hosts& hosts) { return hosts.empty() ? nullptr : hosts[draw_index(random_, hosts.size())]; }
   SimHost* draw_voter(const Hosts& voters) {
     const bool has_leader = std::ranges::find(voters, &cluster_.leader()) != voters.end();
@@ -261,7 +267,7 @@ class Steps {
     return let_notice();
   }
 
-  // The others need an election timeout to notice a fault. No law can hold them to it earlier.
+  // Lets time pass: the other hosts need an election timeout to detect a fault, so no invariant may require it sooner.
   bool let_notice() {
     cluster_.pass(cluster_.timeout() * 2);
     return true;
@@ -289,8 +295,8 @@ class Steps {
     return cluster_.await(cluster_.patience(), "I50: a write does not end", [&caller] { return caller.is_idle(); });
   }
 
-  // Cures all but the silent hosts, and waits for the leader that the operator prefers. Then the leader has no reason
-  // to change.
+  // Cures all hosts except dead and isolated ones, and waits until the reachable voter with the highest priority leads.
+  // After that, the leadership has no reason to change.
   bool calm_down() {
     for (SimHost* host : cluster_.voters()) {
       if (!is_silent(host)) cluster_.cure(*host);
@@ -311,7 +317,8 @@ class Steps {
            cluster_.settle();
   }
 
-  // Makes all machines slow. Returns a client whose session is open, or null. A machine on the loop must not be slow.
+  // Makes all state machines slow, and returns a client whose session is open. Returns null on failure, or if the state
+  // machines run on the loop, where they must not be slow.
   std::unique_ptr<Caller> begin_load() {
     if (!cluster_.options().has_blocking_machines || !calm_down()) return nullptr;
     set_command_time(draw_between(random_, Duration::milliseconds(10), Duration::milliseconds(20)));
@@ -343,14 +350,15 @@ class Steps {
 
   ServiceCluster& cluster_;
   Random random_;
-  Duration command_time_;  // of all machines
+  Duration command_time_;  // how long each state machine takes for a command
 };
 
 struct StepKind {
   Step step;
   const char* name;
   bool (Steps::*take)();
-  std::uint64_t weight;  // an overload has as many events as all other steps of a run together
+  // Relative frequency; low for an overload, which has as many events as all other steps of a run together.
+  std::uint64_t weight;
 };
 
 constexpr std::array<StepKind, 17> step_kinds = {{
@@ -375,7 +383,7 @@ constexpr std::array<StepKind, 17> step_kinds = {{
 
 const StepKind& kind_of(Step step) { return *std::ranges::find(step_kinds, step, &StepKind::step); }
 
-// Swarm testing, as in scenario.h: a run lacks a third of the kinds.
+// Swarm testing, as in scenario.h: each run leaves out about a third of the kinds of step.
 std::vector<Step> draw_steps(Random& random) {
   std::vector<Step> urn = {Step::cure};
   for (const StepKind& kind : step_kinds) {

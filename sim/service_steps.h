@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A service run: a seed draws a ServiceCluster and a sequence of steps. A fault lasts until a later step cures it, and
-// no step leaves the hosts without a fault short of a quorum. The operator is less careful: the group must refuse what
-// would stop it. After each step the laws of service_cluster.h demand service. Some steps have a law of their own:
+// A service run: a seed determines a ServiceCluster and a sequence of steps. A fault lasts until a later step cures it,
+// and the hosts without a fault always remain a quorum. The simulated operator is less careful: the group must refuse
+// requests that would cost it its quorum. After each step, the invariants of service_cluster.h require service. Some
+// steps check an invariant of their own:
 //   I21 members can be replaced while a minority has faults
-//   I71 at ten times the capacity of the machines, 0.8 of it succeeds, and all is normal a second after the load
+//   I71 under a load of ten times the state machines' capacity, successful writes reach 80 % of that capacity, and
+//       service is normal a second after the load ends
 //   I74 in a group of one or two voters, a leader whose disk pauses stays the leader
 //   I75 large writes that saturate long and slow links cause no election, and no write is sent twice
 #pragma once
@@ -17,7 +19,7 @@
 
 namespace zraft::sim {
 
-// A step that is not possible at its turn is left out.
+// The kinds of step in a service run. A step that is not possible when its turn comes is skipped.
 enum class Step : std::uint8_t {
   kill,
   cut_off,

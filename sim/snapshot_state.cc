@@ -64,7 +64,8 @@ bool matches(BytesView bytes, const storage::SnapshotFile& file) {
 Result<std::optional<std::uint32_t>> checksum_of_state(const Disk& disk, raft::GroupId log,
                                                        const storage::SnapshotManifest& manifest) {
   if (std::ranges::count(manifest.files, machines::table_file_name, &storage::SnapshotFile::name) == 0) {
-    return crc32c(BytesView(storage::encode(manifest)).substr(1));  // the CRC of a whole manifest is a constant
+    // Skip a byte: the CRC of a whole manifest is a constant.
+    return crc32c(BytesView(storage::encode(manifest)).substr(1));
   }
   const std::string directory =
       storage::hex(log.value) + "/" + storage::snapshot_name(storage::complete_prefix, manifest.meta.last) + "/";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The state that a snapshot contains, for the law I14. Members that have written snapshots at different entries share
-// different parts (zraft/machines/files/part_files.h), so their files differ. Such a snapshot is restored, and written
-// again without any shared part.
+// Computes a checksum of the state in a snapshot, for the invariant I14. The files themselves cannot be compared:
+// members that have written snapshots at different entries share different parts (zraft/machines/files/part_files.h).
+// So such a snapshot is restored, and written again without any shared part.
 #pragma once
 
 #include <cstdint>

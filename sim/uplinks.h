@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The bandwidth of the simulated network. All connections of a machine share its one uplink, packet by packet in turn,
-// as those of TCP do on average. So a frame waits for all earlier ones of its connection, but hardly for the others.
+// The bandwidth of the simulated network. The connections of a machine share its one uplink and take turns packet by
+// packet, as TCP connections do on average. So a frame waits for all earlier frames of its own connection, but only
+// briefly for frames of other connections.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +20,7 @@ class Uplinks {
 
   explicit Uplinks(World& world) : world_(world) {}
 
-  // Also for the frames that wait. 0: no limit.
+  // Sets the bandwidth of each uplink, also for frames that are already queued. 0 means no limit.
   void set_rate(std::int64_t bytes_per_second) { rate_ = bytes_per_second; }
   // Calls `sent` when the last byte has left the machine.
   void send(HostId machine, Flow flow, std::size_t size, node::Task sent);
@@ -39,8 +40,8 @@ class Uplinks {
 
   World& world_;
   std::int64_t rate_ = 0;
-  std::map<HostId, std::deque<Flow>> turns_;  // the first one is sending
-  std::map<Flow, std::deque<Frame>> frames_;  // none is empty
+  std::map<HostId, std::deque<Flow>> turns_;  // each machine's flows in round-robin order; the first is sending
+  std::map<Flow, std::deque<Frame>> frames_;  // the queued frames; a flow without frames has no entry
   std::map<Flow, std::uint64_t> progress_;
 };
 

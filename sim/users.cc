@@ -42,14 +42,15 @@ Users::~Users() {
   fabric_.on_end(process_, Ending::killed);
 }
 
-// Prefers the nodes that know a leader, as clients do. A patient write at a node that has never joined would not end.
+// Prefers the nodes that know a leader, as clients do. At a node that has never joined, write_patiently() would retry
+// for ever.
 etcd::GroupClient& Users::choose_node() {
   const std::size_t first = draw_index(random_, nodes_.size());
   for (std::size_t tried = 0; tried < nodes_.size(); ++tried) {
     etcd::GroupClient& node = *nodes_[(first + tried) % nodes_.size()];
     if (node.status().leader_problem().empty()) return node;
   }
-  // A member whose addition has failed knows of no committed entry.
+  // A commit index of 0 marks a member whose addition to the group has failed.
   const auto has_joined = [](const auto& node) {
     return node->status().has_member() && node->status().member().commit != raft::Index{};
   };
@@ -61,7 +62,8 @@ raft::NodeId Users::member() const {
   return used_->status().has_member() ? used_->status().member().self : raft::NodeId{};
 }
 
-// A real front end dies with its node. These outlive it, and would wait for ever on a link to a node that lost power.
+// Probes each node periodically. A real front end dies with its node, but these clients outlive their nodes, and would
+// wait for ever on a link to a node that has lost power.
 void Users::probe_nodes() {
   loop_.wake_at(loop_.now() + pause_between_probes, [this] {
     for (const auto& node : nodes_) node->client().probe(node->options().own_address);
@@ -81,7 +83,8 @@ void Users::set_up(std::size_t step) {
   administer(changes[step], [this, step] { set_up(step + 1); });
 }
 
-// A repeated change may be denied because it has been made already.
+// Retries `command` until it succeeds or is denied. A denial counts as done: an earlier attempt may have made the
+// change.
 void Users::administer(const kv::RevisionCommand& command, node::Task then) {
   any_node().write_patiently(nullptr, command, [this, command, then = std::move(then)](const auto& outcome) mutable {
     if (outcome || outcome.error().denial) return then();

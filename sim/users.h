@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A store with etcd's authentication, and one user. A process with the production etcd::GroupClient for each node turns
-// authentication on, and then does one step at a time, each at any node: it changes the user's permission or password,
-// logs the user in, or reads or writes a key with the user's token. It repeats each step until its outcome is known.
-// The law:
+// Tests etcd's authentication with one user. A process with a production etcd::GroupClient for each node turns
+// authentication on, and then does one step at a time, each at a random node: it changes the user's permission or
+// password, logs the user in, or reads or writes a key with the user's token. It repeats each step until the outcome is
+// known. The invariant:
 //   I66 a user's request succeeds exactly if its token and its permission are valid; a denied write changes nothing
 #pragma once
 
@@ -29,9 +29,9 @@ class Users {
   Users(const Users&) = delete;
   Users& operator=(const Users&) = delete;
 
-  // The steps that have ended since authentication is on.
+  // The number of steps that have ended since authentication was turned on.
   [[nodiscard]] std::uint64_t steps() const { return steps_; }
-  // The member at whose node the last request was made. 0: that node has none.
+  // The member on the node that got the last request, or 0 if that node has no member.
   [[nodiscard]] raft::NodeId member() const;
   void count(std::map<std::string, std::uint64_t>& counts) const;
   [[nodiscard]] std::vector<std::string> take_broken() { return std::exchange(broken_, {}); }
@@ -46,7 +46,7 @@ class Users {
   void act();
   void write();
   void read();
-  // Returns false if the outcome is unknown.
+  // Checks `status` against the user's token and permission (I66). Returns false if the outcome is unknown.
   [[nodiscard]] bool judge(const char* what, const etcd::Status& status);
   void end_step();
 
@@ -64,7 +64,7 @@ class Users {
   Bytes token_;
   bool is_logged_in_ = false;
   bool has_permission_ = false;
-  Bytes value_;  // of the key; empty: it does not exist
+  Bytes value_;  // the expected value of the user's key; empty if the key does not exist
   std::uint64_t steps_ = 0;
   std::map<std::string, std::uint64_t> counts_;
   std::vector<std::string> broken_;
