@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reads the words that bounds.h describes.
+// Parses the text form of the bounds, which bounds.h describes.
 #include "test/model/bounds.h"
 
 #include <algorithm>

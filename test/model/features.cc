@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See features.h. Each search begins with a leader. Only the one in leaps allows another election: in single steps,
+// See features.h. Each search begins with a leader. Only the search in leaps allows another election: in single steps,
 // elections would take up nearly all states.
 #include "test/model/features.h"
 
@@ -26,15 +26,15 @@ constexpr auto kinds_of_member = std::to_array<std::string_view>({
     "preferred",       // member 2 has a higher priority
     "reluctant",       // the last voter has the priority 0
     "hasty",           // member 2 has a quarter of the others' election timeout
-    "fast_clock",      // member 2's
+    "fast_clock",      // member 2's clock runs twice as fast
     "small_messages",  // member 2 sends each entry alone
     "own_clocks",
-    "dead",     // the last voter
-    "lagging",  // member 2 lacks an entry
+    "dead",     // the last voter is stopped
+    "lagging",  // member 2 misses an entry
     "deposed",  // member 1 does not know that there is a later leader
 });
 
-// Adds what each feature needs to have any effect.
+// Returns `wanted`, plus the features without which they would have no effect.
 Names with_needs(const std::vector<std::string>& wanted) {
   static const std::multimap<std::string_view, std::string_view> needs = {{"free_log", "retained"},
                                                                           {"retained", "snapshot"},
@@ -77,7 +77,7 @@ std::string digits(std::size_t first, std::size_t last) {
   return text;
 }
 
-// The bounds and the start for some features.
+// Builds the bounds and the start script of a search from a set of features.
 class Plan {
  public:
   explicit Plan(Names names) : names_(std::move(names)) {}
@@ -90,7 +90,7 @@ class Plan {
   }
 
   [[nodiscard]] std::string bounds(std::size_t elections) const {
-    // No Raft is safe if a member votes after a loss that it has not noticed.
+    // With `unnoticed`, allow no election: no Raft is safe if a member votes after a data loss that it has not noticed.
     const std::size_t terms = 2 + count("deposed") + (has("unnoticed") ? 0 : elections);
     std::string text = "members=" + digits(1, voters_) + others() + " terms=" + std::to_string(terms);
     for (std::size_t kind = 0; kind < budgets; ++kind) {
@@ -136,7 +136,8 @@ class Plan {
            (has("future_voter") ? ">" + std::to_string(members_) : "");
   }
 
-  // To the same members; without the first voter; with one more voter; without the last one, who goes or only learns.
+  // Returns the `to=` words for these target memberships: unchanged; without the first voter; with one more voter; and
+  // with the last voter removed, or demoted to a learner.
   [[nodiscard]] std::string changes() const {
     std::string text = " to=" + digits(1, voters_) + others();
     if (members_ > (voters_ > 1 ? 1 + count("reluctant") : 1)) text += " to=" + digits(2, members_);
@@ -147,7 +148,7 @@ class Plan {
     return text;
   }
 
-  // A deposed member is left out too.
+  // Returns a `settle` command for all members except `absent` and a deposed member 1.
   [[nodiscard]] std::string settle_without(std::size_t absent) const {
     std::string text = ",settle";
     for (std::size_t id = 1 + count("deposed"); id <= members_; ++id)
@@ -201,7 +202,7 @@ std::vector<Profile> profiles_with(const std::vector<std::string>& names, std::s
           {name, plan.bounds(/*elections=*/0) + size, plan.start()}};
 }
 
-// Features that need each other give the same search twice.
+// Removes duplicates, because features that need each other produce the same search twice.
 std::vector<Profile> combinations(std::size_t count, std::size_t states) {
   std::vector<Profile> all;
   std::vector<std::string> chosen;

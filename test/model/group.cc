@@ -29,14 +29,14 @@ std::string_view note_commit(const Steps& steps, Group& group, Id member) {
   group.commit_term = facts.term;
   const raft::LogWindow::Placed& placed = steps.member(member).core->log().membership_at({commit});
   group.membership = static_cast<std::uint8_t>(placed.index.value);
-  // A single step removes a voter before it is committed.
+  // Outside a joint membership, a single-step removal of a voter takes effect before it is committed.
   const raft::Membership& in_force = steps.member(member).core->membership();
   group.voters = set_of(in_force.is_joint() ? placed.membership.voters : in_force.voters);
   return {};
 }
 
-// Remembers whom a member has elected in each term, in three bits. Otherwise a search that joins networks would give a
-// member the votes of two different pasts.
+// Records the member's vote in each term, in three bits. Otherwise a search that joins networks would merge states with
+// different votes, and deliver the votes of two different histories.
 void note_vote(const Steps& steps, Group& group, std::size_t member) {
   const Facts& facts = steps.facts(group.members[member]);
   if (facts.stored_term <= terms_max && (group.votes[facts.stored_term] >> 3 * member & 7) == 0) {
@@ -44,8 +44,9 @@ void note_vote(const Steps& steps, Group& group, std::size_t member) {
   }
 }
 
-// The same for the memberships that were asked for, and their places. A leader may forget an entry that it has sent,
-// and the others would then get two different ones for one position.
+// Records the last two requested memberships and their log indexes, so that a search that joins networks keeps such
+// histories apart. A leader may lose an entry that it has sent, and the other members would then get two different
+// entries for one position.
 void note_change(const Steps& steps, Group& group, Action action) {
   const Bounds& bounds = steps.bounds();
   const bool may_forget =
@@ -59,7 +60,7 @@ void note_change(const Steps& steps, Group& group, Action action) {
 std::string_view check_leaders(const Steps& steps, Group& group) {
   for (std::size_t member = 0; member < steps.bounds().members; ++member) {
     const Facts& facts = steps.facts(group.members[member]);
-    // The survivor of two voters leads before its term is durable, but nobody learns of that.
+    // The survivor of two voters leads before its term is durable. No other member can see that, so it is skipped.
     if (!facts.is_leader || facts.term > terms_max || facts.stored_term < facts.term) continue;
     std::uint8_t& leader = group.leaders[facts.term];
     if (leader != 0 && leader != member + 1) return "a term has two leaders";
@@ -97,7 +98,7 @@ std::string_view check(const Steps& steps, Group& group, Id changed, const Step&
   return check_disks(steps, group);
 }
 
-// See Clocks::lapsed.
+// With Clocks::lapsed, returns the state of a non-leader after its election timer has expired. Otherwise `member`.
 Id lapse(Steps& steps, Id member) {
   const bool lapses = steps.bounds().clocks == Clocks::lapsed && !steps.facts(member).is_leader;
   return lapses ? steps.step(member, Kind::wait).to : member;
@@ -113,8 +114,8 @@ Group first_group(Steps& steps) {
   return group;
 }
 
-// The known limit of two voters (raft/replacement.cc): one that was replaced and has had a leader since its start is
-// not told that the other one is lost.
+// Adds a Kind::replace for each other member. Leaves out the known limit of a group of two (raft/replacement.cc): a
+// voter that was replaced, and has had a leader since its start, is never told that the other voter is lost.
 static void add_replacements(const Steps& steps, const Group& group, std::uint8_t member,
                              std::vector<Action>& actions) {
   const raft::Core& core = *steps.member(group.members[member]).core;
@@ -126,7 +127,7 @@ static void add_replacements(const Steps& steps, const Group& group, std::uint8_
   }
 }
 
-// True if this member and the old directory of a replaced one were the two voters. If it lost data, the two would be a
+// True if `member` and a replaced member were the only two voters. If `member` lost data too, the two would be a
 // majority of outdated disks, which no Raft survives.
 static bool has_replaced_partner(const Steps& steps, const Group& group, std::size_t member) {
   for (std::size_t other = 0; other < steps.bounds().members; ++other) {

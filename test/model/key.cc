@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Each structure is taken apart by a structured binding, which must name all its fields. When you add one, put it into
-// the key, or say here why no rule can tell two states apart by it.
+// Each structure is taken apart by a structured binding, which must name all its fields. When you add a field, put it
+// into the key, or say here why no rule can tell two states apart by it.
 //
-// A time counts by its distance from the present, up to the longest duration with which a rule compares it. The id of a
-// write counts by its distance from the last completed one.
+// A time enters the key as its distance from the present, capped at the longest duration with which a rule compares it.
+// The id of a write enters as its distance from the id of the last completed write.
 #include "test/model/key.h"
 
 #include <algorithm>
@@ -87,13 +87,14 @@ class Key {
 
   // --- the log ---
 
-  // Cluster time is never read by the core, and no member of a search has another group or a damaged record.
+  // Leaves out the cluster time, which the core never reads, and the group and checksum: no search has another group or
+  // a damaged record.
   void add(const Record& record) {
     put(record.position(), record.count(), record.type());
     add(record.type() == EntryType::membership ? record.payload_checksum() : 0);
   }
   void add(const Membership& membership) {
-    // A member has the same name and priority in all memberships of a search, and no note.
+    // Leaves out names, priorities and notes: in a search, names and priorities never change, and there are no notes.
     const auto& [members, voters, outgoing, promoting, leaving, removed, notes] = membership;
     add(members.size());
     for (const raft::Member& member : members) add(member.id);
@@ -113,7 +114,8 @@ class Key {
     for (std::size_t at = 0; at < records.size(); ++at) add(records[at]);
   }
   void add(const Write& write) {
-    const auto& [id, hard_state, truncate_from, base, entries] = write;  // the id follows from its place
+    // The id follows from the position in the queue.
+    const auto& [id, hard_state, truncate_from, base, entries] = write;
     put(hard_state, truncate_from, base, entries);
   }
   void add(const Recovered& disk) { put(disk.hard_state, disk.base, disk.entries, disk.snapshot, disk.applied); }
@@ -171,7 +173,7 @@ class Key {
   // --- roles ---
 
   void add(const Follower& role) {
-    const auto& [leader, round, reads, asked, attempt, asked_at, repair] = role;  // for the round, see Appended
+    const auto& [leader, round, reads, asked, attempt, asked_at, repair] = role;  // `round` is left out, as in Appended
     put(leader, reads, asked, attempt, repair);
     if (attempt) add_age(asked_at);
   }
@@ -186,7 +188,7 @@ class Key {
     for (const auto* ids : {&granted, &refused, &incomplete}) add_set(*ids);
   }
   void add(const Leader& role) {
-    // `began` and `time_at_begin` only give cluster time.
+    // `began` and `time_at_begin` are left out, because they only determine the cluster time.
     const auto& [term_start, progresses, reads, heartbeat_due, heartbeat_wanted, began, time_at_begin,
                  settled_membership, change, handover, front, pace, handover_pause, disturbed, agreed, lease_is_void,
                  full_since, last_heartbeats] = role;
@@ -216,7 +218,8 @@ class Key {
                  inflight_bytes, window] = progress;
     put(id, state, probe_is_out, match, next, fence, acknowledged, attempt, is_full, snapshot, catches_up);
     add_age(heard);
-    // A wider window counts as never full. After a rejection it may be, which only delays entries.
+    // A window of more than one message is treated as never full. It may be full after a rejection, but that only
+    // delays entries.
     if (has_narrow_window_) add(inflight.empty() ? Index{} : inflight.front().last);
     if (has_old_log_) put(awaits_disk, progress.bound(), progress.old_previous());
     if (has_pace_) add_age(answered.value_or(Instant{})), add(pace);
@@ -224,7 +227,8 @@ class Key {
     add(std::min(now_ - repeated, heartbeat_interval_ / 2));
   }
   void add(const Pace& pace) {
-    const auto& [applied, target, began, keeps_up, was_slow] = pace;  // `was_slow` counts only for the leader's own
+    // `was_slow` matters only in the leader's own Pace.
+    const auto& [applied, target, began, keeps_up, was_slow] = pace;
     put(applied, target, keeps_up);
     add_age(began.value_or(Instant{}));
   }
@@ -241,7 +245,7 @@ class Key {
     put(round, index, readers);
   }
 
-  // --- the whole ---
+  // --- the core and the member ---
 
   void add(const Promises& promises) {
     const auto& [durable, last_write, done, hard_state_write, writes, kept] = promises;
@@ -250,7 +254,8 @@ class Key {
     for (const auto& [after, what] : kept) put(after.value - done.value, what);
   }
   void add(const Core& core) {
-    // For `random`, see key.h. `change` and `out` are empty between steps. `next_ignored` only limits log lines.
+    // Left out: `random`, which is overwritten before use (key.h); `change` and `out`, which are empty between steps;
+    // and `next_ignored`, which only limits log lines.
     const auto& [config, random, now, hard, log, snapshot, commit, free_to, handed, applied, applying_since, role,
                  change, election_due, leader_heard, promises, out, told_removed_by, is_removed, has_had_leader,
                  is_quiesced, reads_old_log, next_ignored, early_election, leaderless_voters] = core;
@@ -264,7 +269,7 @@ class Key {
     if (leaderless_voters) add_set(*leaderless_voters);
     if (!core.is_leader()) add_due(election_due);
     if (applied < handed) add_age(applying_since, 2);
-    // A claim of removal that arrives after a long silence takes effect later here than in a real member.
+    // Because of this cap, a Removed message after a long silence may take effect later here than in a real member.
     add_age(leader_heard, has_long_times_ || told_removed_by ? Core::long_silence : 1);
   }
   void add(const model::Member& member) {
@@ -306,7 +311,7 @@ std::size_t held_promises(const raft::Core& core) { return core.promises_.kept_.
 bool has_had_leader(const raft::Core& core) { return core.has_had_leader_; }
 
 void make_timeouts_shortest(raft::Core& core) {
-  std::ranges::fill(core.random_.state_, 0);  // draws only zeros
+  std::ranges::fill(core.random_.state_, 0);  // the generator now returns only zeros
   core.election_due_ = std::min(core.election_due_, core.now_ + core.config_.election_timeout);
 }
 

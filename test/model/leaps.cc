@@ -34,12 +34,13 @@ bool Leaps::expand() {
   std::vector<Action> actions;
   add_actions(steps_, group, actions);
   for (const Action action : actions) {
-    // Whoever is cut off: nobody, or one member. If that is the acting one, no message arrives at all.
+    // Try the leap with nobody cut off, and then with each member cut off. If the acting member is cut off, no message
+    // arrives at all.
     for (std::size_t absent = steps_.bounds().members + 1U; absent-- > 0;) {
       Group next = group;
       const bool has_landed = leap(next, action, static_cast<Set>(~only(absent)));
       if (!broken_.empty() || (has_landed && !add(next, depth_ + 1))) return false;
-      if (taken_.size() <= 1 && absent == steps_.bounds().members) break;  // it sends nothing
+      if (taken_.size() <= 1 && absent == steps_.bounds().members) break;  // nothing is sent, so no cut matters
     }
   }
   return true;
@@ -59,7 +60,7 @@ bool Leaps::leap(Group& group, Action action, Set connected) {
   return true;
 }
 
-// The disks of the connected members work.
+// Takes one action, and queues what follows from it: deliveries between connected members, and their disk writes.
 bool Leaps::step(Group& group, Action action, Set connected) {
   taken_.push_back(action);
   const Outcome outcome = take(steps_, group, action);

@@ -3,8 +3,8 @@
 // A search in large steps. A leap is an action and all that follows from it: its messages arrive in order, and so do
 // the answers to them, until none is left. During a leap, either all members are connected, or all but one, or none.
 //
-// It misses what needs a late message, which Search finds. But an election is one step here, and not a dozen, so the
-// same number of states reaches much further. The laws are the same.
+// This search misses bugs that need a late message, which Search finds. But an election is one step here instead of a
+// dozen, so the same number of states reaches much further. Both searches check the same invariants.
 #pragma once
 
 #include <deque>
@@ -18,7 +18,7 @@
 
 namespace zraft::model {
 
-// The functions are those of Search.
+// A breadth-first search in leaps. Its public functions have the same contracts as those of Search (search.h).
 class Leaps {
  public:
   Leaps(Bounds bounds, std::vector<std::string> start);
@@ -36,11 +36,12 @@ class Leaps {
     const Group* group;
     Id parent;
     std::size_t depth;
-    std::vector<Action> leap;  // from the parent
+    std::vector<Action> leap;  // the actions that lead from the parent to this state
   };
 
   bool expand();
-  // False: the action is not possible, leaves the bounds, or has broken a law.
+  // Takes `action` and all that follows from it. Returns false if the action is not possible, leaves the bounds, or
+  // violates an invariant.
   bool leap(Group& group, Action action, Set connected);
   bool step(Group& group, Action action, Set connected);
   bool add(const Group& group, std::size_t depth);
@@ -52,7 +53,7 @@ class Leaps {
   std::deque<State> states_;
   std::size_t depth_ = 0;
   std::string broken_;
-  // The leap in progress, and perhaps the check of liveness after it.
+  // The leap in progress and the liveness check that may follow it, kept for transcript().
   Id parent_ = none;
   std::vector<Action> taken_;
   std::vector<Action> due_;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See liveness.h. The run is the same each time, so it ends as soon as it meets one that went well.
+// See liveness.h. A run is deterministic, so it ends as soon as it reaches a state of an earlier successful run.
 #include "test/model/liveness.h"
 
 #include <span>
@@ -9,10 +9,10 @@
 namespace zraft::model {
 namespace {
 
-constexpr int timeouts_max = 40;  // the longest wait of the core is ten
+constexpr int timeouts_max = 40;  // a run's limit in election timeouts; the core's longest wait is ten
 constexpr std::size_t messages_max = 2'000;
 
-// The membership itself, and each one in which some of its learners were promoted.
+// Returns `membership`, and each membership that results from promoting some of its learners.
 std::vector<raft::Membership> with_promotions(const raft::Membership& membership) {
   std::vector<raft::Membership> all = {membership};
   for (const raft::NodeId learner : membership.promoting) {
@@ -26,8 +26,9 @@ std::vector<raft::Membership> with_promotions(const raft::Membership& membership
 
 }  // namespace
 
-// The last committed membership must have one, and each later one that a member may act on. A leader may promote a
-// learner that has only just failed. A member whose state machine hangs cannot install a snapshot.
+// True if a working majority remains without `failed`. The last committed membership needs one, and so does each later
+// membership that a member may act on. That includes promotions, because a leader may promote a learner that has only
+// just failed. A member whose state machine hangs cannot install a snapshot, so it does not count if snapshots are on.
 bool Liveness::has_majority(const Group& group, Set failed, bool counts_damage) const {
   const auto facts = [&](raft::NodeId id) { return steps_.facts(group.members[id.value - 1]); };
   const auto hangs = [&](raft::NodeId id) { return counts_damage && steps_.member(group.members[id.value - 1]).hangs; };
@@ -42,12 +43,12 @@ bool Liveness::has_majority(const Group& group, Set failed, bool counts_damage) 
     const bool lacks_log = steps_.bounds().has_founder && id.value != 1 && last_term.value < 2;
     return lives(id) && !hangs(id) && !is_incomplete(id) && !lacks_log;
   };
-  bool is_known = false;  // to any member
+  bool is_known = false;  // some member has a membership that passed these checks
   for (std::size_t member = 0; member < steps_.bounds().members; ++member) {
     const raft::Core& core = *steps_.member(group.members[member]).core;
     std::size_t voters_before = 0;
     for (const auto& [index, membership] : core.log().memberships()) {
-      // See Core::may_have_third_voter().
+      // An uncommitted single step from three voters to two needs both to be complete (Core::may_have_third_voter()).
       const bool is_single_step = std::exchange(voters_before, membership.voters.size()) == 3 &&
                                   membership.voters.size() == 2 && !membership.is_joint();
       if (index.value < group.membership || membership.voters.empty()) continue;
@@ -77,7 +78,8 @@ std::vector<Failure> Liveness::failures(const Group& group) {
   return all;
 }
 
-// True if the others have gone on while a member sleeps. Its host has then lost that of the leader, and wakes it.
+// True if a member is quiesced while another member has a newer log. In a real cluster, the quiesced member's host has
+// then lost contact with the leader's host, and wakes the member.
 bool Liveness::has_missed_all_messages(const Group& group) const {
   if (!steps_.bounds().has_quiescence) return false;
   const auto all = std::span(group.members).first(steps_.bounds().members);
@@ -88,7 +90,8 @@ bool Liveness::has_missed_all_messages(const Group& group) const {
   });
 }
 
-// A member may vote before it has noticed that its disk is an old copy. No Raft is safe then.
+// True if a member runs on an old copy of its disk, and a leader was elected without the last committed entry. The
+// member may have voted before noticing its loss, and no Raft is safe then.
 bool Liveness::has_elected_blindly(const Group& group, const Run& run) const {
   const auto lacks_commit = [&](Id member) {
     const Facts& facts = steps_.facts(member);
@@ -133,7 +136,8 @@ void Liveness::deliver_all(Run& run) {
   in_flight_.clear();
 }
 
-// The leaders act first, and then one timer after the other, so no two members campaign at the same time.
+// Advances all clocks by one `moment`. Leaders tick first, and then the other members one at a time, so no two members
+// campaign at the same time.
 void Liveness::pass_moment(Run& run) {
   const std::size_t members = steps_.bounds().members;
   for (std::size_t member = 0; member < members; ++member) give(run, member, Kind::pass, 1);
@@ -177,7 +181,7 @@ std::string_view Liveness::reason_to_wait(const Run& run, std::size_t& leader) c
   }
   for (std::size_t member = 0; member < steps_.bounds().members; ++member) {
     if (is_healthy(run, member) && !member_at(member).open.empty()) return "a request does not end";
-    // It can ask only the voters that it knows.
+    // A removed member can learn of its removal only from the voters in its own membership.
     const raft::Membership& its = member_at(member).core->membership();
     const auto can_tell = [&](const raft::Member& one) {
       return its.is_voter(one.id) && (one.id == leading->config().self || is_healthy(run, one.id.value - 1));
@@ -204,7 +208,7 @@ std::string_view Liveness::check_all(const Group& group, std::optional<Failure>&
 std::string_view Liveness::check(const Group& group, Failure failure) {
   Run run{.members = group.members, .dead = failure.dead, .stalled = failure.stalled, .awaited = 0};
   for (std::size_t member = 0; member < steps_.bounds().members; ++member) {
-    if (has(failure.dead, member)) run.members[member] = 0;  // its state does not matter
+    if (has(failure.dead, member)) run.members[member] = 0;  // a dead member's state does not matter
   }
   path_.clear();
   in_flight_.clear();

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Checks that a group can go on from a state. All messages in flight are lost, and some members may fail. From then on
-// nothing else fails: time passes evenly, and each message arrives. The bounds of the search do not hold any more.
+// Checks that a group can make progress from a state. All messages in flight are lost, and some members may fail. From
+// then on nothing else fails: time passes evenly, and each message arrives. The bounds of the search no longer apply.
 //
-// Without any request, the group must settle: it has a leader, each request has ended, all members that run are
-// complete and have applied the leader's log, and removed ones have stopped. Then it must apply a new command, and pass
-// the trials of trials.cc.
+// Without any further request, the group must settle: it has a leader, each request has ended, all running members are
+// repaired and have applied the leader's log, and removed members have stopped. Then the group must apply a new
+// command, and pass the checks of trials.cc.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,7 @@ namespace zraft::model {
 
 struct Failure {
   Set dead = 0;
-  Set stalled = 0;  // their disks complete no write
+  Set stalled = 0;  // members whose disks complete no write
 };
 
 // Hashes a value by its bytes.
@@ -36,12 +36,14 @@ class Liveness {
  public:
   explicit Liveness(Steps& steps) : steps_(steps) {}
 
-  // No failure, and each failure of one more member after which a majority lives. None if the members that have lost
-  // their data or hang leave no majority, or if Bounds::heals_every passes this state over.
+  // Returns the failures to try from this state: no further failure, and each failure of one more member that leaves a
+  // majority. Returns none if no majority is left because members have lost data or hang, or if Bounds::heals_every
+  // skips this state.
   [[nodiscard]] std::vector<Failure> failures(const Group& group);
-  // Returns what the group does not achieve. Empty: it goes on.
+  // Runs the group with `failure`. Returns what the group fails to achieve, or an empty text if it makes progress.
   [[nodiscard]] std::string_view check(const Group& group, Failure failure);
-  // The same for each of failures(). `current` is the one in progress, so it is known even if a CHECK fails.
+  // Calls check() for each of failures(). Sets `current` before each call, so the failure is known even if a CHECK
+  // aborts.
   [[nodiscard]] std::string_view check_all(const Group& group, std::optional<Failure>& current);
 
  private:
@@ -65,9 +67,10 @@ class Liveness {
     return *steps_.member(run.members[member]).core;
   }
   [[nodiscard]] bool is_healthy(const Run& run, std::size_t member) const;
-  [[nodiscard]] int moments_of(int timeouts) const;  // of the most patient member
+  // Converts the longest election timeout times `timeouts` into moments.
+  [[nodiscard]] int moments_of(int timeouts) const;
 
-  // trials.cc
+  // The following functions are defined in trials.cc.
   [[nodiscard]] std::string_view try_service(const Run& run, std::size_t leader);
   [[nodiscard]] std::string_view try_follower(const Run& run, std::size_t leader, std::size_t member);
   [[nodiscard]] bool gets_the_lead(Run run, std::size_t member, int moments_before);
@@ -76,13 +79,13 @@ class Liveness {
   [[nodiscard]] bool comes_true(Run run, int timeouts, const std::function<bool(const Run&)>& holds);
 
   Steps& steps_;
-  std::uint64_t asked_ = 0;  // for failures()
+  std::uint64_t asked_ = 0;  // the number of calls of failures()
   std::unordered_set<Run, HashOfBytes> good_;
   std::vector<Run> path_;
   std::vector<Id> in_flight_;
-  std::size_t far_ = members_max;  // messages to this member take a moment
+  std::size_t far_ = members_max;  // messages to this member take one `moment`; members_max if there is no such member
   std::vector<Id> on_long_way_;
-  std::size_t reads_ = 0;  // that were answered
+  std::size_t reads_ = 0;  // the number of answered reads
   std::string_view broken_;
 };
 

@@ -51,7 +51,8 @@ struct Options {
 
 sigjmp_buf aborted;
 
-// A failed CHECK or a null pointer ends a step of the core. That step works on a copy, and leaves the search intact.
+// Turns a failed CHECK or a null pointer in the core into a failed search. A step works on a copy of its member, so the
+// search stays intact and can print the transcript.
 void on_abort(int /*signal*/) {
   siglongjmp(aborted, 1);  // NOLINT(bugprone-signal-handler): the signal is caused by this thread
 }
@@ -104,7 +105,7 @@ int run(const Profile& profile, double seconds_max, double gigabytes_max) {
   if (end == End::failed && !bounds->leaps) {
     malloc_trim(0);
     Bounds dense = *bounds;
-    dense.heals_every = 1;  // another sample might miss the state
+    dense.heals_every = 1;  // check every state: a different sample might miss the failing one
     end = run_as(Search(dense, start, Search::Networks::exact), profile.name + ", with exact networks", true);
   }
   return end == End::complete ? 0 : 1;
@@ -162,7 +163,7 @@ int main(int count, char** arguments) {  // NOLINT(bugprone-exception-escape): o
   }
   int status = 0;
   for (std::size_t at = 0; at < chosen.size(); ++at) {
-    // A search may take twice its share of the time that is left. Generated ones are small, and may take all of it.
+    // A search may take twice its share of the remaining time. Generated searches are small, and may take all of it.
     const double left = options.minutes * 60 - seconds();
     const double shares = chosen[at].bounds.contains("states=") ? 1 : static_cast<double>(chosen.size() - at) / 2;
     const int its = left <= 0 ? 3 : run(chosen[at], left / std::max(shares, 1.0), options.gigabytes);

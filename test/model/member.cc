@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The actions of bounds.h, as inputs of a core.
+// Translates the actions of bounds.h into inputs of a core.
 #include "test/model/member.h"
 
 #include <algorithm>
@@ -28,7 +28,7 @@ void start(Member& member, const raft::Config& config, const Bounds& bounds) {
   if (bounds.has_old_log) member.core->step(member.now, raft::OldLog{true});
 }
 
-// Whom a member knows when it joins.
+// Returns `membership` without `self`. A joining member starts with this membership.
 raft::Membership without(raft::Membership membership, raft::NodeId self) {
   std::erase_if(membership.members, [self](const raft::Member& member) { return member.id == self; });
   for (auto* ids : {&membership.voters, &membership.outgoing, &membership.promoting, &membership.leaving}) {
@@ -107,7 +107,8 @@ class Turn {
     return heard;
   }
 
-  // The hosts of all members are always heard, which is the worst case for the rules that must not rely on that.
+  // A quiesced core is told before each input that all hosts are alive. That is the worst case for the rules that must
+  // not rely on this report.
   void step(raft::Input input) {
     make_timeouts_shortest(core());
     if (core().is_quiesced()) core().step(member_.now, all_heard());
@@ -131,7 +132,8 @@ class Turn {
     return true;
   }
 
-  // The laws here are those of elections that cost only time, which the check of progress does not measure.
+  // Delivers a message, and checks election rules whose violation only costs time, which the liveness check does not
+  // measure.
   bool deliver(const raft::Message& message) {
     const raft::Term term = core().term();
     const Instant due = core().deadline();
@@ -145,7 +147,7 @@ class Turn {
       const bool is_refused = term == core().term() && core().hard_state().vote != message.from;
       expect(!is_refused || was_quiesced || core().deadline() <= due, "a refused candidate delays an election");
     }
-    // With a full log, each repetition may cause a write that makes room.
+    // Do not repeat an Append if the log is full: each repetition may then cause a write that frees space.
     const bool may_wait = bounds_.has_slow_disks && !has_small_log(core());
     if (grants<raft::Vote>() || (may_wait && std::holds_alternative<raft::Append>(message.body))) {
       try_repetition(message);
@@ -167,13 +169,14 @@ class Turn {
     Turn again(copy, bounds_, silent);
     again.give(raft::Receive{message});
     expect(again.grants<raft::Vote>() == grants<raft::Vote>(), "a repeated request loses its vote");
-    // The first repetition may wait for a later write than the original.
+    // Compare after the first repetition, because that one may wait for a later write than the original message.
     const std::size_t held = held_promises(*copy.core);
     again.give(raft::Receive{message});
     expect(held_promises(*copy.core) <= held, "a repeated message takes memory");
   }
 
-  // A refused request counts as possible only if it has woken the member, or may have found its log full.
+  // Submits a request, and returns whether the action counts as possible. A refused request counts only if it has woken
+  // the member, or may have found the log full.
   bool request(Request open, raft::Input input) {
     const bool was_quiesced = core().is_quiesced();
     if (std::ranges::count(member_.open, open.id, &Request::id) != 0) return false;
@@ -202,7 +205,7 @@ class Turn {
     return is_possible;
   }
 
-  // The successor joins as a learner, or as a voter if the founder has had no election.
+  // Replaces `lost` by `successor`, which joins as a learner, or as a voter if a founder acts before any election.
   bool replace(raft::RequestId id, raft::NodeId lost, raft::NodeId successor) {
     const raft::Member* const old = core().membership().find(lost);
     if (old == nullptr || core().membership().find(successor) != nullptr) return false;
@@ -289,7 +292,7 @@ class Turn {
     }
   }
 
-  // As storage::OldLog does, with one entry in a message.
+  // Answers the oldest ReadOldLog as storage::OldLog does, but with only one entry.
   bool read_old(bool fails) {
     if (member_.old_reads.empty()) return false;
     const auto [to, bound] = member_.old_reads.front();
@@ -348,7 +351,7 @@ class Turn {
   bool install(const raft::SnapshotMeta& meta) {
     const std::optional<raft::Fetch> wanted = std::exchange(member_.fetch, std::nullopt);
     if (!wanted || member_.hangs || meta.last.index < wanted->last.index || wanted->term < meta.last.term) return false;
-    // A snapshot of its own was in progress, and is finished afterwards.
+    // Simulates that the member was writing its own snapshot, which completes after the fetched one is installed.
     const raft::SnapshotMeta late = core().log().meta_at(core().applied());
     if (save(meta) && late.last < meta.last) give(raft::SnapshotSaved{late});
     return true;
@@ -394,10 +397,10 @@ class Turn {
   Member& member_;
   const Bounds& bounds_;
   const OnOutput& on_output_;
-  const raft::Index membership_ = member_.core->log().membership_index();  // before the turn
+  const raft::Index membership_ = member_.core->log().membership_index();  // the index before this action
   bool is_membership_told_ = false;
   bool is_refused_ = false;
-  bool has_saved_ = false;  // a snapshot
+  bool has_saved_ = false;  // this action has saved a snapshot
 };
 
 }  // namespace

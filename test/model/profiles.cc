@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Each further term or entry multiplies the states by ten or more. So a profile spends its states on one part of the
-// protocol, and many begin where a known kind of fault is near.
+// Each further term or entry multiplies the number of states by ten or more. So each profile covers one part of the
+// protocol, and many start from a state that is close to a known kind of bug.
 #include "test/model/profiles.h"
 
 #include <array>
@@ -11,7 +11,8 @@ namespace {
 
 // Member 1 leads term 2.
 constexpr const char* led = "timeout 1,settle";
-// Member 1 leads term 2 and has an entry of its own. Member 3 leads term 3, and nobody else has its first entry.
+// Member 1 leads term 2 and has an entry that nobody else has. Member 3 leads term 3, and has not replicated its first
+// entry.
 constexpr const char* diverged =
     "timeout 1,settle,propose 1,timeout 3,deliver 3->2 at term 3: asks for a vote with 2^2,"
     "deliver 2->3 at term 3: grants its vote";
@@ -23,21 +24,23 @@ constexpr const char* overwritten = "timeout 1,settle,propose 1,copy 1,timeout 2
 constexpr const char* proposing = "timeout 1,settle,propose 1";
 // Member 1 leads term 2, and has begun a change that nobody else knows.
 constexpr const char* changing = "timeout 1,settle,change 1 0";
-// Member 1 has two entries of term 2 that nobody else has. Member 3 leads term 4, and has other ones only on its disk.
+// Member 1 has two entries of term 2 that nobody else has. Member 3 leads term 4, and has different entries at those
+// indexes, which a snapshot covers, so they are only on its disk.
 constexpr const char* outrun =
     "timeout 1,settle,propose 1,propose 1,timeout 2,settle 2 3,propose 2,propose 2,settle 2 3,timeout 3,settle 2 3,"
     "snapshot 3";
-// Member 3 lacks the last entry.
+// Member 1, the former leader, has restarted, and member 3 misses the last entry.
 constexpr const char* unequal = "wait 2,wait 3,timeout 1,settle,propose 1,settle 1 2,crash 1,wait 1,wait 2,wait 3";
-// Member 2 has forgotten what is committed.
+// Member 2 has restarted, and so has forgotten the commit index.
 constexpr const char* restarted = "timeout 1,settle,crash 2";
 constexpr const char* without_3 = "stop 3,timeout 1,settle";
 constexpr const char* without_5 = "stop 5,timeout 1,settle";
-// Members 1 to 3 are in term 2. Member 4 is a candidate of term 3, and has the vote of 5, whose copy lacks that vote.
+// Members 1 to 3 are in term 2. Member 4 is a candidate of term 3, and has the vote of member 5. Member 5 was then
+// restored from a copy of its disk without that vote.
 constexpr const char* half_elected =
     "timeout 1,settle,copy 5,timeout 4,deliver 4->5 at term 3: asks for a vote with 2^2,"
     "deliver 5->4 at term 3: grants its vote,restore 5";
-// The same, but member 5 has lost its whole disk.
+// Like `half_elected`, but member 5 has lost its whole disk.
 constexpr const char* half_elected_and_wiped =
     "timeout 1,settle,timeout 4,deliver 4->5 at term 3: asks for a vote with 2^2,"
     "deliver 5->4 at term 3: grants its vote,wipe 5";
@@ -52,9 +55,10 @@ constexpr const char* split_record =
     "deliver 2->3 at term 3: append 2^3 after 2^2, commit 2,timeout 3,settle 3 4 5";
 // Half of the time for a handover to member 2 has passed, and the request to campaign was lost.
 constexpr const char* handing_over = "timeout 1,settle,transfer 1 2,pass,settle 1 3";
-// Member 1 has removed the lost voter 3 in its own log. Members 2 and 3 have committed an entry of term 3 since.
+// Member 1 has removed the lost voter 3, but only in its own log. Members 2 and 3 have since committed an entry of term
+// 3.
 constexpr const char* outvoted = "timeout 1,settle 1 2,copy 2,replace 1 34,timeout 2,settle 2 3";
-// All members have restarted, and member 3 lacks the last entry.
+// All members have restarted, and member 3 misses the last entry.
 constexpr const char* all_restarted = "timeout 1,settle,propose 1,settle 1 2,crash 1,crash 2,crash 3";
 // Member 1 has a lease.
 constexpr const char* leased = "timeout 1,settle,pass,settle";
@@ -133,7 +137,7 @@ constexpr auto quick_profiles = std::to_array<Row>({
     {"founder_prefix", "founder replace=1 singly terms=3 depth=14 heals_every=50", ""},
 });
 
-// Each has bounds that no complete search could afford. See walks.h.
+// The common bounds of the deep profiles. They are too wide for a complete search, so these use random walks (walks.h).
 constexpr const char* deep = "terms=7 attempts=6 walks=200 depth=60 heals_every=50 ";
 constexpr auto deep_profiles = std::to_array<Row>({
     {"deep_log",

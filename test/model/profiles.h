@@ -9,8 +9,8 @@
 namespace zraft::model {
 
 struct Profile {
-  std::string name;    // those of the large ones end with "_large"
-  std::string bounds;  // see bounds.h
+  std::string name;    // ends with "_large" for a search that takes minutes
+  std::string bounds;  // the bounds in the text form of bounds.h
   std::string start;   // commands of script.h, separated by commas
 };
 

@@ -11,7 +11,7 @@
 namespace zraft::model {
 namespace {
 
-constexpr std::size_t settling_max = 1'000;  // messages
+constexpr std::size_t settling_max = 1'000;  // the most messages that `settle` delivers in one round
 
 Id number_in(const std::string& word) {
   return static_cast<Id>(std::atoi(word.c_str() + std::min(word.find_first_of("0123456789"), word.size())));
@@ -96,7 +96,7 @@ std::string Script::play(Action action) {
   return outcome.broken.empty() ? "" : "BROKEN: " + std::string(outcome.broken);
 }
 
-// The second round has the heartbeats that tell what the first one has committed.
+// Runs two rounds: the heartbeats of the second round tell the followers what the first round has committed.
 std::string Script::settle(Set among) {
   among &= static_cast<Set>(~group_.stopped);
   std::string broken;

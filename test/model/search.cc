@@ -17,7 +17,7 @@ constexpr Set everybody = UINT8_MAX;
 
 Set changed_by(Action action) { return action.kind == Kind::pass ? everybody : only(action.member); }
 
-// Returns false if the message is there already.
+// Adds `message` to the sorted network. Returns false if it is there already.
 bool insert(std::vector<Id>& network, Id message) {
   const auto place = std::ranges::lower_bound(network, message);
   if (place != network.end() && *place == message) return false;
@@ -65,7 +65,7 @@ bool Search::expand(Id number) {
 bool Search::follow(const Group& group, const Network& network, Action action, std::uint16_t depth) {
   action_ = action;
   if (action.kind == Kind::deliver || action.kind == Kind::tick) {
-    // saturate() has taken the step if it changes nothing.
+    // Skip a step that leaves the member unchanged, because saturate() has already taken it.
     if (steps_.step(group.members[action.member], action.kind, action.argument).to == group.members[action.member]) {
       return true;
     }
@@ -73,12 +73,12 @@ bool Search::follow(const Group& group, const Network& network, Action action, s
   Group next = group;
   const Outcome outcome = take(steps_, next, action);
   if (outcome.step == nullptr) return true;
-  // Whatever a step beyond the bounds breaks is broken all the same.
+  // A violation counts even if the step leaves the bounds.
   if (!outcome.broken.empty()) return broken_ = outcome.broken, false;
   if (!steps_.facts(next.members[action.member]).is_in_bounds) return true;
   network_ = network;
   if (networks_ == Networks::joined) {
-    // The rest is done once for all steps that lead there, by expand().
+    // Only add the messages. expand() saturates the network later, once for all steps that lead to this state.
     for (const Id id : outcome.step->sent) insert(network_, id);
   } else {
     if (!saturate(next, network_, changed_by(action), outcome.step->sent, nullptr)) return false;
@@ -87,7 +87,7 @@ bool Search::follow(const Group& group, const Network& network, Action action, s
   return add(next, network_, action, depth);
 }
 
-// Adds `sent` to the network, and all that the members send without a change of their state. Only those that have
+// Adds `sent` to the network, and every message that a member sends without changing its state. Only the members in
 // `changed` can send something new in answer to the earlier messages.
 bool Search::saturate(const Group& group, Network& network, Set changed, const std::vector<Id>& sent,
                       std::vector<Taken>* taken) {
@@ -144,14 +144,15 @@ void Search::join(Id number, const Network& network, std::uint16_t depth) {
   if (!std::exchange(state.is_due, true)) queue_.push_back(number);
 }
 
-// True if a state of this list has all these messages. Otherwise, takes those out of the list that have only a part.
+// True if a state in the list that starts at `newest` has all messages of `network`. Unlinks the states whose messages
+// are a proper subset of `network`.
 bool Search::is_covered(Id& newest, const Network& network, std::uint16_t depth) {
   for (Id* link = &newest; *link != none;) {
     State& known = states_[*link];
     if (known.network.size() >= network.size()) {
       if (std::ranges::includes(known.network, network)) return true;
     } else if (std::ranges::includes(network, known.network)) {
-      known.is_due = known.is_due && known.depth < depth;  // a nearer one may lead to a shorter sequence
+      known.is_due = known.is_due && known.depth < depth;  // a shallower state may lead to a shorter sequence
       *link = known.older;
       continue;
     }
@@ -178,8 +179,8 @@ bool Search::add(const Group& group, const Network& network, Action action, std:
   return broken_.empty();
 }
 
-// The actions up to the step in progress, with those that only send if a later one needs their message. Computes no
-// step, because the one in progress may have failed a CHECK.
+// Returns the actions up to the step in progress. An action that only sends is included if a later action needs its
+// message. Uses only cached steps, because computing the step in progress may fail a CHECK.
 std::vector<Action> Search::path() {
   if (states_.empty()) return {};
   std::vector<Action> changes;

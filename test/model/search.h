@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Visits every state that a group can reach within its bounds, nearest first, and checks the laws of group.h and
-// liveness.h in each. The reductions, and why they hide nothing:
+// Visits every state that a group can reach within its bounds, breadth first, and checks the invariants of group.h and
+// liveness.h in each. The reductions of the state space, and why they hide no bug:
 //
-// - A message stays in the network for ever. To lose it is never to deliver it, and it may arrive late, often, and in
-//   any order.
-// - So a state with fewer messages allows nothing that the same state with more does not. It is skipped.
-// - With Networks::joined, all states that differ only in their messages become one that has all these messages. It
-//   allows all that each of them does, and perhaps more. So a failure must be found again with Networks::exact.
-// - For the first reason too, a step that only sends messages is taken at once, and does not count for the depth.
+// - A message stays in the network for ever. It may arrive late, repeatedly and in any order, and a lost message is one
+//   that is never delivered.
+// - So a state with fewer messages allows nothing that the same state with more messages does not. It is skipped.
+// - With Networks::joined, all states that differ only in their messages become one state that has all these messages.
+//   That state allows all that each of them allows, and perhaps more. So a failure must be confirmed with
+//   Networks::exact.
+// - Because messages stay, a step that only sends messages is taken at once, and does not count for the depth.
 // - A message of an earlier term than its receiver has stored is dropped, if it does not change the receiver now. The
 //   core ignores it from then on. That is an assumption about the code under test, so some searches keep these messages
 //   (`old_messages`), and so does each search while a member can still forget its term.
@@ -32,13 +33,13 @@ class Search {
  public:
   enum class Networks : std::uint8_t { joined, exact };
 
-  // `start`: commands that lead to the first state (script.h). Their messages are then lost, and use no budget.
+  // `start` has the commands that lead to the first state (script.h). They use no budget, and their messages are lost.
   Search(Bounds bounds, std::vector<std::string> start, Networks networks);
 
-  // Asks `must_stop` from time to time.
+  // Runs the search. Polls `must_stop` from time to time, and returns End::stopped if it is true.
   End run(const std::function<bool()>& must_stop);
-  // The shortest sequence that leads to the step in progress, as a file for test/scripts. After a failure, that step
-  // has broken a law. It may have been left by a failed CHECK. Requires: Networks::exact.
+  // Returns the shortest sequence that leads to the step in progress, as a file for test/scripts. After a failure, that
+  // step has violated an invariant, or a failed CHECK has aborted it. Requires: Networks::exact.
   [[nodiscard]] std::string transcript();
 
   [[nodiscard]] std::string broken() const { return broken_.empty() ? "the core crashes" : broken_; }
@@ -48,16 +49,16 @@ class Search {
   [[nodiscard]] const Steps& steps() const { return steps_; }
 
  private:
-  using Network = std::vector<Id>;                            // sorted
-  using Groups = std::unordered_map<Group, Id, HashOfBytes>;  // with their newest state
+  using Network = std::vector<Id>;                            // the ids of the messages, sorted
+  using Groups = std::unordered_map<Group, Id, HashOfBytes>;  // maps each Group to its newest State
   struct State {
     const Group* group;
     Network network;
     Id parent;
-    Id older;  // another state of the same group, whose network is no part of a later one
+    Id older;  // the next older state of the same Group whose network is no subset of a later state's
     Action action;
     std::uint16_t depth;
-    bool is_due;  // it is in the queue, and still worth a visit
+    bool is_due;  // the state is in the queue, and still needs a visit
   };
   // A step that was taken, and the messages that it has sent.
   using Taken = std::pair<Action, const Step*>;
@@ -81,12 +82,13 @@ class Search {
   std::deque<Id> queue_;
   std::size_t depth_ = 0;
   std::string broken_;
-  // The step in progress: an action in this state, then one that only sends, or then a check of liveness.
+  // The step in progress, for transcript(): `action_` in the state `parent_`, then perhaps `sending_`, which only sends
+  // messages, or a liveness check with `failure_`.
   Id parent_ = none;
   std::optional<Action> action_;
   std::optional<Action> sending_;
   std::optional<Failure> failure_;
-  // Kept to save allocations.
+  // Scratch buffers, kept to save allocations.
   Network network_;
   Network joined_;
   std::vector<Action> todo_;

@@ -8,7 +8,7 @@
 namespace zraft::model {
 namespace {
 
-// Each write in progress, and each promise that waits for it, multiplies the states.
+// Limits a member's writes in progress, because each write and each message that waits for it multiplies the states.
 constexpr std::size_t writes_max = 2;
 
 std::uint8_t small(std::uint64_t number) { return static_cast<std::uint8_t>(std::min<std::uint64_t>(number, 254)); }
@@ -79,7 +79,7 @@ Facts Steps::facts_of(const Member& member) {
       .is_removed = core.is_removed(),
       .reads_old = !member.old_reads.empty(),
       .is_changing = std::ranges::any_of(member.open, [](Request one) { return kind_of(one.id) == Kind::change; })};
-  // A repeated request of a follower begins a new round each time.
+  // Each repeated read request of a follower begins a new round, so the number of rounds needs a bound.
   const std::uint64_t rounds_max = bounds_.budget[static_cast<std::size_t>(Kind::read)] +
                                    bounds_.budget[static_cast<std::size_t>(Kind::change)] + 1U;
   facts.is_in_bounds = core.term().value <= bounds_.terms && core.log().last().index.value <= bounds_.length &&

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a group must do once it has settled (liveness.h). Each trial begins with a copy of that state.
+// Checks what a group must be able to do once it has settled (liveness.h). Each check begins with a copy of that state.
 #include <algorithm>
 
 #include "test/model/liveness.h"
@@ -12,7 +12,7 @@ std::string_view Liveness::try_service(const Run& run, std::size_t leader) {
   const Bounds& bounds = steps_.bounds();
   const raft::Core& leading = core_of(run, leader);
   const raft::Membership& membership = leading.membership();
-  // A member whose timeout is below the interval of the heartbeats keeps losing its leader.
+  // Skip the checks if a member's election timeout is within the heartbeat interval: it keeps losing its leader.
   const auto is_hasty = [&](const raft::Member& one) {
     return core_of(run, one.id.value - 1).config().election_timeout <= leading.config().heartbeat_interval;
   };
@@ -36,7 +36,7 @@ std::string_view Liveness::try_service(const Run& run, std::size_t leader) {
     return is_led_by(later, [&](const raft::Member& one, const Facts& /*facts*/) { return one.priority >= priority; });
   };
   const auto has_lease = [&](const Run& later) {
-    // A leader that has asked another one to campaign gets none in this term.
+    // A leader that has asked another member to campaign gets no lease in this term.
     return std::get<raft::Leader>(leading.role()).lease_is_void ||
            is_led_by(later, [](const raft::Member& /*one*/, const Facts& facts) { return facts.has_lease; });
   };
@@ -55,14 +55,14 @@ std::string_view Liveness::try_service(const Run& run, std::size_t leader) {
 
 std::string_view Liveness::try_follower(const Run& run, std::size_t leader, std::size_t member) {
   if (runs(run, member) && steps_.member(run.members[member]).hangs) {
-    // It has not applied the new command. Its leader has two election timeouts to see that.
+    // The hung member has not applied the new command. The leader gets two election timeouts to notice that.
     return gets_the_lead(run, member, moments_of(2)) ? "a member whose state machine hangs is given the lead" : "";
   }
   if (!is_healthy(run, member)) return {};
   if (!reads_from_afar(run, member)) return "a read at a far follower gets no answer";
   if (!core_of(run, leader).membership().is_voter({member + 1})) return {};
   if (deposes_on_return(run, leader, member)) return "a returning follower deposes a healthy leader";
-  // Other searches do not keep track of what the leader knows about the state machines.
+  // Try a transfer only with needs_pace(): other searches do not track what the leader knows about the state machines.
   return !steps_.bounds().needs_pace() || gets_the_lead(run, member, 0) ? "" : "a transfer to a healthy member fails";
 }
 
@@ -75,7 +75,7 @@ bool Liveness::gets_the_lead(Run run, std::size_t member, int moments_before) {
   return steps_.facts(run.members[member]).is_leader;
 }
 
-// The member has heard nothing for an election timeout, and campaigns.
+// True if the leader's term changes when `member` campaigns after hearing nothing for an election timeout.
 bool Liveness::deposes_on_return(Run run, std::size_t leader, std::size_t member) {
   const std::uint8_t term = steps_.facts(run.members[leader]).term;
   give(run, member, Kind::wait);
@@ -84,8 +84,8 @@ bool Liveness::deposes_on_return(Run run, std::size_t leader, std::size_t member
   return steps_.facts(run.members[leader]).term != term;
 }
 
-// Each message to the member takes half of the shortest election timeout. That is fair only if the leader does not need
-// this member for its quorum.
+// True if a read at `member` is answered although each message to it takes half of the shortest election timeout. The
+// delay applies only if the leader does not need this member for its quorum.
 bool Liveness::reads_from_afar(Run run, std::size_t member) {
   const auto is_other = [&](raft::NodeId id) { return id.value != member + 1 && is_healthy(run, id.value - 1); };
   const std::size_t before = reads_;

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::size_t steps_of_short_leap_max = 12;
 constexpr std::size_t steps_of_long_leap_max = 200;
-constexpr std::size_t late_messages_max = 60;  // an older one hardly ever changes its receiver
+constexpr std::size_t late_messages_max = 60;  // older messages hardly ever change their receiver
 constexpr std::size_t attempts_for_leap = 10;
 
 }  // namespace
@@ -56,7 +56,7 @@ void Walks::walk(Group group) {
   }
 }
 
-// The kind is drawn first. Otherwise the actions of a leader would be rare beside those that each member has.
+// Draws the kind of action first. Otherwise a leader's actions would be rare among the actions that every member has.
 std::optional<Action> Walks::choose_action(const Group& group) {
   if (!sent_.empty() && random_.below(4) == 0) {
     const Id late = sent_[sent_.size() - 1 - random_.below(std::min(sent_.size(), late_messages_max))];

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A deep search. The others visit the nearest states first, and so end after a dozen steps or a few leaps. A walk takes
+// A deep random search. Search and Leaps go breadth first, and so end after a dozen steps or a few leaps. A walk takes
 // Bounds::depth random leaps (leaps.h) in a row, so it reaches many terms and faults, but proves nothing about the
-// states that it passes by. A leap may also begin with a late message, end early, or have any members cut off.
+// states that it does not visit. A leap may also begin with a late message, end early, or have any members cut off.
 //
 // The random numbers are always the same, so a failure can be repeated. Its transcript is not the shortest one.
 #pragma once
@@ -17,7 +17,7 @@
 
 namespace zraft::model {
 
-// The functions are those of Search.
+// A search by random walks. Its public functions have the same contracts as those of Search (search.h).
 class Walks {
  public:
   Walks(Bounds bounds, std::vector<std::string> start);
@@ -33,7 +33,8 @@ class Walks {
  private:
   void walk(Group group);
   [[nodiscard]] std::optional<Action> choose_action(const Group& group);
-  // False: the action is not possible, leaves the bounds, or has broken a law.
+  // Takes `action` and a random part of what follows from it. Returns false if that leaves the bounds, or violates an
+  // invariant.
   bool leap(Group& group, Action action);
 
   Steps steps_;
@@ -43,7 +44,7 @@ class Walks {
   std::size_t states_ = 0;
   std::size_t depth_ = 0;
   std::string broken_;
-  // The walk in progress, and perhaps the check of liveness after it.
+  // The walk in progress and the liveness check that may follow it, kept for transcript().
   std::vector<Action> taken_;
   std::vector<Id> sent_;
   std::optional<Failure> failure_;
