@@ -2,10 +2,10 @@
 //
 // The closed loop of `zraft bench` for other protocols: N clients share M connections, and each sends its next request
 // when the previous one was answered. One thread serves all connections, and requests that become ready together share
-// a system call. So at the same rate, a request costs the load generator about as much as one of zraft's own, and the
-// servers have the processor.
+// a system call. So at the same rate, a request costs this load generator about as much as it costs `zraft bench`, and
+// the processor is left to the servers.
 //
-// A Protocol writes requests into the connection's `out`, and calls Loop::answered() for each answer that it reads.
+// A Protocol writes requests into its `out`, and calls the callback `answered` for each answer that it reads.
 #pragma once
 
 #include <netdb.h>
@@ -151,7 +151,7 @@ class Loop {
   const Load load_;
   const int epoll_;
   std::vector<Connection> connections_;
-  std::vector<Clock::time_point> begun_;  // the request in progress, by client
+  std::vector<Clock::time_point> begun_;  // for each client, when its request in progress began
   std::minstd_rand random_{1};
   Tally tally_;
   std::vector<char> buffer_ = std::vector<char>(std::size_t{256} << 10);

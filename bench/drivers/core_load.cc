@@ -17,7 +17,7 @@
 namespace zraft::core {
 namespace {
 
-constexpr Index entries_kept = 10'000;  // then a snapshot drops them
+constexpr Index entries_kept = 10'000;  // a snapshot drops the log after this many entries
 
 class Cores {
  public:
@@ -31,7 +31,7 @@ class Cores {
     settle();
   }
 
-  // Returns the number of commands that the leader has applied meanwhile.
+  // Proposes `command` `count` times, and runs until all members are idle. Returns how many the leader has applied.
   std::uint64_t replicate(std::size_t count, std::string_view command) {
     for (; count > 0; --count) cores_.front()->propose(command);
     settle();
@@ -46,7 +46,8 @@ class Cores {
   }
 
   bool perform(Raft& core) {
-    const Output output = core.take(&core == cores_.front().get() ? now_ : Time());  // so the first one leads
+    // Only member 1's time advances, so it leads.
+    const Output output = core.take(&core == cores_.front().get() ? now_ : Time());
     for (const Message& message : output.messages) cores_[message.to - 1]->receive(message.bytes, now_);
     for (const Write& write : output.writes) core.stored(write.number);
     for (const Task& task : output.tasks) answered_ += task.kind == Task::Kind::apply && task.request != 0 ? 1 : 0;

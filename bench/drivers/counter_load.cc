@@ -6,7 +6,8 @@
 //
 //   counter_load WAY DIRECTORY GROUPS IN_FLIGHT BYTES SECONDS
 //
-// WAY: handle (LocalMember at the leader), follower (the same at another member), client (a Client for each group).
+// WAY is `handle` (a LocalMember at the leader), `follower` (a LocalMember at a follower) or `client` (a Client for
+// each group).
 #include <sys/resource.h>
 
 #include <algorithm>
@@ -53,7 +54,7 @@ using Clock = std::chrono::steady_clock;
 
 constexpr std::size_t members = 3;
 constexpr std::size_t samples_max = std::size_t{4} << 20;
-constexpr Duration patience = Duration::seconds(60);
+constexpr Duration call_timeout = Duration::seconds(60);
 
 [[noreturn]] void give_up(const std::string& why) {
   static_cast<void>(std::fprintf(stderr, "counter_load: %s\n", why.c_str()));
@@ -85,7 +86,7 @@ class Counter final : public StateMachine {
 };
 
 struct Group {
-  std::atomic<std::size_t> leader = members;  // none yet
+  std::atomic<std::size_t> leader = members;  // the index of the leader's node; `members` until the first election
   std::unique_ptr<Client> client;
 #if __has_include("zraft/host/local_member.h")
   std::unique_ptr<LocalMember> handle;
@@ -121,7 +122,7 @@ class Load {
     }
     const auto admin = must(Client::connect({.hosts = {nodes_.front()->address()}}));
     for (std::size_t number = 0; number < groups; ++number) {
-      must(admin->create_group({.name = std::to_string(number), .peers = peers, .backend = "counter"}, patience));
+      must(admin->create_group({.name = std::to_string(number), .peers = peers, .backend = "counter"}, call_timeout));
     }
     for (std::size_t number = 0; number < groups; ++number) connect(way, groups_[number], std::to_string(number));
   }
@@ -179,12 +180,12 @@ class Load {
     const auto begun = is_timed ? Clock::now() : Clock::time_point();
 #if __has_include("zraft/host/local_member.h")
     if (group.handle != nullptr) {
-      return group.handle->propose(command_, patience, [this, &group, begun](const Result<Proposed>& result) {
+      return group.handle->propose(command_, call_timeout, [this, &group, begun](const Result<Proposed>& result) {
         on_answer(group, begun, result.has_value());
       });
     }
 #endif
-    group.client->propose(command_, patience, [this, &group, begun](const client::Outcome& outcome) {
+    group.client->propose(command_, call_timeout, [this, &group, begun](const client::Outcome& outcome) {
       on_answer(group, begun, outcome.error.code == Code::ok);
     });
   }

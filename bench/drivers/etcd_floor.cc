@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The limit for a client of etcd: a server that answers each call at once with an empty message, and stores nothing. It
-// knows only as much of HTTP/2 as Go's client needs for calls with one request. It acknowledges no ping.
+// Shows the highest rate that an etcd client can reach: this server answers each call at once with an empty message,
+// and stores nothing. It implements only as much of HTTP/2 as Go's client needs for unary calls, and acknowledges no
+// ping.
 //
 //   etcd_floor PORT
 //
@@ -40,7 +41,7 @@ void add_answer(std::string& out, std::string_view stream) {
 
 struct Connection {
   std::string input;
-  std::size_t used = preface_size;  // of the input
+  std::size_t used = preface_size;  // the bytes of `input` that are already consumed
 
   // Adds the answers to all complete frames.
   void answer(std::string& out) {
@@ -63,7 +64,7 @@ int listen_on(const char* port) {
   if (listener < 0) give_up(std::string("cannot open a socket: ") + std::strerror(errno));
   const int on = 1;
   ::setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  ::setsockopt(listener, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);  // the connections inherit it
+  ::setsockopt(listener, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);  // accepted connections inherit this option
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_port = htons(static_cast<std::uint16_t>(std::strtol(port, nullptr, 10)));
@@ -108,7 +109,8 @@ int main(int count, char** words) {
         connections.erase(socket);
         ::close(socket);
       }
-      if (!out.empty()) ::send(socket, out.data(), out.size(), MSG_NOSIGNAL);  // a failure ends the next recv()
+      // After a failure, the next recv() fails too.
+      if (!out.empty()) ::send(socket, out.data(), out.size(), MSG_NOSIGNAL);
       out.clear();
     }
   }

@@ -103,7 +103,7 @@ class Session {
     if (taken < 0) give_up(nghttp2_strerror(static_cast<int>(taken)));
     for (const auto& [client, is_ok] : std::exchange(ended_, {})) answered(client, is_ok);
     is_reading_ = false;
-    // etcd sends a ping for nearly each request. Its acknowledgement travels with the next request, and not alone.
+    // etcd sends a ping for nearly every request. Send the acknowledgement with the next request, not on its own.
     const bool has_more = std::ranges::any_of(calls_, [](const auto& one) { return !one.second.is_sent(); });
     if (has_request_ || has_more) collect();
   }
@@ -146,7 +146,7 @@ class Session {
   std::map<std::int32_t, Call> calls_;  // by stream
   std::vector<std::pair<std::size_t, bool>> ended_;
   bool is_reading_ = false;
-  bool has_request_ = false;  // that was not moved to `out`
+  bool has_request_ = false;  // a request was submitted, and is not in `out` yet
 };
 
 }  // namespace

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The work of counter_load.cc that no design can avoid. It queues each command with its callback, checksums the batch,
-// sends it to two followers over TCP, writes it durably three times, and applies each command three times. When the
-// leader and one follower have it on disk, another thread runs the callbacks, as with a LocalMember. There are no
-// elections, timeouts or snapshots, and no log in memory. Prints one line of JSON.
+// A baseline for counter_load.cc, with only the work that no design can avoid. It queues each command with its
+// callback, checksums the batch, sends it to two followers over TCP, writes it durably three times, and applies each
+// command three times. When the leader and one follower have the batch on disk, another thread runs the callbacks, as
+// with a LocalMember. There are no elections, timeouts or snapshots, and no log in memory. Prints one line of JSON.
 //
 //   floor_load DIRECTORY 1 IN_FLIGHT BYTES SECONDS
 #include <arpa/inet.h>
@@ -42,9 +42,9 @@ void must(bool holds, const char* what) {
   std::_Exit(1);
 }
 
-// The commands follow it, each after its length.
+// The header of a batch. The commands follow it, each preceded by its length.
 struct Header {
-  std::uint32_t checksum = 0;  // of the rest
+  std::uint32_t checksum = 0;  // covers the rest of the batch
   std::uint32_t size = 0;
   std::uint64_t first = 0;
 };
@@ -61,7 +61,7 @@ std::uint32_t checksum_of(BytesView batch) { return crc32c(batch.substr(sizeof H
 
 class Replica {
  public:
-  // Skips a repeated batch.
+  // Applies the commands of `batch`, unless it repeats an earlier batch.
   void apply(BytesView batch) {
     if (read_from<Header>(batch).first != next_) return;
     for (batch.remove_prefix(sizeof(Header)); !batch.empty(); ++next_) {
@@ -77,7 +77,7 @@ class Replica {
   std::uint64_t next_ = 0;
 };
 
-// Overwrites a file in a circle, past the cache. That is the fastest durable write without special hardware.
+// Overwrites a file as a ring buffer, bypassing the page cache: the fastest durable write without special hardware.
 class Log {
  public:
   explicit Log(const std::string& path)
@@ -119,7 +119,8 @@ std::size_t receive(int socket, void* to, std::size_t size) {
   return static_cast<std::size_t>(received);
 }
 
-// One durable write for all that has arrived. A real follower applies it one message later, at the same cost.
+// The loop of a follower: it makes one durable write for all batches that have arrived. It applies them at once; a real
+// follower applies them one message later, at the same cost.
 [[noreturn]] void follow(int socket, Log log) {
   Replica replica;
   Bytes input(log_bytes, 0);
@@ -141,7 +142,7 @@ std::size_t receive(int socket, void* to, std::size_t size) {
   }
 }
 
-// Returns the socket of the leader.
+// Starts a follower thread, and returns the leader's end of the connection to it.
 int start_follower(const std::string& path) {
   sockaddr_in address{.sin_family = AF_INET, .sin_port = 0, .sin_addr = {htonl(INADDR_LOOPBACK)}, .sin_zero = {}};
   auto* const any = reinterpret_cast<sockaddr*>(&address);
@@ -165,7 +166,7 @@ class Leader {
                     {.fd = start_follower(directory + "/n2"), .events = POLLIN, .revents = 0}}},
         log_(directory + "/n0") {}
 
-  // Each callback proposes again.
+  // Queues one command. Its callback proposes the next command, so the number in flight stays constant.
   void propose() {
     const std::lock_guard lock(mutex_);
     const auto length = static_cast<Length>(command_.size());
@@ -179,7 +180,7 @@ class Leader {
     });
   }
 
-  // Under this load, all commands in flight are in one batch. A second batch would only halve each write.
+  // The loop of the leader. All commands in flight form one batch: a second batch would only halve each write.
   [[noreturn]] void run() {
     std::thread([this] { answer(); }).detach();
     for (;;) {

@@ -5,7 +5,7 @@
 //
 //   slow_disk BACKING MOUNT SYNC_MS
 //
-// The kernel caches pages, names and attributes, and handles locks, so little but syncs arrives here. Syncs of
+// The kernel caches pages, names and attributes, and handles locks, so mostly syncs reach this program. Syncs of
 // different files overlap, and so do asynchronous direct writes to one file. Two limits come from the kernel: writes to
 // a file wait during its fsync, and a blocking direct write arrives in pieces of 1 MiB, each of which is delayed.
 #include <dirent.h>
@@ -34,9 +34,9 @@ using Request = fuse_req_t;
 using Node = fuse_ino_t;  // an O_PATH descriptor of the backing file, except for the root
 using File = fuse_file_info;
 
-constexpr double cache_seconds = 3600;                        // nobody else changes the backing directory
-constexpr unsigned max_requests = 512;                        // at the same time; each needs a thread while it sleeps
-constexpr std::uint64_t direct_bit = std::uint64_t{1} << 32;  // in a handle, above the descriptor
+constexpr double cache_seconds = 3600;  // nobody else changes the backing directory
+constexpr unsigned max_requests = 512;  // concurrent requests; each needs a thread while it sleeps
+constexpr std::uint64_t direct_bit = std::uint64_t{1} << 32;  // marks O_DIRECT in a file handle, above the descriptor
 
 struct Known {
   int fd = -1;
@@ -66,7 +66,7 @@ bool find(Node parent, const char* name, fuse_entry_param& entry) {
   return true;
 }
 
-// Answers a call that has made a name, with `result`.
+// Answers a request that looks up or creates `name`. `result` is the return value of the system call.
 void reply_entry(Request request, int result, Node parent, const char* name) {
   fuse_entry_param entry{};
   if (result < 0 || !find(parent, name, entry)) return reply(request, -1);
@@ -80,7 +80,7 @@ void forget(Request request, Node node, std::uint64_t lookups) {
     known[about.st_ino].lookups -= lookups;
     if (known[about.st_ino].lookups == 0) {
       known.erase(about.st_ino);
-      lock.unlock();  // to close a removed file can take long
+      lock.unlock();  // closing a removed file can take long
       close(fd_of(node));
     }
   }
@@ -93,7 +93,8 @@ void get_attributes(Request request, Node node, File*) {
   fuse_reply_attr(request, &about, cache_seconds);
 }
 
-// Owners are not changed. Times are kept only by the kernel: to store them would give each sync more to write.
+// Changes only the mode and the size. Times stay in the kernel's cache: storing them would give each sync more to
+// write.
 void set_attributes(Request request, Node node, struct stat* to, int which, File* file) {
   const std::string path = path_of(node);
   if ((which & FUSE_SET_ATTR_MODE) != 0 && chmod(path.c_str(), to->st_mode) < 0) return reply(request, -1);
@@ -101,7 +102,8 @@ void set_attributes(Request request, Node node, struct stat* to, int which, File
   get_attributes(request, node, file);
 }
 
-// The kernel finds the end for O_APPEND itself, and it reads from a file to fill a page that is written in part.
+// Drops O_APPEND, because the kernel finds the end of the file itself. Opens writable files for reading too, because
+// the kernel reads to fill a partly written page.
 bool open_file(int directory, const char* name, mode_t mode, File* file) {
   const int access = (file->flags & O_ACCMODE) == O_RDONLY ? O_RDONLY : O_RDWR;
   const int fd = openat(directory, name, access | (file->flags & (O_CREAT | O_EXCL | O_TRUNC)), mode);
@@ -138,8 +140,8 @@ int slow_sync(int only_data, const File* file) {
   return only_data != 0 ? fdatasync(fd_of(file)) : fsync(fd_of(file));
 }
 
-// After a durable write through its cache, the kernel asks for a sync. With direct_io it does not, and only sets
-// O_DSYNC in the write. Each of the two is thus delayed once.
+// Delays only direct durable writes. After a durable write through its cache, the kernel requests a sync, which is
+// delayed. With direct_io it requests none, and only sets O_DSYNC in the write. So both kinds are delayed once.
 void write_file(Request request, Node, const char* bytes, std::size_t size, off_t offset, File* file) {
   const ssize_t count = pwrite(fd_of(file), bytes, size, offset);
   const bool is_durable = (file->fh & direct_bit) != 0 && (file->flags & O_DSYNC) != 0;
@@ -217,13 +219,13 @@ int main(int argc, char** argv) {
     return 1;
   }
   delay = decltype(delay)(std::atof(argv[3]));
-  umask(0);  // the kernel has applied that of the caller
+  umask(0);  // the kernel has already applied the caller's umask
   rlimit files{};
   getrlimit(RLIMIT_NOFILE, &files);
   files.rlim_cur = files.rlim_max;
   setrlimit(RLIMIT_NOFILE, &files);
-  // A disk does not wait for a free processor. Only root gets this priority. The threads must take turns: in rmdir,
-  // the kernel may spin until another one has run.
+  // Use real-time priority, because a real disk does not wait for a free processor. Only root gets this priority. The
+  // policy must be round robin: in rmdir, the kernel may spin until another thread has run.
   const sched_param priority{.sched_priority = 1};
   sched_setscheduler(0, SCHED_RR, &priority);
 

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A link with delay, bandwidth and loss for TCP over IPv4, on kernels without netem. It writes each packet of a TUN
-// device back to it, later or never. tools/harness/slow_links.py routes the traffic of loopback through the device.
+// A link with delay, limited bandwidth and loss for TCP over IPv4, on kernels without netem. It reads each packet from
+// a TUN device, and writes it back later or drops it. tools/harness/slow_links.py routes loopback traffic through the
+// device.
 //
-// Each listening port stands for a machine, which has a line towards it and one from it. A line drops what would wait
-// for longer than a round trip, or 50 ms if that is more.
+// Each listening port stands for a machine, which has one inbound and one outbound line. A line drops packets that
+// would queue for longer than a round trip, or 50 ms if that is more.
 //
 //   slow_link DEVICE ROUND_TRIP_MS MBIT_PER_SECOND LOSS_PERCENT
 #include <fcntl.h>
@@ -53,7 +54,7 @@ class SlowLink {
   }
 
  private:
-  using Line = std::pair<unsigned, bool>;  // the port, and whether the line leads to it
+  using Line = std::pair<unsigned, bool>;  // the port, and true for its inbound line
 
   Line line_of(std::string_view packet) {
     const auto byte = [packet](std::size_t at) {
