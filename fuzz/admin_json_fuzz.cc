@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The JSON bodies of the admin port. A refusal can be sent as JSON, whatever it quotes. An accepted transaction is a
-// command that the store can decode.
+// Fuzzes the JSON bodies of the admin port. Each error must be encodable as JSON, whatever input it quotes. Each
+// accepted transaction must be a command that the store can decode.
 #include "fuzz/fuzzer.h"
 #include "zraft/http/json_body.h"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Takes the input as an object of an archive, as its name, and as the body of an object with a valid checksum. Then it
-// uses what was accepted as a reader and a pruner do.
+// Decodes the input as an object of an archive, as an object's name, and as the body of an object with a valid
+// checksum. Then it uses each accepted object as the code that reads and prunes an archive does.
 #include "fuzz/fuzzer.h"
 #include "zraft/archive/catalog.h"
 #include "zraft/archive/retention.h"

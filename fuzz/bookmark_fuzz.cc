@@ -10,7 +10,8 @@
 namespace zraft {
 namespace {
 
-// The product encodes a bookmark with a journal only while it writes that journal.
+// Encodes a bookmark with or without a journal. The production code can encode a bookmark with a journal only while it
+// writes that journal, so that format is repeated here.
 Bytes encode_either(const session::Bookmark& one) {
   if (!one.journal) return encode_bookmark(one.owner, one.index, one.table);
   Bytes bytes = "zraftbmk";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Drives the class of zraft::core: the input chooses the calls, their order, and forged messages and writes
-// (test/core/chaos.h). It is also given to both decoders as it is.
+// Drives zraft::core::Raft: the input chooses the calls, their order, and forged messages and writes
+// (test/core/chaos.h). The raw input also goes to decode_envelope() and decode_writes().
 #include "fuzz/fuzzer.h"
 #include "test/core/chaos.h"
 #include "zraft/core/formats.h"

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The bytes of one client of the etcd API, at once and in random pieces: HTTP/2 or HTTP/1.1, as their beginning says.
-// The answer does not depend on the pieces. The memory that the session reports is limited by what has arrived, and is
-// 0 when the client has gone.
+// Feeds the input to one connection of the etcd API, once whole and once in random pieces. Its first bytes select
+// HTTP/2 or HTTP/1.1. With HTTP/1.1, the answer must not depend on the pieces. The memory that the session reports must
+// be bounded by the bytes received, and no call may outlive the client.
 #include <memory>
 #include <utility>
 
@@ -17,9 +17,9 @@ namespace zraft::fuzz {
 namespace {
 
 constexpr std::size_t calls_max = 4;
-constexpr std::size_t answer_max = std::size_t{2} << 20;  // of the fake methods
+constexpr std::size_t answer_max = std::size_t{2} << 20;  // the largest answer of the fake methods
 
-// "100 Continue" is left out if the body has already arrived.
+// Removes each "100 Continue" before answers are compared: the server omits it if the body has already arrived.
 void remove_invitations(Bytes& answer) {
   constexpr BytesView invitation = "HTTP/1.1 100 Continue\r\n\r\n";
   for (std::size_t at = 0; (at = answer.find(invitation, at)) != Bytes::npos;) answer.erase(at, invitation.size());

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The law of the fuzzers of etcd's files: whatever is imported, a member can restore it.
+// The invariant that the fuzzers of etcd's files share: a member can restore whatever was imported.
 #pragma once
 
 #include <utility>
@@ -12,7 +12,7 @@
 
 namespace zraft::fuzz {
 
-// An empty store, and protobuf's tables at their first use.
+// The memory that any import may use: for an empty store, and for the tables that protobuf builds on first use.
 inline constexpr std::size_t memory_of_an_import = std::size_t{1} << 20;
 
 inline void expect_restorable(machines::StoreImport store) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The files *.snap of etcd. Each input is read as such a file, and, to pass the checksum, as the v2 store in one.
+// Fuzzes etcd's *.snap files. Each input is read as a whole file, and also as the v2 store inside a file with a valid
+// checksum.
 #include "fuzz/etcd_import.h"
 #include "test/etcd/files/samples.h"
 #include "zraft/etcd/files/member_list.h"

@@ -9,7 +9,7 @@
 namespace zraft::fuzz {
 namespace {
 
-// An empty operation has 2 bytes, and becomes a message of protobuf and a kv::Operation.
+// An empty operation takes 2 bytes in the WAL, but becomes a protobuf message and a kv::Operation in memory.
 constexpr std::size_t memory_per_request_byte = 512;
 
 Result<machines::StoreImport> replayed(const std::vector<Bytes>& segments) {

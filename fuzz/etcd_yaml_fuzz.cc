@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The settings file of etcd. The text of each problem begins with the path, and its line.
+// Fuzzes etcd's YAML settings file. The text of each reported problem must begin with the path of the file and a colon.
 #include <sys/mman.h>
 #include <unistd.h>
 

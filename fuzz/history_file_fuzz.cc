@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The snapshot file of a store with a history. What was read is written again, and must read to an equal store. The
-// first file may differ, because only the files that a store has written have one form.
+// Fuzzes the snapshot file of a store with a history. An accepted input is written again, and that file must restore an
+// equal store. It may differ from the input, because only the files that a store writes are canonical.
 #include "fuzz/fuzzer.h"
 #include "fuzz/mend.h"
 #include "test/machines/memory_snapshot.h"
@@ -10,7 +10,7 @@
 namespace zraft::fuzz {
 namespace {
 
-// A change has 17 bytes in the file, and takes an item and a place in the log of changes.
+// A change takes 17 bytes in the file, but an item and a slot in the log of changes in memory.
 constexpr std::size_t memory_per_file_byte = 16;
 constexpr std::size_t memory_of_a_store = 64 << 10;
 

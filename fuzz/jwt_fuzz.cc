@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// JSON Web Tokens, which anybody can send. The input is first a whole token, for a key of each kind. Then it is a
-// header and claims, separated by a line feed, with a valid signature, so that the fuzzer gets behind that check.
+// Fuzzes JSON Web Tokens, which anybody can send. The input is first verified as a whole token, with a key of each
+// kind. Then it is split at a line feed into header and claims, and signed, so that the fuzzer gets past the signature
+// check.
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/pem.h>

@@ -46,7 +46,7 @@ void run(BytesView input) {
     CHECK(again->contents().digest() == store->contents().digest(), "what was written reads to an equal store");
     CHECK(write(*again, {}) == written, "an equal store has the same files");
   }
-  // Only parts that a store has written obey its laws. Others may be shared wrongly, but end no process.
+  // Only parts that a store has written keep its invariants. Other parts may be shared wrongly, but must not crash it.
   const auto shared = restore(write(*store, files_of(input)));
   if (!shared) expect_refusal(shared.error());
 }

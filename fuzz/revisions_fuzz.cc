@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The messages about revisions and leases. All four decoders get the same bytes. Two stores also get them as a command
-// and as a query, and must return the same valid answers. The snapshot of one must make the same store again.
-// The stores are of both kinds, before version 10, and with a quota that is nearly used up. Another one has
-// users.
+// Fuzzes the messages about revisions and leases. All four decoders get the same bytes. Two stores also get them as a
+// command and as a query, and must return the same valid answers. A snapshot must restore an equal store. This runs for
+// stores with indexes and with counted revisions, at versions 10 and 11, with a quota that is nearly used up. A further
+// store has authentication turned on.
 #include "fuzz/fuzzer.h"
 #include "test/machines/memory_snapshot.h"
 #include "zraft/base/versions.h"
@@ -45,7 +45,7 @@ void feed(machines::MemoryKv& store, std::uint16_t version, std::uint64_t index,
         "exactly the valid commands are understood");
 }
 
-// A key with a past, a deleted key, and a lease with a key.
+// Gives the store a key with two versions, a deleted key, and a lease that owns a key.
 void feed_history(machines::MemoryKv& store, std::uint16_t version) {
   feed(store, version, 1, kv::encode(kv::RevisionCommand(kv::GrantLease{.lease = 7, .seconds = 10})));
   feed(store, version, 2, kv::encode(kv::Command(kv::Put{"k", "v1"})));
@@ -77,7 +77,7 @@ void run_stores(BytesView input, machines::Revisions revisions, std::uint16_t ve
     each->begin_entry({.index = {1}, .time = {}, .version = version});
     feed_history(*each, version);
     feed(*each, version, 6, kv::encode(kv::RevisionCommand(wanted)));
-    // Whoever lets an invalid command into the log, all members do the same with it.
+    // The result of admit() is ignored: even if an invalid command reaches the log, all members must treat it alike.
     static_cast<void>(each->admit(input));
     feed(*each, version, 7, input);
     feed(*each, version, 8, input);
@@ -95,7 +95,7 @@ void run_stores(BytesView input, machines::Revisions revisions, std::uint16_t ve
   CHECK(kv::decode_revision_answer(queried->result).has_value(), "the store's answers are of the language");
 }
 
-// Alice may read and write the key `j` only, so nothing that she sends may change or tell the key `k`.
+// Alice may read and write only the key `j`, so nothing that she sends may change or reveal the key `k`.
 void run_with_users(BytesView input) {
   machines::MemoryKv store({}, machines::Revisions::counted);
   store.begin_entry({.index = {1}, .time = {}, .version = versions::v10});
