@@ -14,7 +14,7 @@ namespace {
 
 constexpr Duration one_second = Duration::seconds(1);
 
-// Enough for the nodes to drop their entries, and to reuse the segments that had them.
+// Writes enough that the nodes drop their log entries, and reuse the segments that held them.
 void write_much(ArchiveWorld& world) { world.write(70, Duration::milliseconds(5), 30'000); }
 
 void cause_fault(ArchiveWorld& world, Random& random) {
@@ -63,7 +63,7 @@ struct Offered {
   Date until;
 };
 
-// Restores random moments of those that the archive offers.
+// Restores and checks `count` random points in time among those that the archive offers.
 void check_moments(ArchiveWorld& world, Random& random, int count, std::vector<Offered>& offered) {
   const std::uint64_t failure_ppm = std::exchange(world.store.failure_ppm, 0);
   const Result<Catalog> catalog = read_catalog(world.store);
@@ -344,7 +344,7 @@ TEST(Archive, CatchesUpWithAWholeLogAcrossVolumes) {
   EXPECT_EQ(world.expect_exact(Newest{}), world.ledger.rbegin()->first);
 }
 
-// On a slow link, entries arrive long after the last status was asked for.
+// As on a slow link, the archiver gets entries long after it last requested the group's status.
 TEST(Archive, DoesNotReplaceAGroupWithItself) {
   for (int phase = 0; phase < 5; ++phase) {
     ArchiveWorld world;
@@ -433,7 +433,8 @@ TEST(Archive, BeginsANewHistoryIfTheLogIsSetBack) {
     if (round % 2 == 0) world.stop_archiver();
     world.ledger.erase(world.ledger.upper_bound(shared), world.ledger.end());
     restart_all([&images](std::size_t n, sim::Disk& disk) { disk.exchange(images[n - 1]); });
-    world.write(std::array<std::size_t, 4>{2, 6, 9, 40}.at(round % 8 / 2));  // fewer, as many, more, and onto the disk
+    // Fewer entries than were lost, as many, more, and enough to reach the disk.
+    world.write(std::array<std::size_t, 4>{2, 6, 9, 40}.at(round % 8 / 2));
     if (round % 2 == 0) world.start_archiver();
     world.run(one_second * 5);
     EXPECT_EQ(world.expect_exact(Newest{}), world.ledger.rbegin()->first);
@@ -555,7 +556,7 @@ TEST(Archive, KeepsTheLastMomentsOfALostClusterAndLetsThoseOfADestroyedGroupExpi
   ASSERT_TRUE(world.restore({.group = "kv"}, "kv"));
   world.run(one_second * 8);
   world.kill_archiver();
-  EXPECT_TRUE(world.histories().at(1).newest().has_ended());  // after that of the copy
+  EXPECT_TRUE(world.histories().at(1).newest().has_ended());  // history 0 is that of the restored group "copy"
   world.expect_exact(kept + one_second * 10);
 }
 

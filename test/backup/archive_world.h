@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Test fixture: a group on the simulated hosts 1 to 3, a ledger of its commands, archivers, and an archive in memory.
-// Moments are restored to host 4, which the archivers do not know.
+// Point-in-time restores go to host 4, which the archivers do not know.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -18,7 +18,7 @@
 
 namespace zraft::archive::test {
 
-// A request that fails may have had its effect.
+// An object store in memory that fails at random. A request that fails may still have taken effect.
 class MemoryObjects final : public ObjectStore {
  public:
   [[nodiscard]] std::string place_of(const std::string& name) const override { return "memory/" + name; }
@@ -34,7 +34,7 @@ class MemoryObjects final : public ObjectStore {
   std::map<std::string, Bytes> objects;
   std::uint64_t failure_ppm = 0;
   std::size_t puts = 0;
-  bool is_full = false;  // until something is removed
+  bool is_full = false;  // the store is full until an object is removed
 
  private:
   [[nodiscard]] Result<> may_fail();
@@ -46,12 +46,12 @@ class ArchiveWorld : private host::Watcher {
  public:
   struct Written {
     Bytes command;
-    Date applied;  // at the first member
+    Date applied;  // when the first member applied the command
   };
   struct Restored {
     raft::Index index;
-    std::string content;  // see SnapshotWorld::content()
-    raft::Index first;    // of the new log
+    std::string content;  // the restored state, in the form of SnapshotWorld::content()
+    raft::Index first;    // the first index of the restored group's log
     std::vector<std::string> notes;
   };
 
@@ -64,7 +64,7 @@ class ArchiveWorld : private host::Watcher {
 
   [[nodiscard]] Date now();
   void run(Duration length) { hosts.run(length); }
-  // Tries so many commands, with a pause after each. A command tells when it was sent.
+  // Proposes `count` commands, with a pause after each. Each command contains the time at which it was sent.
   void write(std::size_t count, Duration pause = Duration::milliseconds(20), std::size_t bytes = 0);
   [[nodiscard]] static Date sent(const Written& written) { return {std::stoll(written.command)}; }
   [[nodiscard]] std::string content_at(raft::Index index) const;
@@ -72,16 +72,16 @@ class ArchiveWorld : private host::Watcher {
   void start_archiver(std::size_t number = 0);
   void kill_archiver(std::size_t number = 0);
   void stop_archiver(std::size_t number = 0);
-  [[nodiscard]] Archiver* archiver(std::size_t number = 0);  // null: it does not run
+  [[nodiscard]] Archiver* archiver(std::size_t number = 0);  // null if that archiver is not running
   [[nodiscard]] sim::HostId host_of_archiver(std::size_t number = 0) const { return archiver_hosts_.at(number); }
   void wait_until_archived();
   [[nodiscard]] bool has_logged(const std::string& part) const;
 
-  // Restores a moment as this group, and reads its state.
+  // Restores a point in time as the new group `group`, and reads its state.
   [[nodiscard]] Result<Restored> restore(const Wanted& wanted, const std::string& group = "copy");
   [[nodiscard]] Result<Restored> restore(Moment moment) { return restore({.group = "kv", .moment = moment}); }
   void destroy(const std::string& group, std::size_t host);
-  // Expects that the moment is restored, and that its state is that of the ledger.
+  // Restores `moment`, and expects the state that the ledger has for it.
   raft::Index expect_exact(Moment moment);
   [[nodiscard]] std::vector<History> histories() { return read_catalog(store).value().histories(); }
 
@@ -89,8 +89,8 @@ class ArchiveWorld : private host::Watcher {
   host::test::SnapshotWorld hosts{4};
   ArchiverSettings settings{.hosts = {"n1:1", "n2:1", "n3:1"}};
   std::map<raft::Index, Written> ledger;
-  Duration store_delay = Duration::milliseconds(3);  // at most, for each job of an archiver
-  Duration clock_error;                              // of the archivers
+  Duration store_delay = Duration::milliseconds(3);  // the longest delay of the store for each job of an archiver
+  Duration clock_error;                              // the offset of the archivers' clocks
 
  private:
   struct Process;
@@ -99,7 +99,7 @@ class ArchiveWorld : private host::Watcher {
   void on_applied(const directories::CatalogueEntry& peer, const raft::Record& record,
                   const node::Outcome& outcome) override;
 
-  std::array<sim::HostId, 3> archiver_hosts_;  // the last one restores
+  std::array<sim::HostId, 3> archiver_hosts_;  // the last host runs the restores
   std::array<std::unique_ptr<Process>, 2> archivers_;
   std::vector<std::string> logged_;
 };

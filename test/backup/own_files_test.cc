@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Backups and staged imports on a real disk: beside the files of others, with many files, and with folders.
+// Backups and staged imports on a real disk: next to files that zraft did not write, with many files, and with folders.
 #include "test/storage/real_folder.h"
 #include "test/storage/snapshots.h"
 #include "zraft/backup/backup_file.h"

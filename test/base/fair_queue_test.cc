@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The turns of groups and callers, and what stays true after any sequence of calls.
+// The order in which FairQueue serves groups and callers, and its invariants after any sequence of calls.
 #include "zraft/base/fair_queue.h"
 
 #include <gtest/gtest.h>
@@ -13,7 +13,7 @@
 namespace zraft {
 namespace {
 
-// Each letter is an item.
+// Pushes each letter as one item of `bytes` bytes.
 void push_each(FairQueue<char>& queue, const Flow& flow, std::size_t bytes, std::string_view letters) {
   for (const char letter : letters) queue.push(flow, bytes, letter);
 }

@@ -14,7 +14,7 @@ namespace zraft {
 namespace {
 
 #ifdef __cpp_lib_move_only_function
-// Programs name the class of the standard library in what they pass to zraft, and in what they override.
+// The types must be identical, because programs write std::move_only_function in arguments and overrides.
 static_assert(std::is_same_v<MoveOnlyFunction<void(int)>, std::move_only_function<void(int)>>);
 #endif
 

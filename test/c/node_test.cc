@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The functions of zraft_c_node.h, through the shared library. test/python uses those with callbacks much more.
+// The functions of zraft_c_node.h, through the shared library. test/python covers the functions with callbacks further.
 #include <gtest/gtest.h>
 #include <unistd.h>
 
@@ -23,7 +23,7 @@ constexpr std::int64_t patience = 30'000;
 zraft_bytes bytes(std::string_view text) { return {text.data(), text.size()}; }
 std::string text_of(zraft_bytes given) { return {static_cast<const char*>(given.data), given.size}; }
 
-// Keeps the commands. What it is to do besides is in the test.
+// A state machine that records its commands. A test adds behaviour through Shared::on_apply.
 struct Journal {
   struct Shared {
     std::function<zraft_code(const std::string& command, zraft_answer* answer)> on_apply;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// `zraft backup DIR` without a cluster. test/system/backup_test.py has one.
+// `zraft backup DIR` without a cluster. test/system/backup_test.py tests it with a cluster.
 #include "cli/backup_all.h"
 
 #include <gtest/gtest.h>

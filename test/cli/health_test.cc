@@ -29,7 +29,7 @@ std::vector<health::Problem> health_problems(const std::vector<client::MemberSta
   return health::problems_of({.members = rows});
 }
 
-// The commands of all advice, one on each line.
+// Returns the commands that `zraft health` advises for these rows, one on each line.
 std::string commands_for(const std::vector<client::MemberStatus>& rows) {
   std::string lines;
   for (const health::Problem& problem : health_problems(rows)) {
@@ -60,7 +60,7 @@ TEST(Health, NamesASilentVoterAndWhatToDo) {
             "n3@h:3 NEW\n");
 }
 
-// Asked for all groups, a node that has lost its data answers without any.
+// A node that has lost its data answers a status request for all groups with an empty list.
 TEST(Health, NamesANodeThatRunsWithoutItsMember) {
   const std::string problem =
       "group kv: n3@h:3: its node has no data for it: mount its disk and restart it; if the "

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// When a copy may be deleted, and when a group may be rebuilt from one.
+// When a member's data may be deleted, and when a group may be rebuilt from one member's data.
 #include "zraft/admin/copy_gate.h"
 
 #include <gtest/gtest.h>
@@ -123,7 +123,7 @@ TEST(CopyGate, ALearnerThatIsBeingPromotedCountsAsAVoter) {
   EXPECT_TRUE(may_go(voter(2, "learner", 2), {leader}));
   leader.membership.promoting = {{2}};
   net::PeerStatus learner = voter(2, "learner", 2);
-  learner.is_being_destroyed = true;  // as its own node sees it
+  learner.is_being_destroyed = true;  // only the learner's own node reports this
   EXPECT_FALSE(may_go(learner, {leader}));
   EXPECT_TRUE(may_go(voter(2, "damaged", 2), {leader}));
 }

@@ -26,7 +26,7 @@ TEST(Candidates, AreOnlyTheKeysThatLocksHaveMade) {
   EXPECT_EQ(candidates.all()[0].token, 8U) << "of the program examples/lock in the first release";
 }
 
-// The leader of an election of etcd writes its key again with each new value.
+// The leader of an etcd election rewrites its key for each new value, so the create revision must set the order.
 TEST(Candidates, IncludeClientsOfEtcdByTheCreationOfTheirKeys) {
   for (const std::int64_t lease : {0xab, -5}) {
     const Bytes key = lease > 0 ? "jobs/ab" : "jobs/-5";

@@ -45,7 +45,7 @@ class OrderedWrites : public ProposerTest {
     writes_.emplace(loop_, *session_, Random(11), ProposerOptions{.keeps_order = true});
   }
   void answer_look(const Ask& ask) override { reply_as_leader(ask, version_); }
-  // Each letter is a write.
+  // Starts one write for each letter, opens their session, and returns the requests that are sent.
   Asks begin(std::string_view letters) {
     for (const char letter : letters) put({letter});
     opened(9);
@@ -189,7 +189,7 @@ TEST_F(OrderedWrites, RestOnlyIfNoWriteCanStillTakeEffect) {
   EXPECT_EQ(rounds(), "c");
 }
 
-// Writes of write() and write_all() meet a group that answers at random. Each command is its sequence number.
+// Writes from write() and write_all() go to a group that answers at random. Each command is its own sequence number.
 class RandomWrites : public OrderedWrites, public testing::WithParamInterface<std::uint64_t> {
  protected:
   void offer() {
@@ -251,7 +251,7 @@ class RandomWrites : public OrderedWrites, public testing::WithParamInterface<st
 
   Random random_{GetParam()};
   std::set<std::uint64_t> ended_;
-  std::set<std::uint64_t> unchanged_;  // says their error
+  std::set<std::uint64_t> unchanged_;  // the writes whose error says that they changed nothing
   std::set<std::uint64_t> applied_;
   std::size_t whole_runs_ = 0;
 };
@@ -296,7 +296,7 @@ TEST_F(ProposerTest, EndsADeepBacklogWithoutHoldingUpItsLoop) {
   };
   ASSERT_TRUE(writes_->write_all({"a", "b", "c"}, in_ms(50), note));
   constexpr std::size_t singles = 10'000;
-  std::set<std::size_t> left;  // writes without an outcome, as the callbacks see it
+  std::set<std::size_t> left;  // the writes whose callback has not run yet
   for (std::size_t count = 0; count < singles; ++count) {
     writes_->write("x", in_ms(50), [&](const Outcome&) { left.insert(writes_->under_way()); });
   }

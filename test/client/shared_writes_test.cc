@@ -16,7 +16,7 @@ class SharedWrites : public LongBench {
     EXPECT_TRUE(fresh().empty());
   }
   void answer_look(const Ask& ask) override { reply_as_leader(ask, version_); }
-  // Each letter is a write.
+  // Starts one write for each letter.
   void write_all(std::string_view letters) {
     for (const char letter : letters) write({letter});
   }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Members of zraft::core in virtual time, with a user who does all that is asked at once, unless a test holds it up.
+// Test fixture: members of zraft::core in virtual time. Their output is performed at once, unless a test holds it back.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -20,10 +20,10 @@ class Group : public testing::Test {
   struct Peer {
     Options options;
     std::unique_ptr<Raft> raft;
-    std::vector<std::string> disk;  // one string for each write that is needed
+    std::vector<std::string> disk;  // one string for each stored write that is still needed
     std::vector<Write> held;        // writes that are not stored yet
-    std::vector<Offer> offers;      // all that were made
-    std::string state;              // the commands, one after the other
+    std::vector<Offer> offers;      // all snapshot offers that this member has made
+    std::string state;              // the applied commands, concatenated
     std::map<Request, std::string> ends;
     std::string lines;
     bool holds_writes = false, holds_offers = false, is_cut_off = false;
@@ -36,7 +36,7 @@ class Group : public testing::Test {
   }
   Raft& raft(MemberId id) { return *at(id).raft; }
 
-  // The member 1 leads afterwards.
+  // Creates a group of `count` members, and lets member 1 become its leader.
   void found(MemberId count) {
     std::vector<Member> members;
     for (MemberId id = 1; id <= count; ++id) members.push_back({id, at(id).options.address});
@@ -66,7 +66,7 @@ class Group : public testing::Test {
   }
   void save(MemberId id) { EXPECT_FALSE(raft(id).save_snapshot(raft(id).status().applied, at(id).state)); }
 
-  // Each round takes a heartbeat interval.
+  // Runs the group for `rounds` heartbeat intervals.
   void run(int rounds) {
     for (; rounds > 0; --rounds) {
       now_ += std::chrono::milliseconds(100);
@@ -89,7 +89,7 @@ class Group : public testing::Test {
   std::map<MemberId, Peer> peers_;
   Time now_;
   std::vector<Message> sent_;
-  Error last_refusal_;  // of a message
+  Error last_refusal_;  // the last error with which a member refused a message
 
  private:
   bool perform(Peer& peer) {
@@ -118,7 +118,7 @@ class Group : public testing::Test {
   }
 };
 
-// Whether an error has this code, and its text this part.
+// Succeeds if `error` has this code, and its text contains `part`.
 inline testing::AssertionResult says(const Error& error, Code code, const std::string& part) {
   if (error.code == code && error.text.contains(part)) return testing::AssertionSuccess();
   return testing::AssertionFailure() << static_cast<int>(error.code) << ": " << error.text;

@@ -113,7 +113,7 @@ void Chaos::start(Peer& peer) {
   peer.raft = std::move(started.raft);
 }
 
-// A write that was not reported may be whole, lost, cut short or damaged, whatever became of the others.
+// Each write that was not reported as stored ends up whole, lost, truncated or damaged, independently of the others.
 void Chaos::crash(Peer& peer) {
   ++counts["crashes"];
   for (Write& write : std::exchange(peer.unstored, {})) {
@@ -154,7 +154,7 @@ void Chaos::deliver(std::size_t at) {
 
 void Chaos::store(Peer& peer, std::size_t at) {
   Write write = take_out(peer.unstored, at);
-  if (write.begins_anew && draw_(4) != 1) peer.disk.clear();  // as if it replaced the only file
+  if (write.begins_anew && draw_(4) != 1) peer.disk.clear();  // like a storage that replaces its only file
   expect(!peer.raft->stored(write.number), "a write is unknown");
   peer.disk[write.number] = std::move(write);
 }

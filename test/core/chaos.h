@@ -6,7 +6,8 @@
 //   - A request ends once. A proposal ends with its own command; if it has failed, no member ever applies it.
 //   - A read sees each command that was answered before it began.
 //   - open() accepts whatever a crash leaves.
-// With forgeries, which have valid checksums, the only law is that no CHECK fails. The fuzzer drives this class too.
+// With forged messages and writes, which have valid checksums, the only invariant is that no CHECK fails. The fuzzer
+// drives this class too.
 #pragma once
 
 #include <array>
@@ -32,12 +33,12 @@ class Chaos {
   // Runs without faults until a new command has reached all members, and each request has ended.
   void heal();
 
-  std::string failure;                        // the first broken law
-  std::map<std::string, std::size_t> counts;  // of what has happened
+  std::string failure;                        // the first violated invariant
+  std::map<std::string, std::size_t> counts;  // how often each kind of event has happened
 
  private:
   struct Asked {
-    std::string command = {};  // empty: no proposal
+    std::string command = {};  // empty if the request is not a proposal
     Index must_see = 0;
   };
   struct Peer {
@@ -48,7 +49,7 @@ class Chaos {
     std::deque<Output> unperformed;
     std::vector<Offer> offers;
     std::map<Request, Asked> asked;
-    Index index = 0;  // of the state
+    Index index = 0;  // the index up to which `state` is applied
     std::uint32_t state = 0;
   };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The bytes of format 1 are read by every later release. The files in test/core/format_1 were written by this format's
-// first release, and are never written again.
+// Every later release must read format 1. The files in test/core/format_1 were written by the first release with this
+// format, and must never be regenerated.
 #include <fstream>
 #include <sstream>
 

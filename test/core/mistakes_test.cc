@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What users of etcd's Raft library and of raft-rs have got wrong, tried with zraft::core. The names have the numbers
-// of the reports, in the repositories etcd-io/etcd, etcd-io/raft and tikv/raft-rs on GitHub.
+// Mistakes that users of etcd's Raft library and of raft-rs have made, tried with zraft::core. The test names contain
+// the issue numbers in the GitHub repositories etcd-io/etcd, etcd-io/raft and tikv/raft-rs.
 #include "test/core/bench.h"
 
 namespace zraft::core::test {

@@ -139,7 +139,7 @@ TEST_F(Group, AFullFollowerWaitsQuietlyForASnapshot) {
   EXPECT_EQ(at(3).state.size(), at(1).state.size());
 }
 
-// The entry of a new leader gives no task, so a user's snapshot may end before the commit index.
+// The first entry of a new leader produces no task, so a user's snapshot may end before the commit index.
 TEST_F(Group, AFullFollowerTakesEntriesIfASnapshotCoversAllItsCommands) {
   at(1).options.message_bytes = 1'000;
   at(2).options.command_bytes_max = 1'000;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// check_storage() accepts right storages, and finds the usual faults of others.
+// check_storage() accepts correct storages, and finds the common bugs in incorrect ones.
 #include "test/core/bench.h"
 
 namespace zraft::core::test {

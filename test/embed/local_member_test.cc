@@ -80,7 +80,7 @@ std::string outcome_of(LocalMember& member, Bytes command) {
   return outcome_of(begin_propose(member, std::move(command)).get());
 }
 
-// Lines that several threads add.
+// A list of lines to which several threads may add.
 class Notes {
  public:
   void add(std::string line) {
@@ -109,7 +109,7 @@ class Notes {
   Lines lines_;
 };
 
-// Notes each command with its index, and answers with the command. The test can do more with `on_command`.
+// A state machine that records each command with its index, and returns the command. It also calls `on_command`.
 class Journal final : public node::StateMachine {
  public:
   Journal(Notes& notes, const std::function<void(BytesView)>& on_command) : notes_(notes), on_command_(on_command) {}
@@ -185,7 +185,7 @@ class Handles : public testing::Test {
             .on_leadership_end = [&notes](raft::Term term) { notes.add("end " + std::to_string(term.value)); },
             .on_failed = [&notes](const Error& why) { notes.add(why.text); }};
   }
-  // Proposes numbers, and notes the answers as the journal does.
+  // Proposes the numbers [from, to), and records each answer in `told`, in the format that Journal uses.
   static void propose_many(LocalMember& member, int from, int to, Notes& told) {
     for (int number = from; number < to; ++number) {
       member.propose(std::to_string(number), timeout, [&told](const Result<Proposed>& done) {
@@ -257,7 +257,7 @@ TEST_F(Handles, WithoutAMajorityRequestsTimeOutOrFillTheHandle) {
   let_lead(0);
   auto member = handle(1);
   nodes_[0].reset();
-  EXPECT_EQ(outcome_of(barrier(*member, 1s)), "timeout");  // first, so that the member knows that it has no leader
+  EXPECT_EQ(outcome_of(barrier(*member, 1s)), "timeout");  // waits until the member knows it has no leader
   EXPECT_EQ(outcome_of(wait_for<Proposed>(*member, &LocalMember::propose, "x", Duration(50ms))), "timeout");
   const auto note = [this](const auto& result) { told_.add(outcome_of(result)); };
   constexpr std::size_t parts = 64;  // one command of the whole size would be refused as too large
@@ -416,7 +416,7 @@ TEST_F(Handles, ANodeThatKnowsOnlyAFollowerJoinsWithItsPriorityAndNote) {
 
 TEST_F(Handles, ANodeThatIsToJoinFoundsNoGroupWithAMemberThatHasLostItsData) {
   start(2);
-  // Each of the two may be the one that would found the group.
+  // Try both nodes as the joiner, because either may be the node that would found the group.
   for (const std::size_t joiner : {0U, 1U}) {
     const std::size_t other = 1 - joiner;
     const std::string name = "g" + std::to_string(joiner);
@@ -514,7 +514,7 @@ TEST_F(Handles, MayBeMadeBeforeTheGroupAndOutliveIt) {
   EXPECT_EQ(outcome_of(*member, "first"), "ok");
   ASSERT_TRUE(client_of()->destroy_group("g", "", timeout));
   create();
-  const auto other = handle(0);  // its session gets the id that the first one had
+  const auto other = handle(0);  // its session gets the id that the session of `member` had in the old group
   EXPECT_EQ(outcome_of(*other, "second"), "ok");
   EXPECT_EQ(outcome_of(*other, "third"), "ok");
   EXPECT_EQ(begin_propose(*member, "fourth").get().value().result, "fourth");
@@ -634,7 +634,7 @@ TEST_F(Handles, ALeaderDoesNotHandOverToADrainedMember) {
   ASSERT_EQ(outcome_of(handle(0)->wait_for(&LocalMember::change_members, preferred, timeout)), "ok");
   ASSERT_TRUE(sees(*nodes_[0], [](const GroupView& view) { return view.leads; }));
   ASSERT_EQ(outcome_of(nodes_[1]->drain(timeout)), "ok");
-  ASSERT_TRUE(barrier(*handle(1)));  // it has answered a heartbeat since
+  ASSERT_TRUE(barrier(*handle(1)));  // ensures that member 1 has answered a heartbeat since its drain
   ASSERT_EQ(outcome_of(nodes_[0]->drain(timeout)), "ok");
   EXPECT_TRUE(sees(*nodes_[2], [](const GroupView& view) { return view.leads; }));
 }
@@ -950,13 +950,13 @@ TEST_F(Handles, AStateMachineThatDestroysItsNodeIsLogged) {
   *to_delete = std::move(nodes_[0]);
   member->propose("x", timeout, nullptr);
   EXPECT_TRUE(errors_.gets("the node was destroyed by one of its own"));
-  start(1);  // when the directory is free
+  start(1);  // succeeds once the destroyed node has released the directory
 }
 
 TEST_F(Handles, EachCallbackRunsOnceWhileThreadsCallAndTheNodeStops) {
   auto member = alone();
   std::atomic<int> calls = 0;
-  int callbacks = 0;  // no lock: they run one at a time
+  int callbacks = 0;  // needs no lock, because the callbacks run one at a time
   {
     const auto call = [&] {
       for (int count = 0; count < 300; ++count, calls += 2) {

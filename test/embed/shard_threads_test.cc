@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The work of a group on the second shard needs no other thread: it continues while the first one is blocked.
+// A group on the second shard depends on no other thread: it keeps working while the first shard is blocked.
 #include <gtest/gtest.h>
 #include <unistd.h>
 

@@ -113,7 +113,7 @@ TEST_F(ThreadsOfAHost, ANewThreadWithTheIdOfAnEndedLoopIsNotOneOfItsOwn) {
   std::promise<void> applies;
   std::promise<void> may_return;
   const auto hang = [&] {
-    host_->stop();  // here, it only lets wait() return
+    host_->stop();  // on a thread of the host, stop() only lets wait() return
     applies.set_value();
     may_return.get_future().wait();
     return "done";
@@ -125,9 +125,9 @@ TEST_F(ThreadsOfAHost, ANewThreadWithTheIdOfAnEndedLoopIsNotOneOfItsOwn) {
   const std::thread::id loop = id_of_loop.get_future().get();
   std::thread proposer([this] { static_cast<void>(propose("calling")); });
   applies.get_future().wait();
-  std::thread stopper([this] { host_->stop(); });  // it ends the loop, and then waits for the state machine
+  std::thread stopper([this] { host_->stop(); });  // ends the loop, then waits for the state machine
 
-  std::atomic<bool> is_reused = false;  // the C library decides that
+  std::atomic<bool> is_reused = false;  // the C library decides whether a thread id is reused
   for (int round = 0; round < 1'000 && !is_reused; ++round) {
     std::array<std::jthread, 8> callers;
     for (std::jthread& caller : callers) {

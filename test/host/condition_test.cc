@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The condition of a member says what admission does: for each cause, a write is tried, and the status is compared.
+// The condition that a member reports must match its admission of writes. For each cause, a test tries a write and
+// compares the outcome with the status.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -23,7 +24,7 @@ class Conditions : public FiveHosts {
     run_seconds(3);
     ASSERT_EQ(status(0).leader, peer(0));
   }
-  // Returns why the write was refused; empty: it was not.
+  // Writes a value of this size. Returns why the write was refused, or an empty text if it was accepted.
   std::string put(std::size_t bytes) {
     const Bytes command = kv::encode(kv::Command(kv::Put{std::to_string(++keys_), Bytes(bytes, 'v')}));
     const net::Reply reply = hosts_[0].told(net::Propose{"kv", command}, Duration::seconds(1));

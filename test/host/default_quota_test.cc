@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The default quota of a store of 400 bytes, for the reports of three voters.
+// The default quota for a store of 400 bytes, computed from the free memory that three voters report.
 #include "zraft/host/store/default_quota.h"
 
 #include <gtest/gtest.h>

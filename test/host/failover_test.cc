@@ -19,7 +19,7 @@ class Failover : public FiveHosts {
       hosts_[n].end();
       hosts_[n].options.election_timeout = long_timeout;
       hosts_[n].options.lease_reads = lease_reads;
-      hosts_[n].options.seed = n + 1;  // gives each process its own number
+      hosts_[n].options.seed = n + 1;  // gives each process a different random id
       hosts_[n].shards = shards;
       hosts_[n].must_start();
       wanted_.peers.push_back(peer(n));
@@ -37,7 +37,7 @@ class Failover : public FiveHosts {
     return SIZE_MAX;
   }
 
-  // The time that one attempt of a write at this host takes. Its member forwards the write. Nothing: it has failed.
+  // Returns how long one attempt of a write at host `n` takes, or nullopt if it fails. The member forwards the write.
   std::optional<Duration> write_at(std::size_t n) {
     const Instant begun = hosts_[n].world.now();
     std::optional<Code> code;
@@ -49,7 +49,7 @@ class Failover : public FiveHosts {
     return code == Code::ok ? std::optional(hosts_[n].world.now() - begun) : std::nullopt;
   }
 
-  // Returns a host that goes on.
+  // Ends the leader's process, and returns a surviving host.
   std::size_t end_leader(sim::Ending ending) {
     const std::size_t dead = leader();
     hosts_.at(dead).end(ending);

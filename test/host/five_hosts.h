@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Test fixture with five hosts on simulated seams, and the administration of their group `kv`.
+// Test fixture with five hosts on a simulated network and disk, and functions to administer their group `kv`.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -45,7 +45,7 @@ class FiveHosts : public ::testing::Test {
     while (!result) host.run(Duration::milliseconds(5));
     return *result;
   }
-  // As the program at this host, or as a client.
+  // Calls ensure_group() at host `n`: as the program that embeds this host, or else as an ordinary client.
   Error ensure(std::size_t n, bool is_program = true) {
     const Result<> result = at(n, [&](auto& loop, auto& client, Instant deadline, auto done) {
       client::ensure_group(loop, client, wanted_, deadline, Random(n), done, is_program ? hosts_[n].options.name : "");

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Hosts that form, join and repair a group by themselves, and what an operator has done on purpose. The simulator's
+// Hosts form, join and repair a group by themselves, and respect what an operator has done on purpose. The simulator's
 // runs with --forming cover the faults.
 #include "zraft/host/forming/formations.h"
 
@@ -95,7 +95,7 @@ TEST_F(Formation, ARemovedMemberStaysOutAndIsTold) {
   EXPECT_EQ(status(2).role, "");
 }
 
-// The lowest id founds, so each of the two nodes is tried as the one that has seen the group.
+// The node with the lowest id founds a group, so the test tries each of the two nodes as the one that has seen it.
 TEST_F(Formation, ANodeThatHasSeenItsGroupHelpsToFoundNoOtherWhileThatGroupIsAway) {
   wanted_.founds_with_majority = true;
   ASSERT_EQ(ensure(0).text, "");

@@ -117,7 +117,7 @@ TEST_F(Forwarding, LargeResultsComeFromTheOwnMemberAndNotOverTheLink) {
 
 TEST_F(Forwarding, ARepeatedWriteGetsItsLargeResultToo) {
   begin(write_with_large_result());
-  world_.run(round_trip * 5 / 4);  // the followers have the entry
+  world_.run(round_trip * 5 / 4);  // the followers now have the entry
   for (int reset = 0; reset < 100; ++reset) world_.host(follower_).fabric.reset_one();
   ASSERT_EQ(end(), Code::ok);
   EXPECT_TRUE(outcome_->data.contains(large_value_));
@@ -134,7 +134,7 @@ TEST_F(Forwarding, AMemberThatLagsGetsALargeResultFromTheLeader) {
 
 TEST_F(Forwarding, AWriteWhoseLeaderDiesIsAppliedOnce) {
   begin(kv::encode(kv::Command(kv::CompareAndPut{.key = "key", .expected = {}, .value = "value"})));
-  world_.run(round_trip * 5 / 4);  // the followers have the entry
+  world_.run(round_trip * 5 / 4);  // the followers now have the entry
   world_.host(leader_).end();
   ASSERT_EQ(end(), Code::ok);
   EXPECT_TRUE(std::holds_alternative<kv::Done>(kv::decode_outcome(outcome_->data).value()));
@@ -159,7 +159,7 @@ TEST_F(Forwarding, AWriteLeavesALeaderThatIsCutOff) {
   EXPECT_LT(round_trips_of(put()), 50) << "one election, and no further timeout";
 }
 
-// Its client tries again, and the member then forwards it.
+// The read must fail early, so that its client can retry. The member then forwards the read to the new leader.
 TEST_F(Forwarding, AReadThatWaitsForTheDiskOfALeaderEndsWithItsLeadership) {
   test::HostWorld& leader = world_.host(leader_);
   leader.disk.gate().close();
@@ -283,7 +283,7 @@ TEST_F(Forwarding, WritesWithoutASessionTakeTurnsByConnection) {
   EXPECT_LT(answered.find('B'), 8U) << answered;
 }
 
-// Handle 1 sends commands for a term, `t`, and then another one, `a`. Handle 2 sends `B`.
+// Handle 1 sends commands `t`, which are bound to a term, and then an unbound command `a`. Handle 2 sends `B`.
 TEST_F(Forwarding, EachHandleKeepsItsOrderAndWaitsOnlyForItsOwnBacklog) {
   std::string answered;
   const auto note = [&answered](char name) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One host with an account of its memory: the logs of many groups, the room of the stores, and whether the account has
-// what the allocator has.
+// One host with a MemoryAccount: the logs of many groups, the capacity of the stores, and whether the account matches
+// what the allocator reports.
 #include "zraft/host/host_memory.h"
 
 #include <gtest/gtest.h>
@@ -52,14 +52,14 @@ class MemoryOfAHost : public ::testing::Test {
     peer.backend = "counted";
     peer.version = versions::newest;
     ASSERT_EQ(world_.told(peer).error.code, Code::ok);
-    world_.run(Duration::milliseconds(100));  // until it has its version
+    world_.run(Duration::milliseconds(100));  // wait until the group has its version
   }
   static Bytes key_of(int number, std::size_t size) {
     Bytes key = std::to_string(number);
     key.resize(size, 'k');
     return key;
   }
-  // Returns false if the store refuses them.
+  // Puts `count` keys in one transaction. Returns false if the store refuses it.
   bool put(int first, int count, std::size_t key_bytes, std::size_t value_bytes, const std::string& group = "kv") {
     kv::Txn all;
     for (int number = first; number < first + count; ++number) {
@@ -87,7 +87,8 @@ class MemoryOfAHost : public ::testing::Test {
     const auto* data = std::get_if<net::Data>(&reply.body);
     return data != nullptr && std::holds_alternative<kv::TxnResult>(kv::decode_revision_outcome(data->data).value());
   }
-  // The end of the host frees all that it has held, and nothing of the world around it.
+  // Compares the account with the memory that the allocator gets back when the host ends. That frees all memory of the
+  // host, and none of the simulated world.
   void expect_true_account() {
     const auto allocated = [] {
       const auto sanitized = &__sanitizer_get_current_allocated_bytes;
@@ -103,7 +104,7 @@ class MemoryOfAHost : public ::testing::Test {
     EXPECT_EQ(account_->drawn(), 0);
   }
 
-  int snapshots_ = 0;  // that the stores have begun
+  int snapshots_ = 0;  // the number of snapshots that the stores have begun
   HostWorld world_;
   std::shared_ptr<node::MemoryAccount> account_;
   std::uint64_t groups_ = 0;
@@ -181,7 +182,7 @@ TEST_F(MemoryOfAHost, IdleSessionsKeepNoCopiesOfALargeValue) {
     EXPECT_EQ(value_of(write(one, conflict)), value);
   }
   EXPECT_LT(account_->held(Kind::stores), 300'000);
-  delete_all();  // the condition would now hold
+  delete_all();  // the comparison of `conflict` would now succeed
   EXPECT_EQ(value_of(write(all.front(), conflict)), value) << "there was room for the first";
   EXPECT_EQ(write(all.back(), conflict).error.code, Code::too_large);
   const kv::Command first = kv::CompareAndPut{"a", std::nullopt, "2"};
@@ -273,7 +274,7 @@ TEST_F(MemoryOfAHost, TheQuotaFollowsTheLimit) {
   EXPECT_TRUE(put(0, 1, 10, 10));
   EXPECT_NEAR(quota(), 512 * mebibyte, 100);
   account_->set_limit(3'072 * mebibyte);
-  EXPECT_TRUE(put(0, 1, 10, 10));  // after an entry, the leader looks at the quota in force
+  EXPECT_TRUE(put(0, 1, 10, 10));  // after an entry, the leader checks the quota in force
   world_.run(Duration::seconds(1));
   EXPECT_NEAR(quota(), 1'024 * mebibyte, 100);
 }
@@ -331,7 +332,7 @@ TEST_F(MemoryOfAHost, AFullDiskBesideTheLogRefusesPutsAndADeletionStartsASnapsho
   EXPECT_EQ(write_for(3), Code::ok);
 }
 
-// Such values are too few for a file of their own.
+// These values stay in memory after the snapshot, because together they are too small for a file of their own.
 TEST_F(MemoryOfAHost, AValueThatStaysInMemoryKeepsNoEntryOfTheLog) {
   world_.options.log_bytes_retained = 0;
   start(1'024 * mebibyte);
@@ -356,7 +357,7 @@ struct Shape {
   int keys = 0;  // a multiple of 100
   std::size_t key_bytes = 0;
   std::size_t value_bytes = 0;
-  int deletes_every = 0;  // so many puts; 0: never
+  int deletes_every = 0;  // the number of puts between two deletions; 0 means never
 };
 class AccountOfAHost : public MemoryOfAHost, public ::testing::WithParamInterface<Shape> {};
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A member is one directory: lost disks, returning volumes, twins and old images.
+// A member's identity is tied to one directory. Tests lost disks, volumes that return, two machines with the same
+// settings, and old disk images.
 #include <gtest/gtest.h>
 
 #include "test/host/five_hosts.h"
@@ -57,7 +58,7 @@ TEST_F(Identity, ANodeThatHasLostItsDiskGetsANewMemberWithThePriorityAndTheNoteO
   EXPECT_EQ(raft::note_of(now, id), "third");
 }
 
-// Otherwise an operator who renews one disk after the other would take the majority away.
+// If the node were ready earlier, an operator who replaces one disk after the other would destroy the majority.
 TEST_F(Identity, ANodeThatHasLostItsDiskIsNotReadyUntilItVotes) {
   ASSERT_EQ(ensure(0).text, "");
   wipe(2);

@@ -26,7 +26,7 @@ class LargeCatalogue : public ::testing::Test {
                          .file = directories::file_for_new_entry(catalogue)});
     changes.note(catalogue.back().file);
   }
-  // Returns the number of bytes.
+  // Saves the changes of the catalogue, and returns the number of bytes written.
   std::size_t save() {
     std::size_t size = 0;
     const CatalogueChanges::Encoded changed = changes.take(catalogue);
@@ -38,7 +38,7 @@ class LargeCatalogue : public ::testing::Test {
     for (std::uint64_t number = 1; number <= groups; ++number) add(number);
     static_cast<void>(save());
   }
-  // Sorted, because a removed entry leaves room for a later one.
+  // Reads the catalogue and sorts it, because a later entry may reuse the slot of a removed one.
   Result<Catalogue> read() {
     auto found = directories::read_catalogue(files);
     if (found) std::ranges::sort(*found, {}, &CatalogueEntry::group_id);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The state machine of each member may keep the buffer of a large command, and then keeps no other command with it.
+// On each member, a large command gets a buffer of its own. So a state machine that keeps this buffer keeps no other
+// command alive with it.
 #include <gtest/gtest.h>
 
 #include <map>
@@ -44,7 +45,7 @@ TEST(LargeCommands, HaveABufferEachAtTheLeaderAndAtAFollower) {
     ASSERT_EQ(one->told(start).error.code, Code::ok);
   }
   first.run(Duration::seconds(3));
-  // In one turn, so that they share a frame. The follower refuses them.
+  // Propose in one turn, so that the entries share a frame. Both hosts get the commands, and the follower refuses them.
   for (HostWorld* one : {&first, &second}) {
     for (const std::size_t size : {5'000U, 100U, 5'000U}) {
       one->host().serve({.id = 1, .timeout_ms = 1'000, .body = net::Propose{"g", Bytes(size, 'x')}},

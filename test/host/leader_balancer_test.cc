@@ -17,12 +17,12 @@ class BalancedLeaders : public FiveHosts {
 
   static std::string name_of(std::size_t group) { return "g" + std::to_string(group); }
 
-  // Ensures: host 0 leads all groups, and no client has chosen it.
+  // Ensures: host 0 leads all groups, and not because a client has requested it.
   void create(std::array<std::uint32_t, 3> priorities = {1, 1, 1}, raft::Version version = versions::newest) {
     std::vector<raft::Member> members;
     for (std::size_t n = 0; n < 3; ++n) {
       members.push_back({.id = {n + 1}, .peer = peer(n), .priority = priorities.at(n)});
-      hosts_[n].options.seed = n + 1;  // gives each process its own number
+      hosts_[n].options.seed = n + 1;  // gives each process a different random id
       hosts_[n].restart();
     }
     for (std::size_t group = 0; group < groups; ++group) {

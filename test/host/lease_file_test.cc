@@ -9,7 +9,7 @@
 namespace zraft::host::test {
 namespace {
 
-// A host with one of two voters. It campaigns in vain as soon as it may.
+// One host with one of a group's two voters. The voter campaigns as soon as it may, and never wins.
 class LeaseFile : public ::testing::Test {
  protected:
   void start(std::int64_t seconds, bool has_leases) {

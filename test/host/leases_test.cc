@@ -105,7 +105,7 @@ TEST_F(StoreOfThree, AQueryRenewsALeaseWithoutAnEntry) {
   EXPECT_EQ(renew_by_query(7), 0);
 }
 
-// The cluster's time goes on from the last entry, an hour before the last renewal.
+// After an election, the cluster time resumes from the last entry, which is an hour older than the last renewal.
 TEST_F(StoreOfThree, ALeaderThatReturnsDoesNotCountFromItsEarlierTerm) {
   write(kv::GrantLease{.lease = 7, .seconds = 100});
   for (int minute = 0; minute < 60; ++minute) {
@@ -146,7 +146,7 @@ TEST_F(StoreOfThree, AQueryDoesNotRenewALeaseWhoseEndIsOnItsWay) {
 }
 
 TEST_F(StoreOfThree, ANewLeaderGivesEachLeaseItsWholeTimeAndThenEndsAll) {
-  constexpr std::int64_t count = 6'000;  // more than one look postpones, and than one round ends
+  constexpr std::int64_t count = 6'000;  // more than one check postpones, and more than one round of expiry ends
   for (std::int64_t lease = 1; lease <= count; ++lease) propose(kv::GrantLease{.lease = lease, .seconds = 10});
   world_.run(Duration::seconds(8));
   ASSERT_EQ(leader().told(net::TransferLeadership{"kv", world_.member(follower()).id}).error, Error{});
@@ -217,7 +217,7 @@ TEST_F(StoreOfThree, ALeaseEndsWhileAuthenticationIsOn) {
   EXPECT_EQ(leases(), 0);
 }
 
-// The member itself confirms the right. AddressSanitizer notices if it is destroyed while it does so.
+// The member to be destroyed checks the permission itself. AddressSanitizer notices if it is destroyed during that.
 TEST_F(StoreOfThree, RootDestroysAMemberWhileAuthenticationIsOn) {
   write(kv::ChangeAccounts{kv::AddUser{"root", "hash"}});
   write(kv::ChangeAccounts{kv::GrantRole{"root", "root"}});
@@ -246,7 +246,7 @@ TEST_F(StoreOfThree, AnAlarmIsReportedButNoOrdinaryWrite) {
   EXPECT_TRUE(is_reported_within(Duration::seconds(1)));
 }
 
-// A learner does not campaign, so the core has no event for it.
+// A learner does not campaign, so the core produces no event when the learner loses its leader.
 TEST_F(StoreOfThree, ALearnerReportsThatItsLeaderIsGone) {
   const std::uint64_t learner = follower();
   const net::PeerStatus before = world_.status(world_.leader());
@@ -267,7 +267,7 @@ class LeaseCheckpoints : public StoreOfThree {
  protected:
   LeaseCheckpoints() : StoreOfThree({.has_lease_checkpoints = true}) {}
 
-  // The seconds that the leader counts since the last renewal. -1: the lease has ended.
+  // Returns the seconds that the leader has counted since the lease's last renewal, or -1 if the lease has ended.
   std::int64_t seconds_used(std::int64_t lease) {
     const net::Query query{.group = "kv", .data = encode(kv::RevisionQuery(kv::ReadLeaseStart{lease}))};
     const auto data = std::get<net::Data>(leader().told(query).body);
@@ -304,9 +304,10 @@ TEST_F(LeaseCheckpoints, NoLeaseEndsEarlyAndEachLeaderAddsAtMostOneInterval) {
   struct Model {
     std::int64_t seconds = 0;
     Instant renewed = {};
-    std::int64_t leaders = 0;  // new ones, since then
+    std::int64_t leaders = 0;  // the number of leader changes since `renewed`
   };
-  const std::int64_t gift = (machines::checkpoint_interval.to_milliseconds() / 1'000) + 10;  // with the election
+  // The seconds that a new leader may add to a lease, including the election.
+  const std::int64_t gift = (machines::checkpoint_interval.to_milliseconds() / 1'000) + 10;
   std::map<std::int64_t, Model> all;
   Random random(1);
   for (std::int64_t step = 1; step <= 50; ++step) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a front end posts to the shards of its node is limited. The world does not run meanwhile, so all are held up.
+// The requests that a front end may post to its node's shards are limited. The simulated world does not run during
+// these tests, so all posted requests stay queued.
 #include "zraft/host/local/local_route.h"
 
 #include <gtest/gtest.h>

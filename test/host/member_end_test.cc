@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The end of a member: its state machine ends before the next one begins, it keeps no old files of the log, and nothing
-// waits for it for ever.
+// When a member ends, its state machine is destroyed before the next one is created, the member keeps no old log files
+// alive, and nothing waits for the member for ever.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -56,13 +56,14 @@ TEST(MemberEnd, TheHostRemovesARunningMember) {
 // --- one state machine after the other ---
 
 struct Closings {
-  Instant last_end;  // never: a machine exists
+  Instant last_end;  // when the last state machine was destroyed; Instant::never() while one exists
   int opened = 0;
   int overlaps = 0;
   int on_loop = 0;
 };
 
-// Needs seconds for the command "slow", and for its destructor. The command "fail" finds its disk full, once.
+// A state machine that takes seconds for the command "slow" and for its destructor. The command "fail" fails once with
+// a full disk.
 class SlowToClose final : public node::StateMachine {
  public:
   SlowToClose(sim::World& world, Closings& all) : world_(world), all_(all) {
@@ -143,7 +144,7 @@ TEST_F(MachineLifecycleTest, AMemberThatIsDestroyedWhileItWaitsGetsNoMachine) {
   expect_machines(2);
 }
 
-// Otherwise it would take a late answer to its predecessor's attempt for the answer to its own (P37).
+// With the same seed, the successor would mistake a late answer to its predecessor's attempt for its own answer (P37).
 TEST_F(MachineLifecycleTest, ASuccessorWithTheSameIdDrawsOtherNumbers) {
   const auto seed = [this] { return host_.host().find_peer({{77}, {101}})->node().core().config().seed; };
   const std::uint64_t former = seed();
@@ -154,7 +155,7 @@ TEST_F(MachineLifecycleTest, ASuccessorWithTheSameIdDrawsOtherNumbers) {
 
 // --- the log ---
 
-// Host 1 has a member of "kv", and the only one of "busy".
+// Host 1 has one member of the group "kv", and the only member of the group "busy".
 class PinnedLog : public ::testing::Test {
  protected:
   void SetUp() override {
@@ -169,7 +170,7 @@ class PinnedLog : public ::testing::Test {
     ASSERT_EQ(host().told(busy).error.code, Code::ok);
   }
   HostWorld& host() { return world_.host(1); }
-  // Each write takes at least one block of 4 KiB.
+  // Fills about `count` segments with writes to "busy". Each write takes at least one block of 4 KiB.
   void fill_segments(int count) {
     for (int write = 0; write < count * 15; ++write) ASSERT_EQ(host().propose("busy", "x").error.code, Code::ok);
     world_.run(Duration::seconds(1));
@@ -289,7 +290,7 @@ TEST_F(PinnedLog, AMemberWithDamagedEntriesIsRepairedByTheOthers) {
   EXPECT_TRUE(world_.agree({1, 2, 3}));
 }
 
-// No snapshot of the others ever reaches the end of the gap.
+// The lost entries were never committed, so no snapshot of the other members ever reaches the end of the gap.
 TEST_F(PinnedLog, AMemberWhoseDamagedEntriesWereNeverCommittedIsRepaired) {
   world_.each([](HostWorld& one) { one.options.quiesce_after = Duration::seconds(1); });
   world_.host(2).end();
@@ -351,7 +352,7 @@ TEST(RewrittenLog, LargeGroupsDoNotRewriteInTurnForEver) {
   EXPECT_EQ(host.disk.counts().writes, writes);
 }
 
-// --- what waits ---
+// --- what waits for a member ---
 
 // An idle group that member 1 leads. Another group keeps the links between all hosts.
 class IdleGroup : public ::testing::Test {
@@ -452,7 +453,7 @@ TEST(RemovedMember, IsNotDialledForEver) {
   world.write(1);
   world.host(3).end();
   keep_only(world, {1, 2});
-  // It returns once, and the others learn its address from its messages.
+  // Member 3 returns once, and the other members learn its address from its messages.
   world.run(Duration::seconds(70));
   world.host(3).must_start();
   ASSERT_TRUE(world.wait([&] { return role_at(world.host(3)) == "removed"; }));
@@ -473,7 +474,7 @@ void interrupt_fetch(bool restarts) {
   world.host(3).end();
   world.run(Duration::seconds(2));
   world.write(45, 100'000);
-  world.host(1).restart();  // so that it has no old log
+  world.host(1).restart();  // after the restart, host 1 has no old log to send from
   for (const std::string& path : world.host(1).paths("log/spare-")) world.host(1).disk.unlink(path);
   lead_at(world, 1);
   world.host(3).must_start();

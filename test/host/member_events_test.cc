@@ -45,7 +45,8 @@ class MemberEvents : public ::testing::Test {
   }
   void restart(std::size_t n, std::uint32_t program_version) {
     world_.host(n).end();
-    world_.host(n).options.seed += 10;  // the beats of each run have their own random number
+    // Each process needs a different random id in its beats (periodic messages between hosts).
+    world_.host(n).options.seed += 10;
     world_.host(n).options.program_version = program_version;
     world_.host(n).must_start();
     world_.run(Duration::seconds(2));
@@ -112,7 +113,7 @@ TEST_F(MemberEvents, AFailureThatMayPassIsToldOnceAndRetried) {
   const std::uint64_t n = begin() % 3 + 1;
   for (const Code code : {Code::io, Code::no_space, Code::busy}) {
     ASSERT_TRUE(world_.agree({1, 2, 3}));
-    world_.host(n).told(net::SaveSnapshot{"kv"});  // each attempt then fails at the same index
+    world_.host(n).told(net::SaveSnapshot{"kv"});  // so that each retry fails at the same index
     told(n).clear();
     world_.shelves(n).apply = {code, "not now"};
     world_.write(1);
@@ -197,7 +198,7 @@ TEST_F(MemberEvents, ALeaderWaitsForItsStateMachineAsLongAsTheProgramSays) {
   }
 }
 
-// The next leader would get the same query.
+// A handover would not help, because the next leader would get the same long query.
 TEST_F(MemberEvents, ALeaderKeepsLeadingWhileTheCallerOfALongQueryWaits) {
   const std::uint64_t leader = begin();
   world_.run(Duration::seconds(5));

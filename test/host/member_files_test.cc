@@ -16,7 +16,7 @@ class MemberFiles : public zraft::test::RealFolder {
  protected:
   static constexpr std::uint64_t directory_id = 5;
 
-  // Returns the paths of its files.
+  // Creates the files of a member with this log id, and returns their paths.
   Paths put_member(raft::GroupId log) {
     const std::string name = storage::hex(log.value);
     Paths paths{"snapshots/" + name + "/snap-7-3/meta", "snapshots/" + name + "/machine", "sessions/" + name + "/1",

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Goes through all pairs of a member's state and an event.
+// Tests every combination of a member's state and an event.
 #include "zraft/host/members/member_state.h"
 
 #include <gtest/gtest.h>

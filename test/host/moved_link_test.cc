@@ -35,7 +35,7 @@ class MovedLinks : public ::testing::Test {
     wanted.backend = "memory";
     wanted.version = versions::v4;
     EXPECT_EQ(world_.told(wanted).error.code, Code::ok);
-    world_.run(Duration::seconds(1));  // it is elected
+    world_.run(Duration::seconds(1));  // wait until the member is elected
   }
   void set_roles(const std::string& text) {
     const kv::Command command = kv::Transaction().put(roles::roles_key, text);
@@ -64,7 +64,7 @@ class MovedLinks : public ::testing::Test {
     return {.group = group, .is_persistent = true, .query = get("x").data};
   }
   std::size_t watches_of(std::uint64_t group) { return world_.host().find_peer({{group}, {101}})->watches(); }
-  // It only raises the term.
+  // Returns a frame whose only effect is to raise the member's term to `term`.
   static Bytes later_term(std::uint64_t group, std::uint64_t term) {
     return net::test::join(net::encode(net::PeerFrame{
         .group = {group}, .message = {.from = {102}, .to = {101}, .term = {term}, .body = raft::StaleTerm{}}}));
@@ -130,7 +130,8 @@ TEST_F(MovedLinks, HaveWatchesAtAllShardsUntilTheyAreCancelledOrClosed) {
   for (const auto& [id, group] : groups) EXPECT_EQ(watches_of(id), 0U) << group;
 }
 
-// A watch of a session waits for a write, which proves that the session is alive.
+// A watch with a session is set only after a write has proved that the session is alive. The test closes the connection
+// during that write.
 TEST_F(MovedLinks, LeaveNoWatchThatIsSetAfterTheyHaveClosed) {
   start();
   Caller caller(world_);

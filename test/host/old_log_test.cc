@@ -20,7 +20,7 @@ class CatchingUp : public testing::Test {
     world_.host(late_).end();
     world_.run(Duration::seconds(5));
   }
-  // Returns the number of snapshots that it has got from others.
+  // Restarts the member that was away. Returns the number of snapshots that it has installed from other members.
   std::size_t come_back() {
     world_.shelves(late_).restored = 0;
     world_.host(late_).must_start();
@@ -44,7 +44,7 @@ TEST_F(CatchingUp, NeedsNoSnapshotASecondTime) {
   begin();
   world_.write(60, 20'000);
   ASSERT_EQ(come_back(), 0U);
-  world_.write(200, 20'000);  // the segments of the first time are used again
+  world_.write(200, 20'000);  // reuses the segments from which the member first caught up
   ASSERT_TRUE(world_.agree({1, 2, 3}));
   world_.host(late_).end();
   world_.run(Duration::seconds(2));

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// An operator's commands against real hosts on simulated seams: interrupted at every moment, repeated, and two at once.
+// An operator's commands against real hosts on a simulated network and disk: interrupted at every moment, repeated, and
+// two at once.
 #include "test/host/five_hosts.h"
 #include "zraft/kv/messages.h"
 
 namespace zraft::host::test {
 namespace {
 
-// A process of its own, which ends with this object.
+// The simulated process of one command of the operator. It ends when this object is destroyed.
 class CommandProcess {
  public:
   explicit CommandProcess(HostWorld& host, std::uint64_t seed)
@@ -41,7 +42,7 @@ class CommandProcess {
   std::uint64_t seed_;
 };
 
-// The group has three voters, of which the third has the priority 0, and a learner.
+// The group has three voters and a learner. The third voter has priority 0.
 class Operated : public FiveHosts {
  public:
   Operated() {
@@ -55,7 +56,7 @@ class Operated : public FiveHosts {
     run_seconds(1);
   }
 
-  // Kills the command after so many events, and runs it again. False: it had ended by then.
+  // Kills the command after `events` events, and runs it again. Returns false if it had already ended by then.
   bool interrupt(const client::MemberChange& wanted, std::size_t events, const std::string& expected) {
     bool has_ended = false;
     for (const std::size_t limit : {events, SIZE_MAX}) {
@@ -84,7 +85,7 @@ class Operated : public FiveHosts {
     return text;
   }
 
-  // Starts the second command after so many events of the first. False: the first had ended by then.
+  // Starts the second command after `events` events of the first. Returns false if the first had already ended by then.
   bool overlap(const client::MemberChange& first, const client::MemberChange& second, std::size_t events) {
     CommandProcess one(hosts_[0], 1);
     one.change(first);
@@ -158,7 +159,7 @@ TEST(TwoChanges, LeaveAWorkingGroupHoweverTheyOverlap) {
   }
 }
 
-// As from a client that has read the status before the deletion.
+// The request is that of a client that read the status before the voter was destroyed.
 TEST_F(Operated, TheLeaderDoesNotCountOnAVoterThatWasJustDestroyed) {
   ASSERT_TRUE(destroy({.peer = peer(1)}));
   raft::Membership wanted = status(0).membership;
@@ -205,7 +206,7 @@ TEST_F(Operated, AVoterThatTheMajorityNeedsGoesOnlyByForce) {
   EXPECT_EQ(status(1).role, "");
 }
 
-// Each client has seen two other working voters.
+// Both requests have passed their client's check, because each client saw two other working voters.
 TEST_F(Operated, OfTwoVotersThatAreDestroyedAtOnceOneRemains) {
   std::size_t answers = 0;
   for (const std::size_t n : {1, 2}) {
@@ -236,7 +237,7 @@ TEST_F(Operated, AnEmptyNameOrPeerMeansNothing) {
     client::destroy(loop, client, {}, deadline, [done](const auto& gone) { done(gone ? Result<>() : fail(gone)); });
   });
   EXPECT_EQ(all.error().code, Code::bad_request);
-  // As a client before version 13 sends it.
+  // Send the request in the form that clients before version 13 use.
   EXPECT_EQ(hosts_[1].told(net::DestroyPeer{"", status(1).group_id, status(1).self}).error.code, Code::bad_request);
   EXPECT_EQ(kinds(), "0v2 1v1 2v0 3l1 ");
 }
@@ -256,7 +257,7 @@ TEST_F(Operated, ADamagedMemberOfAnIdleGroupIsRepaired) {
   EXPECT_EQ(kinds(), "0v2 1v1 2v0 3l1 ");
 }
 
-// Its own status shows the member as removed, by an entry that nobody else gets.
+// The isolated leader's status shows the member as removed, but no other member gets that entry.
 TEST_F(FiveHosts, AChangeIsNotDoneByTheWordOfALeaderThatIsCutOff) {
   ASSERT_EQ(ensure(0, false), Error{});
   ASSERT_TRUE(change({.learners = {peer(3)}}));

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Members whose state machine has its own storage, in both forms. The storage loses what was not synced, and the
-// machines can make the mistakes of users. A member then has the right state, or does not run and names the function.
+// Members whose state machine has its own storage: a StateMachine that stores zraft's records, or a DiskStateMachine.
+// The storage loses what was not synced, and the machines can make typical mistakes of users. A member must then have
+// the right state, or stop and name the faulty function.
 #include <gtest/gtest.h>
 
 #include <array>
@@ -16,7 +17,7 @@
 namespace zraft::host::test {
 namespace {
 
-// The state of either form. It answers queries like a shelf, and can read its snapshots.
+// The state of both kinds of state machine. Its query results and snapshots are compatible with the test machine Shelf.
 struct Ledger {
   std::uint64_t count = 0;
   Bytes content;
@@ -73,9 +74,9 @@ struct Drawer {
   Ledger seen;
   Ledger durable;
   Slip slip = Slip::none;
-  Bytes padding;                             // of each result
-  std::map<std::string, Error> failing;      // by function
-  std::map<std::string, std::size_t> calls;  // by function
+  Bytes padding;                             // appended to each result
+  std::map<std::string, Error> failing;      // the error to return, by function name
+  std::map<std::string, std::size_t> calls;  // the number of calls, by function name
   std::string story;                         // the first letter of each call
   std::function<void()> in_restore;
   MachinePlace place;
@@ -214,7 +215,7 @@ class OwnStorage : public ::testing::Test {
     })) << reply.error.text;
     return reply;
   }
-  // Returns the result of the last write. The client acknowledges all before it.
+  // Writes the sequence numbers `first` to `last`, each acknowledging all earlier ones. Returns the result of the last.
   Bytes write_in_session(std::uint64_t first, std::uint64_t last) {
     if (session_ == node::SessionId{}) {
       session_ = std::get<net::SessionOpened>(at_leader(net::OpenSession{"kv", {1, 2}, 600'000}).body).session;
@@ -326,7 +327,7 @@ TEST_F(MachineOnDisk, StoresOnlyWhatHasChangedOfItsSessions) {
   };
   for (std::uint64_t number = 2; number <= 400; ++number) {
     ASSERT_EQ(write(number), number);
-    const bool follows_replay = number > 70 && number % 70 < 5;  // which is one large batch
+    const bool follows_replay = number > 70 && number % 70 < 5;  // the replay is one large batch
     ASSERT_TRUE(follows_replay || drawer(1).seen.bookmark.size() < 64'000U) << number;
     if (number % 70 != 0) continue;
     number % 140 == 0 ? lose_power(1) : world_.host(1).end();
@@ -526,7 +527,7 @@ TEST_F(MachineOnDisk, TellsWhyItHasNoSnapshotForALaggingMember) {
 
 TEST_F(OwnStorage, AMachineOnDiskTakesOverTheSnapshotAndLogOfOneInMemory) {
   begin({1});
-  ASSERT_EQ(write_in_session(1, 30), "30");  // a shelf answers with the command
+  ASSERT_EQ(write_in_session(1, 30), "30");  // a Shelf returns the command as its result
   const std::string before = world_.content(1);
   world_.host(1).end();
   use<WithBookmark>();
@@ -564,7 +565,7 @@ TEST_F(OwnStorage, TheFunctionsForSessionRecordsAreCalledAsTheirHeaderSays) {
 struct SlipCase {
   Slip slip;
   const char* name;
-  const char* named;  // in the log
+  const char* named;  // the function that the log message must name
 };
 
 class RecordsWithASlip : public OwnStorage, public ::testing::WithParamInterface<SlipCase> {
@@ -578,7 +579,7 @@ class RecordsWithASlip : public OwnStorage, public ::testing::WithParamInterface
 // The member restarts before its first snapshot, after it has fetched one, and after it has written one.
 TEST_P(RecordsWithASlip, LoseNoWriteAndAreNamed) {
   begin();
-  at_leader(net::OpenSession{"kv", {3, 4}, 600'000});  // its record is written only once
+  at_leader(net::OpenSession{"kv", {3, 4}, 600'000});  // this session's record is written only once
   const std::uint64_t n = follower();
   std::uint64_t written = 0;
   const auto write_and_compare = [&](std::uint64_t count) {

@@ -25,7 +25,8 @@ class StoresOfHosts : public ::testing::Test {
     for (const std::string name : {"n2", "n3"}) hosts_.push_back(std::make_unique<HostWorld>(first_, name));
     for (std::size_t n = 1; n <= 3; ++n) {
       host(n).options.log_bytes_retained = 0;
-      host(n).options.seed = n;  // the beats of each process need a number of their own
+      // Each process needs a different random id in its beats (periodic messages between hosts).
+      host(n).options.seed = n;
       host(n).options.quota_bytes = n == 3 ? small_memory : 100 * small_memory;
       host(n).backends["counted"] = [] {
         return std::make_unique<machines::MemoryKv>(machines::KvLimits{}, machines::Revisions::counted);
@@ -43,7 +44,7 @@ class StoresOfHosts : public ::testing::Test {
     const std::string name = "n" + std::to_string(n);
     return {{100 + n}, name + "@" + name + ":1"};
   }
-  // The first host leads it.
+  // Creates a group on all three hosts, with the first host as its leader.
   void create(const std::string& group, std::uint64_t id) {
     for (std::size_t n = 1; n <= 3; ++n) {
       net::StartPeer start = lone_peer(group, id);
@@ -104,13 +105,14 @@ class ValuesOfHosts : public StoresOfHosts {
     const kv::Answer answer = kv::decode_answer(std::get<net::Data>(reply.body).data).value();
     return std::holds_alternative<kv::Found>(answer) ? std::get<kv::Found>(answer).value : "absent";
   }
-  // Block 0 is the parity, and block 1 ends with the last value.
+  // Flips a bit in a block of host `n`'s last part. Counted from the end, block 0 is the parity, and block 1 ends with
+  // the last value.
   void damage(std::size_t n, std::uint64_t blocks_from_end) {
     const std::string part = host(n).paths("zraft.part-").back();
     host(n).disk.flip(part, host(n).content(part).size() - 1 - blocks_from_end * machines::parity_bytes, 0);
   }
 
-  const Bytes value_ = Bytes(2'000, 'v');  // 300 are three times the memory of the third host
+  const Bytes value_ = Bytes(2'000, 'v');  // 300 such values are three times the memory of the third host
 };
 
 TEST_F(ValuesOfHosts, AMemberCorrectsOneDamagedBlockAloneAndRewritesThePart) {
@@ -147,7 +149,7 @@ TEST_F(ValuesOfHosts, AFlippedBitAnywhereInAPartChangesNoAnswerOfARunningMember)
 
 class DamagedHosts : public StoresOfHosts {
  protected:
-  // A part of 4 MB, and so of four chunks.
+  // Creates a snapshot part of 4 MB, which has four chunks.
   DamagedHosts() {
     for (std::size_t n = 1; n <= 3; ++n) host(n).options.quota_bytes = 100 * small_memory;
     for (std::size_t n = 1; n <= 3; ++n) host(n).restart();
@@ -159,12 +161,12 @@ class DamagedHosts : public StoresOfHosts {
     for (std::size_t n = 1; n <= 3; ++n) save(n);
   }
   void save(std::size_t n) { EXPECT_EQ(host(n).told(net::SaveSnapshot{"kv"}).error.code, Code::ok); }
-  // More than the parity corrects.
+  // Damages two blocks in one chunk of host `n`'s part, which is more than the parity can correct.
   void damage(std::size_t n, std::uint64_t chunk) {
     const std::string part = host(n).paths("zraft.part-").front();
     for (const std::uint64_t at : {5'000U, 10'000U}) host(n).disk.flip(part, (chunk << 20) + at, 0);
   }
-  // Returns how many members run after a restart of all, and some time.
+  // Restarts all hosts, waits, and returns how many members run.
   int restart_all() {
     for (std::size_t n = 1; n <= 3; ++n) host(n).end();
     for (std::size_t n = 1; n <= 3; ++n) host(n).must_start();
@@ -375,7 +377,7 @@ TEST_F(StoresOfHosts, QuotasThatExceedAHostAreReportedAndLeaveItsOtherGroupsSome
   EXPECT_NEAR(fill(), 12, 4);
 }
 
-// With a chosen quota, the room counts only half of the memory that the account has free.
+// With a chosen quota, SharedRoom counts only half of the memory that the account has free.
 TEST(RoomOfStores, AReservationLeavesAnEighthToTheOthersAlsoIfTheAccountIsTheLimit) {
   constexpr std::int64_t mebibyte = std::int64_t{1} << 20;
   SharedRoom room(64 * mebibyte, std::make_shared<node::MemoryAccount>(128 * mebibyte));
@@ -408,7 +410,7 @@ TEST_F(StoresOfHosts, AnIdleGroupForgetsInTimeAndIsThenSilent) {
   EXPECT_EQ(status(1).last, last);
 }
 
-// The member has applied more entries than the version of the write, but not the write.
+// The member's applied index is higher than the version of the write, but the member has not applied the write yet.
 TEST_F(StoresOfHosts, AReadAfterACountedVersionSeesTheWrite) {
   for (int i = 0; i < 5; ++i) write(kv::Delete{"absent"});
   first_.run(Duration::seconds(1));

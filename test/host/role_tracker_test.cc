@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A node keeps a client without rights out while its member of the group `_roles` is lost, removed or destroyed.
+// A node keeps refusing a client without rights while its member of the group `_roles` is lost, removed or destroyed.
 #include "test/host/caller.h"
 #include "test/host/five_hosts.h"
 #include "zraft/admin/change_plan.h"
@@ -42,7 +42,7 @@ class GuardedHosts : public FiveHosts {
     create(roles::roles_group);
     set_roles("ops admin\n");
   }
-  // A front end inside the node, which checks nothing itself.
+  // Returns a client that acts as a front end inside node `n`, and checks no rights itself.
   std::unique_ptr<client::AsyncClient> front_end(std::size_t n) {
     HostWorld& host = hosts_[n];
     const client::Settings settings{
@@ -144,7 +144,7 @@ TEST_F(GuardedHosts, ANodeThatHasSeenTheFirstMemberLoadStillLetsAClientCreateThe
   hosts_[0].host().serve({.body = start_of(0)}, roles::Caller::this_node(), [](const net::Reply& /*reply*/) {});
   for (int step = 0; step < 10'000 && !is_loading_roles(0); ++step) hosts_[0].run(Duration::microseconds(1));
   hosts_[0].worker_gate().close();
-  for (const std::size_t n : {1U, 2U}) hosts_[n].restart();  // they look at the others
+  for (const std::size_t n : {1U, 2U}) hosts_[n].restart();  // at their start, they check the other nodes for roles
   run_seconds(1);
   ASSERT_TRUE(is_loading_roles(0));
   EXPECT_EQ(at_front_end(1, "ops"), Code::loading) << "the member may have roles";

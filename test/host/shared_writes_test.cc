@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Writes that share a request pass the same checks of a host as single ones, or are refused.
+// Writes that share a request pass the same checks of a host as single writes, or are refused.
 #include <gtest/gtest.h>
 
 #include "test/host/caller.h"
@@ -13,7 +13,7 @@
 namespace zraft::host::test {
 namespace {
 
-// The parameter is the number of shards: with several, the connection moves.
+// The parameter is the number of shards. With several shards, the connection moves to the shard of its group.
 class WritesInOneRequest : public ::testing::TestWithParam<std::size_t> {
  protected:
   void start() {
@@ -48,7 +48,7 @@ class WritesInOneRequest : public ::testing::TestWithParam<std::size_t> {
                                   .commands = {piece_of(std::move(packed)), commands.size()},
                                   .skipped = skipped_});
   }
-  // Counted from the entry that has opened the session. 0: refused.
+  // Returns each write's index, relative to the entry that opened the session, or 0 if the write was refused.
   [[nodiscard]] std::vector<std::uint64_t> indexes_of(const net::Reply& reply) const {
     std::vector<std::uint64_t> indexes;
     for (const node::Settled& one : std::get<net::Results>(reply.body).each) {
@@ -107,7 +107,7 @@ TEST_P(WritesInOneRequest, GetAWindowThatTheirSessionCanHold) {
   EXPECT_EQ(indexes_of(write(session::replies_max_v11 + 1, puts)).front(), 0U);
 }
 
-// A new leader does not know the speed of its machine, so it takes them in parts.
+// A new leader does not know the speed of its state machine yet, so it accepts the writes of a request in parts.
 TEST_P(WritesInOneRequest, GetEarlyResultsUnlessTheirClientIsOld) {
   const auto early = [this] { return std::ranges::count_if(alice_->replies, &net::Reply::is_early); };
   start();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The admin port of a real host, whose clients go and whose server stops while requests wait.
+// The admin port of a real host, when clients disconnect or the server stops while requests wait.
 #include "zraft/http/admin_server.h"
 
 #include <gtest/gtest.h>

@@ -11,7 +11,7 @@
 namespace zraft::http {
 namespace {
 
-// Otherwise a watch would keep its place among the waiting requests for ever.
+// If the stream did not end, the watch would hold its slot among the waiting requests for ever.
 TEST(Events, EndIfTheClientHasGoneWhileItsRightsWereChecked) {
   const auto server = HttpServer::open().value();
   NoConnection back;

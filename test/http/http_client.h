@@ -31,7 +31,7 @@ class Client {
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
-  // Returns the status and the body, or "" if the connection ends. `header`: further lines.
+  // Returns the status and the body, or "" if the connection ends. `header` has additional header lines.
   std::string put(const std::string& address, const std::string& body, const std::string& header = {}) {
     return send("PUT " + address + " HTTP/1.1\r\n" + header + "Content-Length: " + std::to_string(body.size()) +
                 "\r\n\r\n" + body);

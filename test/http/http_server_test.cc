@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The HTTP server with real sockets: long addresses, reused connections, and a system that lacks descriptors.
+// The HTTP server with real sockets: long URLs, reused connections, and a system that runs out of file descriptors.
 #include "zraft/http/http_server.h"
 
 #include <gtest/gtest.h>
@@ -23,7 +23,7 @@
 
 namespace {
 
-std::atomic<int> failures = 0;  // how often accept4 still fails
+std::atomic<int> failures = 0;  // the number of further calls of accept4 that fail
 
 }  // namespace
 
@@ -86,14 +86,14 @@ class HttpServerTest : public testing::Test {
   bool has_logged_ = false;
   std::atomic<std::size_t> expected_ = 1;
   std::promise<void> are_there_;
-  std::vector<CallPtr> waiting_;  // on the loop
+  std::vector<CallPtr> waiting_;  // used only on the loop
   std::promise<void> has_ended_;
   std::unique_ptr<HttpServer> server_ = std::move(*HttpServer::open());
   int port_ = 0;
 };
 
 TEST(SmallHttpServer, CountsABodyUntilItsRequestHasEnded) {
-  std::vector<CallPtr> running;  // on the loop
+  std::vector<CallPtr> running;  // used only on the loop
   const auto server = HttpServer::open({.memory_bytes = std::size_t{2} << 20}).value();
   server->add({"PUT", "/keep", {}, [&running](const CallPtr& call) {
                  running.push_back(call);
@@ -207,7 +207,7 @@ TEST_F(HttpServerTest, LetsManyRequestsWait) {
   for (const auto& client : clients) EXPECT_EQ(client->read(), "200 done");
 }
 
-// Programs such as nc end their side when they have sent the request.
+// Programs such as nc shut down their side of the connection once they have sent the request.
 TEST_F(HttpServerTest, AnswersAClientThatSendsNothingMore) {
   Client client(port_);
   client.end_after_sending = true;
@@ -221,7 +221,7 @@ TEST_F(HttpServerTest, SurvivesAHandlerThatThrows) {
   EXPECT_EQ(client.put("/length/a", "x"), "200 1 x");
 }
 
-// Another thread makes them.
+// Large answers are built on another thread than the loop.
 TEST_F(HttpServerTest, MakesLargeAnswers) {
   Client client(port_);
   EXPECT_EQ(client.send("GET /large HTTP/1.1\r\n\r\n"), "200 " + std::string(300'000, 'x'));

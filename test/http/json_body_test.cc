@@ -28,7 +28,7 @@ std::string list_of(const std::string& value, std::size_t count) {
   return text + "]";
 }
 
-// The second field makes the library copy the first one.
+// The second field makes the JSON library copy the deeply nested first field.
 TEST(Body, CannotExhaustTheStack) {
   const auto nested = [](std::size_t levels) {
     return parse(R"({"if": )" + std::string(levels, '[') + std::string(levels, ']') + R"(, "then": []})");
@@ -43,7 +43,7 @@ TEST(Body, HasNoLargeObjects) {
   EXPECT_EQ(parse(text + R"("last": 1})").error().text, "an object has more than 64 fields");
 }
 
-// With a time that grows with the square of the list, the first line would take minutes.
+// If parsing took quadratic time in the length of a list, the first line would take minutes.
 TEST(Body, HasLongListsUpToALimit) {
   EXPECT_EQ(parse(list_of("{}", 500'000)).value().size(), 500'000);
   EXPECT_EQ(parse(list_of("0", 2'000'000)).error().code, Code::too_large);

@@ -14,7 +14,7 @@
 namespace zraft::http {
 namespace {
 
-// On a slow link, its reads and writes wait behind the large writes of other clients.
+// On a slow link, the reads and writes of a lock request wait behind the large writes of other clients.
 TEST(LockRequests, KeepTheirSessionAliveWhileAStepIsNotAnswered) {
   const auto server = HttpServer::open().value();
   NoConnection back;

@@ -75,7 +75,7 @@ TEST_F(Table, TheRangesOfManyRolesAreOneStep) {
 }
 
 TEST_F(Table, AllowsARangeExactlyIfItAllowsEachOfItsKeys) {
-  // Each range that is drawn begins and ends at one of these keys, and each gap between them has one.
+  // Each random range begins and ends at one of these keys, and each gap between two letters contains one of them.
   std::vector<Bytes> keys{Bytes(no_end)};
   for (const char letter : BytesView("abcde")) keys.insert(keys.end(), {Bytes{letter}, Bytes{letter, '\0'}});
   Random random(7);

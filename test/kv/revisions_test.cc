@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The messages about revisions and leases: each kind decodes to the same value, and no part of one is valid. The
-// samples are the seeds of the fuzzer.
+// The messages about revisions and leases: each kind survives encoding and decoding, and no truncated message is valid.
+// The samples are the seeds of the fuzzer.
 #include "zraft/kv/revisions.h"
 
 #include <gtest/gtest.h>

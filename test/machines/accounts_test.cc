@@ -136,7 +136,7 @@ TEST_F(Guarded, ATokenEndsUnlessItIsRenewed) {
   log_in();
   for (int entry = 0; entry < 20; ++entry) write(a_node, RenewTokens{{with_token.name}, Duration::seconds(1)});
   EXPECT_EQ(read(with_token, get("app/1")), std::nullopt);
-  // An idle store asks for the command that ends it.
+  // At `upkeep_at`, an idle store requests a command. Applying that command expires the token.
   member_.time = Instant{member_.machine.large_state()->store()->usage().upkeep_at.value().ns};
   member_.apply(KeepHistory{});
   EXPECT_EQ(read(with_token, get("app/1")), Denial::invalid_token);

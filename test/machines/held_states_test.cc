@@ -19,7 +19,7 @@ class HeldState : public testing::Test {
     first_ = overwrite('1');
   }
 
-  // Replaces 30,000 bytes, and compacts.
+  // Overwrites 30 values of 1,000 bytes, compacts, and returns the compacted revision.
   Revision overwrite(char letter) {
     for (int key = 0; key < 30; ++key) member_.run(put(std::to_string(key), Bytes(1'000, letter)));
     const Revision revision = member_.status().revision;
@@ -30,7 +30,7 @@ class HeldState : public testing::Test {
   static Hold reading(std::uint64_t id, Revision revision) {
     return {id, Hold::Step::read, {.then = {{RangeOperation{.keys = all, .revision = revision}}}}};
   }
-  // The first letter of each value.
+  // Reads the held state `id` at `revision`. Returns the first letter of each value, or "refused".
   std::string read(std::uint64_t id, Revision revision) {
     const RevisionAnswer answer = member_.ask(reading(id, revision));
     if (!std::holds_alternative<TxnResult>(answer)) return "refused";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The file of a store with a history: it reads to an equal store, which writes the same bytes, and damaged files are
-// refused.
+// The snapshot file of a store with a history: it restores an equal store, which writes the same bytes again. Damaged
+// files are refused.
 #include "zraft/machines/files/history_file.h"
 
 #include <gtest/gtest.h>
@@ -33,7 +33,8 @@ Result<Contents> read_file(const Bytes& file) {
   return read_history_file(reader);
 }
 
-// Keys from before the history, with several versions, and deleted ones; a lease; and a compaction.
+// Returns a store with keys from before the history, keys with several versions, deleted keys, a lease and a
+// compaction.
 Contents some_history() {
   Contents contents;
   VersionedMap& values = contents.values;
@@ -111,7 +112,7 @@ Bytes file_with(std::int64_t compacted, std::size_t count, const std::function<v
   return writer.files[history_file_name];
 }
 
-// One key was written in these versions.
+// Returns a file in which one key was written at each of these versions.
 Bytes file_with_changes(const std::vector<std::uint64_t>& versions) {
   return file_with(-1, versions.size(), [&versions](Encoder& records) {
     for (const std::uint64_t version : versions) {
@@ -124,7 +125,7 @@ Bytes file_with_changes(const std::vector<std::uint64_t>& versions) {
   });
 }
 
-// A store that was compacted at revision 5 has one key from before.
+// Returns the file of a store that was compacted at revision 5, and has one key with this version.
 Bytes file_with_item(std::uint64_t version) {
   return file_with(5, 1, [version](Encoder& records) {
     records.u8(4);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The backend `memory` keeps a large value in the buffer of its log entry. Nothing but its use of memory shows this.
+// The backend `memory` keeps a large value in the buffer of its log entry. This must affect only its use of memory.
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -62,7 +62,7 @@ Bytes command_of(const kv::PutOperation& put, std::vector<kv::Operation> otherwi
   return kv::encode(kv::RevisionCommand(kv::Txn{.then = {{put}}, .otherwise = std::move(otherwise)}));
 }
 
-// A branch that is never taken keeps the second command off the short path.
+// The second command has a branch that is never taken, so it misses the fast path and its value is copied.
 TEST(LargeValues, OfAPlainPutWithRevisionsAreSharedAndChangeNoResult) {
   const kv::PutOperation put{.key = "k", .value = varied_value()};
   MemoryKv sharing;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A small entry may change very much. It then copies neither the keys nor their changes.
+// A small entry may change a large amount of data. The store must then copy neither the keys nor their changes.
 #include <gtest/gtest.h>
 
 #include <string>
@@ -36,7 +36,7 @@ TEST(LongKeys, AreSharedByTheirRevisionsAndOutliveTheFirstOne) {
   EXPECT_EQ(last.owner, 5U);
 }
 
-// Members of earlier releases share no keys.
+// Members of earlier releases do not share the memory of keys, and must still compute the same digest.
 TEST(LongKeys, HaveTheSameDigestWhetherTheyAreSharedOrNot) {
   for (const std::size_t size : {64U, 65U, 250U, 300U}) {
     VersionedMap own;
@@ -50,7 +50,7 @@ TEST(LongKeys, HaveTheSameDigestWhetherTheyAreSharedOrNot) {
   }
 }
 
-// One member may list its changes later, and the other must copy them.
+// Two members get the same commands: `listing_` may list its changes later, and `copying_` must copy them at once.
 class LongChangesTest : public testing::Test {
  protected:
   static constexpr std::size_t key_bytes = 1'000;

@@ -13,7 +13,7 @@
 namespace zraft::machines {
 namespace {
 
-// Some keys, one value, and the parity.
+// A file that consists of some keys, one value, and their parity.
 class FileWithParity final : public node::OpenPart {
  public:
   explicit FileWithParity(Random& random) : content_(random.below(9'000), 'k'), value_(1 + random.below(30'000), ' ') {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Snapshots in parts: what they share, what they write again, and that each reads to the store that wrote it.
+// Snapshots in parts: which parts they share, which they write again, and that each restores the store that wrote it.
 #include "zraft/machines/files/part_files.h"
 
 #include <gtest/gtest.h>
@@ -88,7 +88,7 @@ class PartFiles : public testing::Test {
   MemoryStore store_;
   std::uint16_t version_ = versions::v10;
   std::uint64_t index_ = 0;
-  std::size_t part_bytes_ = 1200;  // ten keys
+  std::size_t part_bytes_ = 1200;  // a part holds ten keys
   bool may_share_ = true;
   SnapshotFiles files_;
 };
@@ -242,7 +242,7 @@ TEST_F(PartFiles, ReadToAnEqualStoreAfterRandomChanges) {
 
 class SomePartFiles : public PartFiles {
  protected:
-  // Parts with and without a list.
+  // Returns the files of a second snapshot, after some keys of the first snapshot were changed or deleted.
   const SnapshotFiles& some_files(bool has_history) {
     store_ = MemoryStore();
     index_ = 0;

@@ -276,7 +276,8 @@ TEST_F(StoreWithEtcdRules, KeepsARevisionForFiveMinutesBeyondItsNumber) {
   EXPECT_FALSE(usage().upkeep_at);
 }
 
-// etcd compacts at intervals of the age, or hourly, to a revision that is a tenth of the interval older than the age.
+// etcd compacts at intervals of the retention age, but at least hourly. It compacts to a revision that is older than
+// the retention age by a tenth of that interval.
 TEST_F(StoreWithEtcdRules, KeepsARevisionAsLongAsEtcdDoesAtMost) {
   for (const auto& [age, kept] : {std::pair(100U, 210), std::pair(8 * 3'600U, 9 * 3'600 + 360)}) {
     set(0, {.by = By::age, .amount = age});

@@ -61,7 +61,7 @@ void run_against_a_model(std::uint64_t seed) {
       ASSERT_EQ(result.deleted, model.erase(key));
     } else {
       const Bytes value(draw(40), 'a');
-      // Both kinds of writes count alike.
+      // A put in a transaction and a plain put must have the same effect on revisions.
       if (draw(2) == 0) {
         member.run(put(key, value));
       } else {
@@ -99,9 +99,10 @@ void run_against_a_model(std::uint64_t seed) {
       for (auto at = states.lower_bound(lowest); at != states.end(); ++at) {
         ASSERT_EQ(state_at(restored, at->first), at->second) << "restored, at revision " << at->first.value;
       }
-      const ReadChanges later{.from = lowest + 1, .keys = all, .wants_previous = true};  // `lowest` has no previous
+      // No previous values at `lowest`.
+      const ReadChanges later{.from = lowest + 1, .keys = all, .wants_previous = true};
       for (const ReadChanges& one : {later, ReadChanges{lowest, all}}) EXPECT_EQ(restored.ask(one), member.ask(one));
-      // The restored one continues in its place.
+      // The member continues with the restored state.
       std::ignore = test::restore(member.machine, files);
     }
   }
@@ -182,12 +183,11 @@ TEST(Revisions, ALimitAppliesBeforeOrAfterSorting) {
   for (const char* key : {"c", "b", "a"}) member.run(put(key, ""));
   RangeOperation range{.keys = all, .limit = 1, .sorted_by = RangeOperation::SortedBy::create_revision};
   EXPECT_EQ(member.read(range).items.at(0).key, "c");
-  range.has_limit_first = true;  // of a and b
+  range.has_limit_first = true;  // only the first keys, a and b, are sorted
   EXPECT_EQ(member.read(range).items.at(0).key, "b");
   EXPECT_TRUE(member.read(range).has_more);
 }
 
-// A transaction may delete a range and then put one of its keys.
 TEST(Revisions, AFewOfManySortedKeysAreTheFirstOfAll) {
   Member member;
   member.apply(RevisionCommand(KeepHistory{}));
@@ -331,7 +331,7 @@ TEST(Revisions, ALeaseEndsWithItsKeysUnlessItWasRenewedMeanwhile) {
   EXPECT_EQ(why(member.apply(RevisionCommand(GrantLease{.lease = 7, .seconds = 60}))), Refusal::Why::lease_exists);
   member.run(put("a", "1", 7));
   member.run(put("b", "1", 7));
-  member.run(put("b", "2"));  // takes the key from the lease
+  member.run(put("b", "2"));  // detaches the key from the lease
   const auto seen = std::get<Leases>(member.ask(ReadLease{.lease = 7, .wants_keys = true}));
   EXPECT_EQ(seen.keys, std::vector<Bytes>{"a"});
   const EndLeases end{.leases = {{.lease = 7, .renewed = seen.leases.at(0).renewed}}};
@@ -431,7 +431,7 @@ TEST(Revisions, TheTimeOfALeaseStartsWithItsRenewalOrANewLeader) {
   EXPECT_EQ(std::get<Refusal>(member.ask(ReadLeaseStart{8})).why, Refusal::Why::lease_not_found);
 }
 
-// A leader adds such an entry for a member that has lost entries. Here it takes three seconds to commit.
+// A leader appends an empty entry to repair a member that has lost entries. Here it takes three seconds to commit.
 TEST(Revisions, AnEmptyEntryOfTheSameLeaderLeavesTheTimeOfLeasesAlone) {
   Member member;
   const auto at = [](std::int64_t seconds) { return ClusterTime{Duration::seconds(seconds).ns}; };

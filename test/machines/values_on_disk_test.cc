@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Large values leave the memory with a snapshot. No result shows that, and no damage becomes a result.
+// A snapshot moves large values from memory to disk. That must change no result, and damaged bytes must never be
+// returned.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -35,7 +36,7 @@ struct WithReads {
   PartReads disk;
 };
 
-// Its snapshots become durable, so that its values leave the memory.
+// A member whose snapshots become durable, so that its large values leave the memory.
 class DiskMember : public WithReads, public Member {
  public:
   explicit DiskMember(Revisions revisions = Revisions::counted, KvLimits limits = small_parts)
@@ -43,8 +44,8 @@ class DiskMember : public WithReads, public Member {
 
   node::LargeState& state() { return *machine.large_state(); }
 
-  // Returns the bytes that the snapshot has written. Like size(), it leaves out the parity, which is much for such
-  // parts.
+  // Saves a snapshot, and returns the bytes written. Like size(), it does not count the parity, which is a large share
+  // of such small parts.
   std::size_t save(std::uint64_t free_bytes = UINT64_MAX) { return save_with(machine.snapshot().value(), free_bytes); }
   std::size_t save_with(node::SnapshotTask task, std::uint64_t free_bytes = UINT64_MAX) {
     MemorySnapshotWriter writer;
@@ -67,7 +68,7 @@ class DiskMember : public WithReads, public Member {
     for (const auto& [name, content] : files) bytes += content.size();
     return bytes - parts() * parity_bytes;
   }
-  [[nodiscard]] std::size_t parts() const {  // with values
+  [[nodiscard]] std::size_t parts() const {  // counts only the parts with values
     return static_cast<std::size_t>(std::ranges::count_if(files, [](const auto& file) {
       return file.first.starts_with(node::snapshot_part_prefix) &&
              file.second[part_file_magic.size()] != part_file_version;
@@ -85,7 +86,8 @@ class DiskMember : public WithReads, public Member {
     apply(RevisionCommand(KeepHistory{}));
   }
 
-  // Answers as the node does. No trial may read the disk.
+  // Runs a query as the node does: in trials that must not read the disk, with a fetch of the missing values between
+  // them.
   Result<node::Queried> ask_in_trials(const Bytes& query) {
     for (std::shared_ptr<node::Fetch> fetch;;) {
       const int reads = disk.reads;
@@ -346,7 +348,7 @@ TEST(ValuesOnDisk, CostAHeldStateNoMemory) {
 
 class SparseParts : public testing::Test {
  protected:
-  // Two of three values are gone, in all parts.
+  // Saves 300 keys and then deletes two of every three, so that all parts are mostly garbage.
   SparseParts() {
     member_.put_keys(300);
     member_.save();
@@ -423,7 +425,7 @@ TEST(ValuesOnDisk, ThatAPutKeepsAreNotCopiedButCountForTheNextSnapshot) {
   EXPECT_EQ(member.read({.keys = {.key = "a"}}).items.at(0).value, value_of(1, 5'000));
 }
 
-// Like the reader of real snapshots, which verifies more than it is asked for.
+// A reader with a damaged file. Like the reader of real snapshots, it verifies more bytes than the caller requests.
 class ReaderOfDamage final : public node::SnapshotReader {
  public:
   ReaderOfDamage(const SnapshotFiles& files, PartReads& reads, std::string damaged)
@@ -511,7 +513,8 @@ TEST(ValuesOnDisk, InAGroupOfVersion11AFlippedBitInTheKeysIsNeverAResult) {
   const Bytes& part = member.files.rbegin()->second;
   ASSERT_EQ(part[part_file_magic.size()], part_file_version_with_values);
   for (std::size_t at = 0; at < part.size(); ++at) {
-    const bool is_harmless = at == part_file_magic.size() || at >= part.size() - parity_bytes - 3'000;  // 2 becomes 3
+    // A flip in the format version turns 2 into 3, which is valid too.
+    const bool is_harmless = at == part_file_magic.size() || at >= part.size() - parity_bytes - 3'000;
     ASSERT_EQ(restore_with_flip(member, at), is_harmless ? Code::ok : Code::corrupt) << at;
   }
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One connection below its protocol.
+// One TcpConnection, without a protocol on top of it.
 #include <gtest/gtest.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -29,7 +29,7 @@ class BareConnection final : public TcpConnection {
   void on_closed(const Error& /*why*/) override {}
 };
 
-// The loop flushes a connection when its socket has room again, which can be before the posted flush runs.
+// The loop flushes a connection when its socket becomes writable, which can happen before the posted flush runs.
 TEST(TcpConnection, SendsItsBytesOnceIfItIsFlushedInBetween) {
   std::array<int, 2> sockets{};
   ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, sockets.data()), 0);

@@ -42,7 +42,7 @@ class MovingLink : public testing::TestWithParam<bool> {
 
   std::array<test::RealLoop, 2> loops_;
   std::array<std::unique_ptr<TcpNetwork>, 2> networks_;
-  std::size_t here_ = 0;  // the loop of the accepted link
+  std::size_t here_ = 0;  // the index of the loop that owns the accepted link
   const test::Authority authority_{"ca"};
   test::Recorder server_;
   test::Recorder client_;
@@ -51,7 +51,8 @@ class MovingLink : public testing::TestWithParam<bool> {
   std::unique_ptr<node::Link> dialled_;
 };
 
-// The frames are larger than a socket holds, so most moves find a part of one received, and a part of one sent.
+// The frames are larger than a socket's buffer, so most moves happen with one frame partly received and one partly
+// sent.
 TEST_P(MovingLink, LosesNoFrameInEitherDirection) {
   constexpr std::size_t moves = 9;
   const auto frame = [](std::size_t number) { return Bytes(5'000'000 + number, static_cast<char>(number)); };

@@ -42,7 +42,7 @@ Freed<X509, X509_free> certificate_in(const std::string& path) {
 
 class TlsRulesTest : public testing::Test {
  protected:
-  // Its certificate has the DNS name `name`. That of a node also has 127.0.0.1.
+  // Returns a party whose certificate has the DNS name `name`. A node's certificate also has the address 127.0.0.1.
   TlsParty party(const std::string& name, CertificateUse use = CertificateUse::node) {
     return {.files = ca_.issue({.name = name, .use = use})};
   }

@@ -14,7 +14,7 @@ class Allowances : public testing::Test {
  protected:
   static constexpr std::size_t mebibyte = 1 << 20;
 
-  // Each takes a MiB in turn, until none gets one.
+  // Lets the allowances take one MiB each in turn, until all are refused.
   void fill(const std::vector<Allowance>& all) {
     for (std::size_t before = SIZE_MAX; std::exchange(before, shares_.size()) != shares_.size();) {
       for (const Allowance& one : all) {

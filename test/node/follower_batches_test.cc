@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A follower under load collects committed entries, and applies them together. Nobody may wait for them meanwhile.
+// A follower under load collects committed entries, and applies them together. That must not delay any request.
 #include <gtest/gtest.h>
 
 #include "test/node/bench.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// No limit of a node blocks what frees it, and nothing is retried for nobody.
+// A limit of a node never blocks the work that would free it, and a node retries no request that nobody waits for.
 #include <gtest/gtest.h>
 
 #include "test/node/bench.h"
@@ -10,7 +10,7 @@ namespace {
 
 class NodeLimits : public NodeBench {
  protected:
-  // The log has ten entries, and a limit of about three. No snapshot is due.
+  // Restarts with ten entries in a log whose limit is about three. No snapshot is due.
   void restart_with_full_log() {
     options.core.uncommitted_bytes_max = 50;
     options.core.log_bytes_max = 100;

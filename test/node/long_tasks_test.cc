@@ -22,7 +22,7 @@ class FakeFetch final : public Fetch {
   std::function<Result<>()> work_;
 };
 
-// Its state is the text of all commands. It notes what runs on the worker.
+// A state machine whose state is the text of all commands. It records which calls run on the worker.
 class MachineWithLongTasks final : public Machine, public LargeState {
  public:
   explicit MachineWithLongTasks(const Place& place) : place_(place) {}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What waits for room runs when some is freed, and not otherwise.
+// A task that waits for free capacity runs when some capacity is freed, and not otherwise.
 #include "zraft/node/room_signal.h"
 
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Entries that are proposed together. The answer has the results of the first ones, and the others are never applied.
+// Entries that are proposed together. The answer has the results of a prefix of them, and the rest are never applied.
 #include <gtest/gtest.h>
 
 #include "test/node/bench.h"

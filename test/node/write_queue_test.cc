@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The limit in time on the unapplied entries of a leader, and the writes that wait for it.
+// A leader limits how long its unapplied entries would take to apply. Tests that limit and the writes that wait for it.
 #include "zraft/node/write_queue.h"
 
 #include <gtest/gtest.h>
@@ -17,9 +17,9 @@ class QueuedWrites : public NodeBench {
     lead();
     queue_ = std::make_unique<WriteQueue>(loop, *node);
   }
-  // The log then takes five entries.
+  // Reports a state machine so slow that the limit allows only five unapplied entries.
   void slow_down() { queue_->on_applied(1, unapplied_time_max / 5); }
-  // Each letter is a write.
+  // Proposes one write for each letter.
   void write_each(std::string_view letters, Duration timeout = Duration::seconds(60), const Flow& flow = {}) {
     for (const char letter : letters) {
       queue_->propose(flow, raft::EntryType::command, {letter}, loop.now() + timeout,
@@ -34,7 +34,7 @@ class QueuedWrites : public NodeBench {
                         loop.now() + timeout, [this](Reply reply) { note("all", std::move(reply)); });
     loop.run();
   }
-  // Each has a caller of its own.
+  // Proposes `count` large writes, each from a different caller.
   void write_large(std::size_t count) {
     for (; count > 0; --count) {
       queue_->propose({.caller = ++last_caller_}, raft::EntryType::command, Bytes(ByteWindow::bytes_min / 2, 'L'),
@@ -47,14 +47,14 @@ class QueuedWrites : public NodeBench {
     slow_down();
     loop.run();
   }
-  // The follower stays in contact, and acknowledges nothing.
+  // Lets `tenths` tenths of a second pass, in which the follower stays in contact but acknowledges no entry.
   void wait(int tenths) {
     for (; tenths > 0; --tenths) {
       loop.advance(Duration::milliseconds(100));
       confirm_round(2);
     }
   }
-  // A line for each reply: an early one begins with its number, and a result is its index.
+  // Returns a line for each reply, with the index of each result. An early reply begins with "from N: ".
   [[nodiscard]] std::string replies() const {
     std::string text;
     for (const auto& [who, reply] : told) {

@@ -24,7 +24,7 @@ void tick_after(OneCore& bench, Duration wait) {
   bench.give(Tick{});
 }
 
-// Both followers answer a heartbeat, and have applied all that is committed.
+// Lets both followers answer a heartbeat, and report that they have applied all committed entries.
 void hear_both(OneCore& bench) {
   for (const std::uint64_t id : {2U, 3U}) {
     bench.receive(id, bench->term().value, HeartbeatReply{.applied = bench->commit()});

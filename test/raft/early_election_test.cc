@@ -8,7 +8,7 @@
 namespace zraft::raft {
 namespace {
 
-// With the 10 ms of a message: pre-votes, votes, and the new leader's first message.
+// The time for pre-votes, votes, and the new leader's first message, if each message takes 10 ms.
 constexpr Duration early_election_time = ms(60);
 
 CoreCluster::Options slow_timers(std::uint64_t voters, std::uint64_t group = 77) {
@@ -27,7 +27,7 @@ void elect_first(CoreCluster& cluster) {
 
 void crash_first(CoreCluster& cluster) {
   cluster.crash({1});
-  cluster.advance(ms(11));  // its last messages arrive
+  cluster.advance(ms(11));  // the crashed leader's last messages arrive
 }
 
 void hint(CoreCluster& cluster, const std::vector<std::uint64_t>& members) {
@@ -39,7 +39,7 @@ void restart_and_look(CoreCluster& cluster, std::uint64_t id) {
   cluster.step({id}, {LookForLeader{}});
 }
 
-// Each survivor gets the hint at another time, and some lack the last entries.
+// Each survivor gets the hint at a different time, and some survivors miss the last entries.
 TEST(EarlyElection, EndsSoonInAnyOrderOfHintsAndLogs) {
   for (std::uint64_t seed = 1; seed <= 600; ++seed) {
     Random random(seed);
@@ -171,7 +171,7 @@ TEST(EarlyElection, KeepsThePromiseOfALease) {
   }
 }
 
-// The other voter may only be cut off, and would then go on alone too.
+// The hint may be false: the other voter may only be cut off, and would then continue alone too.
 TEST(EarlyElection, DoesNotLetOneOfTwoVotersGoOnAloneSooner) {
   OneCore bench({.membership = voters_up_to(2)});
   bench.append(2, 2, at(1, 1), {entry(2, 2)});

@@ -14,8 +14,8 @@ namespace {
 
 constexpr NodeId leader{1};
 constexpr std::uint64_t followers = 2;
-constexpr std::uint64_t intervals = 20;  // in write_for_a_while()
-constexpr std::uint64_t timeouts = 4;    // the same time
+constexpr std::uint64_t intervals = 20;  // the length of write_for_a_while() in heartbeat intervals
+constexpr std::uint64_t timeouts = 4;    // the length of write_for_a_while() in election timeouts
 
 // Each entry is acknowledged before the next one, which follows within a heartbeat interval.
 void write_for_a_while(CoreCluster& cluster) {
@@ -52,7 +52,7 @@ TEST(Heartbeats, ContinueWhileAMemberAcknowledgesNothing) {
   EXPECT_EQ(cluster.sent("heartbeat"), intervals * followers);
 }
 
-// The leader checks its quorum together with them.
+// The leader checks its quorum when it sends heartbeats, so postponing them would postpone that check.
 TEST(Heartbeats, AreNotPostponedWhenTheOthersAreSilent) {
   OneCore bench = leading();
   const Instant heard = bench.now();
@@ -68,7 +68,7 @@ TEST(Heartbeats, AreNotPostponedWhenTheOthersAreSilent) {
   EXPECT_EQ(bench->deadline(), due + bench->config().heartbeat_interval);
 }
 
-// As with a member whose disk is full: it acknowledges each probe, and drops the entries.
+// The follower acts like a member whose disk is full: it acknowledges each probe, and drops the entries.
 TEST(Heartbeats, DoNotWaitForEntriesThatAreSentAgain) {
   OneCore bench;
   bench.lead();
@@ -120,7 +120,7 @@ TEST(Announcements, ReachOnlyMembersThatGetNoEntries) {
   EXPECT_TRUE(bench.sent<Committed>().empty());
 }
 
-// Messages may be reordered, so the entry at the index may still be that of a former leader.
+// Messages may be reordered, so the follower's entry at the announced index may still be from a former leader.
 TEST(Announcements, CommitOnlyAnEntryOfTheirTerm) {
   OneCore bench({.log = {1, 1, 1}, .hard_state = {.term = {1}}});
   bench.receive(2, 2, Heartbeat{});

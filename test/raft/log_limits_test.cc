@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// No limit of the log blocks what frees it (zraft/raft/log_limits.cc).
+// A limit of the log never blocks the work that would free space in it (zraft/raft/log_limits.cc).
 #include <gtest/gtest.h>
 
 #include "test/raft/one_core.h"
@@ -12,7 +12,7 @@ Record noop(std::uint64_t term, std::uint64_t index) {
   return Record::make(bench_group, at(term, index), EntryType::noop, {}, "");
 }
 
-// It has restarted with ten entries, and with a limit of about three.
+// Returns a follower that has restarted with ten entries in a log whose limit is about three.
 OneCore full_follower() {
   return OneCore({.log = std::vector<std::uint64_t>(10, 1),
                   .hard_state = {.term = {1}},

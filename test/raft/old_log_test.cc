@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A leader sends entries that it has dropped from its disk, and a command for one term enters no other.
+// A leader reads entries that it has dropped from memory back from its disk, and sends them. A command that is bound to
+// one term is never appended in another.
 #include <gtest/gtest.h>
 
 #include "test/raft/one_core.h"
@@ -8,7 +9,7 @@
 namespace zraft::raft {
 namespace {
 
-// Leads term 3, with a snapshot of 1^1, 2^2, 2^3 and 3^4. Member 3 has not answered yet.
+// The core leads term 3, and has a snapshot of 1^1, 2^2, 2^3 and 3^4 (term^index). Member 3 has not answered yet.
 class OldEntriesOfLeader : public testing::Test {
  protected:
   OldEntriesOfLeader() {

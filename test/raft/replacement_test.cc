@@ -9,7 +9,7 @@
 namespace zraft::raft {
 namespace {
 
-// The learner 9 gets the address of the lost member.
+// Returns `membership` with the member `lost` replaced by the learner 9, which has the same address.
 Membership replacing(Membership membership, std::uint64_t lost) {
   membership.members.push_back({{9}, membership.find({lost})->peer});
   std::erase_if(membership.members, [lost](const Member& member) { return member.id.value == lost; });
@@ -22,7 +22,7 @@ Reconfigure replacement(const OneCore& bench, std::uint64_t lost) {
   return {{1}, bench->log().membership_index(), replacing(bench->membership(), lost), {lost}};
 }
 
-// ok: the change is not refused.
+// Returns the code with which the core refuses the change, or ok if it does not refuse.
 Code try_change(OneCore& bench, const Reconfigure& change) {
   bench.give(change);
   const std::vector<Refused> refused = bench.answered<Refused>();
@@ -33,7 +33,7 @@ Code replace(OneCore& bench, std::uint64_t lost) { return try_change(bench, repl
 
 // --- the leader ---
 
-// It leads three voters, and has not heard member 3 for an election timeout.
+// Returns a leader of three voters that has not heard from member 3 for an election timeout.
 OneCore leader_without_3() {
   OneCore bench = leading();
   bench.pass(ms(300));
@@ -51,7 +51,7 @@ TEST(ReplacingLeader, RemovesTheLostVoterInOneStep) {
   EXPECT_EQ(bench.answered<Completed>().size(), 1U);
 }
 
-// Otherwise the group would have a voter less if the successor dies.
+// If the vote had to wait, the group would lose a voter whenever a successor dies.
 TEST(ReplacingLeader, GivesTheSuccessorItsVoteBeforeItHasAnswered) {
   OneCore bench = leader_without_3();
   ASSERT_EQ(replace(bench, 3), Code::ok);
@@ -68,7 +68,7 @@ TEST(ReplacingLeader, RefusesWhileTheLostMemberAnswersOrTheOthersDoNot) {
   EXPECT_EQ(replace(bench, 3), Code::not_stable);
 }
 
-// The change could be neither committed nor undone until the successor has the log.
+// Such a change could be neither committed nor undone until the successor has the log.
 TEST(ReplacingLeader, DoesNotCountOnAnEmptySuccessorForTheNextChange) {
   OneCore bench = leader_without_3();
   ASSERT_EQ(replace(bench, 3), Code::ok);
@@ -98,7 +98,7 @@ TEST(ReplacingLeader, ReplacesOneMemberAtATime) {
   EXPECT_EQ(try_change(bench, {{2}, last(bench), voters_up_to(1), {2}}), Code::process_prev_change);
 }
 
-// Members 2 and 3 may have gone on under the old membership, and 2 may have lost what they have committed.
+// Members 2 and 3 may have continued under the old membership, and member 2 may have lost what they committed.
 TEST(ReplacingLeader, CountsNoIncompleteVoterUntilTheRemovalIsCommitted) {
   OneCore bench = leader_without_3();
   ASSERT_EQ(replace(bench, 3), Code::ok);
@@ -118,7 +118,7 @@ TEST(ReplacingLeader, IsNotElectedByAnIncompleteVoterUntilTheRemovalIsCommitted)
 
 // --- the survivor ---
 
-// It has followed member 2, which has been silent for an election timeout.
+// Returns a follower whose leader, member 2, has been silent for an election timeout.
 OneCore survivor(OneCore::Setup setup = {.membership = voters_up_to(2)}) {
   OneCore bench(std::move(setup));
   bench.append(2, 2, at(1, 1), {entry(2, 2)}, 2);
@@ -253,7 +253,7 @@ TEST(Founder, IsOnlyTheMemberThatTheMembershipNames) {
   }
 }
 
-// Otherwise a replaced member whose disk returns could elect it.
+// If another member campaigned earlier, a replaced member whose disk returns could elect it.
 TEST(Founder, IsTheOnlyCandidateUntilAnotherHasAnEntryOfALaterTerm) {
   OneCore bench({.membership = founded_by(2), .hard_state = {.term = {2}}});
   bench.stand();
@@ -337,7 +337,7 @@ TEST(OldCopy, IsNotTheSurvivorThatMeetsTheLostDisk) {
   EXPECT_TRUE(bench->is_leader());
 }
 
-// It has sent a joint membership with the voters 1 to 3, and has crashed before its own write.
+// The former leader sent a joint membership with the voters 1 to 3, and crashed before its own write was durable.
 TEST(OldCopy, IsNotALeaderThatHasLostAnUncommittedChange) {
   Membership membership = voters_up_to(2);
   membership.voters = {{1}};

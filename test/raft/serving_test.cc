@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Only a member that can serve may lead or begin to vote: what counts is its own answer, and what its state machine has
-// applied (zraft/raft/pace.h, handover.cc).
+// Only a member that can serve requests may become the leader or a voter. The leader judges that by the member's own
+// replies, and by what its state machine has applied (zraft/raft/pace.h, handover.cc).
 #include <gtest/gtest.h>
 
 #include "test/raft/one_core.h"
@@ -13,7 +13,7 @@ void report(OneCore& bench, std::uint64_t id, std::uint64_t applied) {
   bench.receive(id, 2, Appended{.match = bench->log().last().index, .round = {}, .applied = Index{applied}});
 }
 
-// Leads term 2, and has applied the entries up to 4. So have all others.
+// Returns a leader of term 2. All members have applied the entries up to 4.
 OneCore with_two_commands(OneCore::Setup setup = {}) {
   OneCore bench = leading(std::move(setup));
   for (const char* command : {"a", "b"}) bench.give(Propose{{1}, command});
@@ -67,7 +67,7 @@ TEST(Serving, AHandoverWithoutANamedTargetGoesToTheFirstThatCanServe) {
   EXPECT_EQ(bench.story(), (std::vector<Bytes>{"1 hands over to 2", "1 hands over to 3"}));
 }
 
-// The leader has restarted, and replays its own log. Member 3 has hung for long, and is the first to answer.
+// The leader has restarted, and replays its own log. Member 3 has hung for a long time, and is the first to answer.
 TEST(Serving, ANewLeaderDoesNotTakeItsOwnMachineForTheMeasure) {
   OneCore bench({.log = {1, 1, 1, 1}, .hard_state = {{1}, {}}});
   bench.auto_apply(false);

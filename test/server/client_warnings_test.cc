@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the rehearsal says about the clients of an earlier etcd.
+// The warnings that the dry run of a migration (--rehearse) prints about the clients of an earlier etcd.
 #include "server/client_warnings.h"
 
 #include <gtest/gtest.h>

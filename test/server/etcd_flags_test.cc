@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The translation of etcd's flags, variables and YAML file into settings, and the page that lists the flags. REWRITE=1
-// writes its tables.
+// The translation of etcd's flags, variables and YAML file into settings, and the page of the docs that lists the
+// flags. REWRITE=1 regenerates the tables of that page.
 #include <gtest/gtest.h>
 #include <unistd.h>
 

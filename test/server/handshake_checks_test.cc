@@ -53,7 +53,7 @@ class AnsweringPeer final : public node::LinkHandler {
   std::unique_ptr<node::Link> link_;
 };
 
-// Gives these answers to its connections, one each. After an answer that tells its length, the connection stays open.
+// An HTTP server that sends one of `answers` on each connection. If an answer has a length, the connection stays open.
 class HttpPeer {
  public:
   explicit HttpPeer(std::vector<std::string> answers) : answers_(std::move(answers)) {

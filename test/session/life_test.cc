@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A session belongs to one life of its group: another group has other ids, and a recovery ends the earlier sessions.
+// A session belongs to one incarnation of its group: another group has other session ids, and a recovery ends the
+// earlier sessions.
 #include "test/session/shelf.h"
 #include "zraft/base/versions.h"
 #include "zraft/node/new_life.h"

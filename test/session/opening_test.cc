@@ -16,7 +16,7 @@ class Openings : public Bench {
     make(&disk_);
     give(raft::EntryType::version, raft::encode_version(versions::v12));
   }
-  // The client draws its alias now.
+  // Returns the first write of a client that chooses its alias, a provisional session id, at the current time.
   [[nodiscard]] Write first_write(std::uint64_t number) const {
     return {.session = {node::alias_bit | number},
             .sequence = 1,

@@ -44,7 +44,7 @@ TEST(Version5, IsUpgradedWhileFrontEndsRun) {
   Scenario scenario = scenario_with_revisions(1);
   scenario.faults = {};
   scenario.network = {};
-  scenario.host.disk = {};  // the operator asks only once
+  scenario.host.disk = {};  // no disk faults, because the operator does not retry
   scenario.client.is_counted = scenario.has_restored_groups = false;
   scenario.store.revisions = machines::Revisions::index;
   scenario.version = versions::v5;
@@ -80,7 +80,7 @@ TEST(Leases, SurviveALeaderThatStallsOrChanges) {
     scenario.faults.restart_after = Duration::milliseconds(500);
     scenario.faults.shapes = {Shape::isolate_leader};
     scenario.safety_phase = Duration::seconds(30);
-    scenario.client.think_mean = Duration::milliseconds(300);  // a run ends after a number of events
+    scenario.client.think_mean = Duration::milliseconds(300);  // few events, because their number limits a run
     FrontEndOptions& users = scenario.revisions.front_end;
     users.crash_ppm = users.pause_ppm = 0;
     users.lease = {.seconds_min = 6, .seconds_max = 10, .stop_ppm = 0};
@@ -148,7 +148,7 @@ INSTANTIATE_TEST_SUITE_P(Sim, DifferentMember,
                                                       change_if<kv::RenewLeases>(
                                                           command, [](kv::RenewLeases& renew) { renew = {}; });
                                                     },
-                                                    versions::v11},  // which writes all renewals to the log
+                                                    versions::v11},  // version 11 writes all renewals to the log
                                          Distortion{"WithoutACompaction",
                                                     [](kv::RevisionCommand& command) {
                                                       if (std::holds_alternative<kv::Compact>(command))

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Service runs with fixed steps, for faults that zraft has had; and the laws of the Ledger, which must be able to fail.
+// Service runs with fixed steps, as regression tests. Also tests that the Ledger detects violations of its invariants.
 #include <gtest/gtest.h>
 
 #include "sim/service_steps.h"
@@ -12,7 +12,7 @@ struct Sequence {
   const char* name;
   std::size_t members;
   std::vector<Step> steps;
-  const char* counted_as;  // shows that the sequence has happened
+  const char* counted_as;  // the name of a counter that proves that the steps have happened
 };
 
 void PrintTo(const Sequence& sequence, std::ostream* out) { *out << sequence.name; }
@@ -68,7 +68,7 @@ TEST(ServiceSeeds, I53_GiveTheSameTraceEachTime) {
   }
 }
 
-// The leader is cut off, and a follower that has promised its lease restarts with a shorter timeout.
+// The leader is cut off, and a follower that has promised not to vote during the lease restarts with a shorter timeout.
 TEST(ServiceSeeds, I22_PromiseOfALeaseSurvivesARestart) {
   EXPECT_EQ(run_service(draw_service_plan(2872), {}).broken, std::vector<std::string>{});
 }

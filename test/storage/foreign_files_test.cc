@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The snapshot store on a real disk, beside symbolic links and the files of others, and with many files.
+// The snapshot store on a real disk: next to symbolic links and files that zraft did not write, and with many files.
 #include <sys/stat.h>
 
 #include "test/storage/memory_files.h"

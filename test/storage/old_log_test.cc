@@ -54,7 +54,7 @@ class OldSegments : public testing::Test {
     life_->release(group_a, base_.term.value, base_.index.value);
     life_->idle();
   }
-  // Returns how many entries follow, after comparing them.
+  // Reads and compares the old entries after `index`, and returns their number.
   Result<std::size_t> read_after(std::uint64_t index, std::uint64_t state_bytes = UINT64_MAX) {
     const auto reader = life_->logs.at(group_a)->open_old_log();
     std::size_t count = 0;

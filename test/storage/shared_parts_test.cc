@@ -38,7 +38,7 @@ class SharedParts : public testing::Test {
     disk_.bytes(path)[5] ^= 1;
     disk_.touched(path);
   }
-  // The numbers of the files of `parts_` that a transfer needs, one digit for each chunk.
+  // Returns one digit for each chunk that a transfer of `parts_` must fetch: the number of the chunk's file.
   std::string missing(storage::Files& files, std::uint64_t index) {
     auto incoming = storage::IncomingSnapshot::begin(files, "peer", manifest_of(meta_at(3, index), parts_));
     std::string numbers;

@@ -133,7 +133,7 @@ TEST_F(SqliteExample, TheResultsDoNotDependOnTheBatchesOrThePages) {
   EXPECT_EQ(apply("CREATE TABLE u(rootpage); INSERT INTO u VALUES (1); SELECT * FROM u"), "ok\n1");
 }
 
-// Some versions of SQLite take these indexes for damaged.
+// Some versions of SQLite report these indexes as corrupt.
 TEST_F(SqliteExample, AnIndexThatDisagreesWithItsTableIsNoFailure) {
   for (const char* sql :
        {"CREATE TABLE u(a); CREATE INDEX i ON u(json_array(a)); INSERT INTO u VALUES (json('{}'))",
@@ -160,7 +160,7 @@ TEST_F(SqliteExample, ADamagedIndexIsAFailure) {
   EXPECT_TRUE(apply("DELETE FROM t WHERE id = 2").starts_with("failure: "));
 }
 
-// SQLite calls this a full disk.
+// SQLite reports a table that has run out of keys with the error code of a full disk.
 TEST_F(SqliteExample, ATableWithoutAFurtherKeyIsAnAnswer) {
   EXPECT_EQ(apply("CREATE UNIQUE INDEX i ON t(v); INSERT OR IGNORE INTO t VALUES (9223372036854775807, 'a')"), "ok");
   EXPECT_TRUE(apply("INSERT INTO t(v) VALUES ('b')").starts_with("error: "));

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// zraft::testing as a user calls it: right state machines of each form pass, and each easy mistake is found.
+// zraft::testing as a user calls it: correct state machines of each kind pass, and each common mistake is found.
 #include "zraft/testing/simulation.h"
 
 #include <gtest/gtest.h>
@@ -123,7 +123,7 @@ class WithRecords : public WithoutSnapshots {
   std::map<Bytes, Bytes> records_;
 };
 
-// Its snapshots have folders, and are written and read through real directories.
+// A DiskStateMachine whose snapshots have folders, and are written and read through real directories.
 class OnDisk : public DiskStateMachine {
  public:
   Result<> open(const MachinePlace& place) override {
@@ -339,7 +339,7 @@ TEST(Simulation, ShowsWhereTwoLongAnswersDiffer) {
   EXPECT_TRUE(failure.contains("--count=")) << failure;
 }
 
-// The present release has a new command, which the earlier one would take for a number.
+// A state machine whose current release has a new command, which the earlier release would parse as a number.
 template <bool waits_for_upgrade>
 struct Doubling : InMemory {
   Applied apply(const Command& command) override {

@@ -39,12 +39,11 @@ class ClusterCallsTest : public test::OneNode {
   std::vector<std::unique_ptr<Call>> calls_;
 };
 
-// Keyv, a cache for Node.js, reads the roles to see whether the server answers.
 TEST_F(ClusterCallsTest, NoVersionIsATargetOfADowngrade) {
   EXPECT_EQ(call("Maintenance/Downgrade")->end->text, "etcdserver: invalid downgrade target version");
 }
 
-// This node has the leader x, and the node b:1 has y.
+// The leader x runs on this node, a:1, and the follower y on the node b:1.
 class TwoMembersTest : public ClusterCallsTest {
  protected:
   TwoMembersTest() {
@@ -59,7 +58,7 @@ class TwoMembersTest : public ClusterCallsTest {
     if (is_empty_) return reply(ask, Error{Code::not_found, "no such group"});
     reply(ask, net::Status{.host = ask.host(), .version = "1", .peers = {ask.host() == "a:1" ? here_ : there_}});
   }
-  // The test reports the start of a member.
+  // While the node has no member, holds each wait until start_member() answers it.
   void answer_wait(const Ask& ask) override { is_empty_ ? waits_.push_back(ask) : ClusterCallsTest::answer_wait(ask); }
   void start_member() {
     is_empty_ = false;

@@ -54,7 +54,7 @@ class AtAFollower : public client::test::LongBench {
       static_cast<void>(member_->apply({.index = {applied_ + 2}, .data = log_[applied_]}));
     }
   }
-  // As the host does, it lets the member apply the write before the answer.
+  // Commits the write. Like a real host, it lets the local member apply the write before the answer is sent.
   void answer_write(const Ask& ask) {
     const auto& write = ask.body<net::SessionWrite>();
     if (write.opening) ++sessions_;
@@ -106,7 +106,7 @@ class AtAFollower : public client::test::LongBench {
     is_confirmed_ = false;
   }
 
-  // Serves until the call has an answer, or for so long.
+  // Begins a call, and serves requests until the call has an answer or `ms` milliseconds have passed.
   Running call(const std::string& method, const google::protobuf::Message& request, std::int64_t ms = 7'500) {
     Running running;
     running.call = methods_.at("/etcdserverpb." + method).begin(running.heard);
@@ -130,7 +130,7 @@ class AtAFollower : public client::test::LongBench {
     request.mutable_create_request()->set_key("k");
     return call("Watch/Watch", request);
   }
-  // Of a read of the key "k": the number of keys, or the error.
+  // Reads the key "k", and returns the number of keys found, or the error.
   std::string read(bool is_serializable) {
     const auto heard = call("KV/Range", range(is_serializable)).heard;
     if (!heard->answers.empty()) return std::to_string(heard->last<etcdserverpb::RangeResponse>().count());
@@ -141,13 +141,13 @@ class AtAFollower : public client::test::LongBench {
   std::unique_ptr<machines::MemoryKv> member_ = std::make_unique<machines::MemoryKv>();
   std::vector<Bytes> log_;
   std::size_t applied_ = 0;
-  int sessions_ = 0;  // that were opened
+  int sessions_ = 0;  // the number of sessions opened
   int reads_of_leader_ = 0;
   bool has_leader_ = true;
-  bool is_confirmed_ = false;  // the state of the member, since its start
+  bool is_confirmed_ = false;  // since its start, the member has confirmed that its state is current
   bool is_stalled_ = false;    // the member applies nothing
-  std::string problem_;        // of the member
-  raft::Index uncommitted_;    // in its log
+  std::string problem_;        // the problem that the member reports in its status
+  raft::Index uncommitted_;    // the index of an uncommitted entry at the end of the member's log
   raft::GroupId group_id_{1};
   raft::Term term_{1};
   ClusterTime time_;
@@ -283,7 +283,8 @@ TEST_F(AtAFollower, AWriteIsNotSentAgainAfterItsClientHasLeft) {
   }
 }
 
-// Otherwise its watches would miss the writes of other protocols.
+// When a new group replaces the old one, the front end must send KeepHistory again. Otherwise its watches would miss
+// the writes of other protocols.
 TEST_F(AtAFollower, BeginsTheHistoryOfAGroupThatHasReplacedItsOwn) {
   put("k");
   const Running former = watch();
@@ -396,7 +397,7 @@ TEST_F(AtAFollower, ALeaseHasTheTimeOfTheLeadersClock) {
   EXPECT_EQ(during_cut.heard->last<etcdserverpb::LeaseTimeToLiveResponse>().ttl(), 6);
 }
 
-// The store would choose the same id in every new group.
+// If the store chose the id, every new group would hand out the same lease ids.
 TEST_F(AtAFollower, TheNodeChoosesTheIdOfALease) {
   etcdserverpb::LeaseGrantRequest request;
   request.set_ttl(20);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Answers that are made as the client reads them, and requests that run again without their bulk.
+// Answers that are built while the client reads them, and requests that run again without their bulk, which is the keys
+// that their results return (bulk.h).
 #include "zraft/etcd/calls/large_answer.h"
 
 #include "test/etcd/calls/one_node.h"
@@ -66,7 +67,8 @@ TEST_F(LargeAnswerTest, AListIsOfOneRevisionAndWaitsForItsClient) {
 
 TEST_F(LargeAnswerTest, AListOutlastsACompactionBeforeEachOfItsReads) {
   version_ = versions::newest;
-  apply(kv::Configure{.retention = kv::Retention{.by = kv::Retention::By::size, .amount = 0}});  // spares nothing
+  // Keeps no compacted change.
+  apply(kv::Configure{.retention = kv::Retention{.by = kv::Retention::By::size, .amount = 0}});
   fill_store(33, mebibyte, {.kept_bytes = node::Allowance(0)});
   before_each_read_ = [this] {
     for (const char* key : {"a", "b"}) apply(etcd::only(kv::PutOperation{.key = key}));
@@ -293,7 +295,7 @@ TEST_F(LargeAnswerTest, TransactionsWaitForTheMemoryOfTheirOperations) {
   EXPECT_EQ(second.heard->last<pb::TxnResponse>().responses(0).response_txn().responses_size(), 110);
 }
 
-// A search through all earlier operations for each of them would outlast the timeout of this test.
+// A quadratic algorithm, which searches all earlier operations for each operation, would exceed this test's timeout.
 TEST(Bulk, OfVeryManyOperationsIsFoundInTime) {
   kv::Txn all;
   for (int number = 0; number < 200'000; ++number) {
@@ -335,7 +337,7 @@ kv::Txn random_transaction(Random& random, int depth, kv::Revision earlier) {
   return all;
 }
 
-// A second store runs each transaction with its bulk.
+// The reference is a second store, which runs each transaction unchanged and returns all its keys.
 TEST_F(LargeAnswerTest, RebuiltAnswersAreThoseOfTheStore) {
   machines::MemoryKv model;
   static_cast<void>(model.apply({.index = {index_}, .data = encode(kv::RevisionCommand(kv::KeepHistory{}))}));

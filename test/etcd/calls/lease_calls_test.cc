@@ -26,7 +26,7 @@ class LeaseCalls : public test::OneNode {
   }
 };
 
-// Go's package `concurrency` is tested with a server that rounds down.
+// The tests of Go's package `concurrency` expect a server that rounds the remaining time down.
 TEST_F(LeaseCalls, ANewLeaseHasLessThanItsWholeTimeLeft) {
   etcdserverpb::LeaseTimeToLiveRequest request;
   request.set_id(busy_lease);
@@ -38,7 +38,7 @@ TEST_F(LeaseCalls, ANewLeaseHasLessThanItsWholeTimeLeft) {
 TEST_F(LeaseCalls, TheListHasEachLeaseOnceInTheOrderOfTheRenewals) {
   constexpr int count = kv::ReadLeases::page_size + 5;
   grant_many(count, 100);
-  // The first page has it, and then the second.
+  // Renew a lease before each read, so that a lease from the first page also appears on the second.
   before_each_read_ = [this, lease = 1'000]() mutable { apply(kv::RenewLeases{{lease++}}); };
   const Running list = begin_call("/etcdserverpb.Lease/LeaseLeases", etcdserverpb::LeaseLeasesRequest());
   serve_for(200);

@@ -102,7 +102,7 @@ TEST_F(LockCalls, WhoGivesUpLeavesTheQueue) {
   EXPECT_EQ(lock("jobs", 0xab).heard->end->code, Status::Code::ok);
 }
 
-// The answer was lost, or the client has restarted with its lease.
+// A holder calls Lock again if the answer was lost, or if the client has restarted with the same lease.
 TEST_F(LockCalls, TheHolderGetsItsLockAgain) {
   const Running first = lock("jobs", 1);
   EXPECT_EQ(lock("jobs", 1).heard->last<locks::LockResponse>().key(), first.heard->last<locks::LockResponse>().key());
@@ -123,7 +123,7 @@ TEST_F(LockCalls, TheHolderKeepsItsLockIfItGivesUpAnotherCall) {
   }
 }
 
-// The client has asked again before the node of its first call notices that it has gone.
+// The client retries before the node that serves its first call notices that the client has gone.
 TEST_F(LockCalls, ALaterCallTakesThePlaceOver) {
   const Running holder = lock("jobs", 1);
   Running first = lock("jobs", 2);
@@ -200,7 +200,7 @@ TEST_F(LockCalls, AnElectionTellsTheValueOfItsLeader) {
   EXPECT_EQ(leader(), "bert");
 }
 
-// The last value is enough for a client that reads slowly.
+// A client that reads slowly needs only the newest value, so the server queues no older ones.
 TEST_F(LockCalls, AnObserverThatDoesNotReadCostsNoMemory) {
   elections::LeaderRequest request;
   request.set_name("boss");

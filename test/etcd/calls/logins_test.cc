@@ -34,7 +34,7 @@ TEST(Passwords, AZeroByteDoesNotCutAPasswordShort) {
   EXPECT_EQ(hash_password(BytesView("a\0b", 3), bcrypt_cost_min).error().code, Code::bad_request);
 }
 
-// The private and the public key.
+// Returns the private and the public key in PEM format.
 std::pair<Bytes, Bytes> in_pem(EVP_PKEY* key) {
   const std::unique_ptr<BIO, decltype(&BIO_free)> out(BIO_new(BIO_s_mem()), BIO_free);
   PEM_write_bio_PrivateKey(out.get(), key, nullptr, nullptr, 0, nullptr, nullptr);

@@ -19,7 +19,7 @@
 
 namespace zraft::etcd::test {
 
-// What the client of a call was told.
+// Records everything that the server sends to the client of one call.
 struct Told final : Answers {
   explicit Told(const node::Principal* who) : principal(who) {}
   void send(const google::protobuf::Message& answer) override { answers.push_back(answer.SerializeAsString()); }
@@ -57,14 +57,14 @@ struct Told final : Answers {
     return answer;
   }
 
-  const node::Principal* principal;  // null: there are no roles
+  const node::Principal* principal;  // null if the node has no roles
   std::vector<std::string> answers;
   std::optional<Status> end;
   std::size_t unread = 0;
-  std::size_t announced = 0;  // of the answer in parts
+  std::size_t announced = 0;  // the announced size of an answer that is sent in parts
   bool is_room_left = true;
   bool speaks_json = false;
-  bool keeps_pieces = false;  // as the transport does for a client that does not read
+  bool keeps_pieces = false;  // hold the sent pieces, as the transport does for a client that does not read
   Pieces pieces;
 };
 
@@ -105,7 +105,7 @@ class OneNode : public client::test::LongBench {
     bytes_read_ += answer.size();
     reply(ask, net::Data{.data = std::move(answer), .index = {index_ + further_entries_}, .time = {loop_.now().ns}});
   }
-  // Answers the requests of the calls.
+  // Plays the node: answers the requests that the calls have sent to the group.
   void serve() {
     for (const Ask& ask : fresh()) {
       if (ask.is<net::OpenSession>()) {
@@ -143,15 +143,15 @@ class OneNode : public client::test::LongBench {
   }
 
   machines::MemoryKv store_;
-  std::function<void()> before_each_read_;  // what other clients do meanwhile
-  Bytes query_;                             // of that read
+  std::function<void()> before_each_read_;  // simulates other clients between two reads
+  Bytes query_;                             // the query of the current read
   std::function<Error(const kv::RevisionQuery&)> refuse_read_;
-  std::uint16_t version_ = 0;  // of the group, which its status does not tell. 0: the store knows none
+  std::uint16_t version_ = 0;  // the group's version, which `status_` does not report; 0 if the store knows none
   std::size_t bytes_read_ = 0;
   std::uint64_t index_ = 1;
-  std::uint64_t further_entries_ = 0;  // of the log, that have made no revision
-  bool has_restarted_ = false;         // the member knows no entry with a change
-  std::vector<Ask> following_;         // wait for the next change
+  std::uint64_t further_entries_ = 0;  // the number of log entries that have created no revision
+  bool has_restarted_ = false;         // as after a restart, the member knows of no entry with a change
+  std::vector<Ask> following_;         // the QueryChanges requests that wait for the next change
   Instant following_until_;
   net::PeerStatus status_{.group = "kv", .role = "leader", .leader = "x@a:1", .term = {1}, .has_revisions = true};
   std::optional<ServedGroup> group_;

@@ -36,7 +36,7 @@ class RangeStream : public test::OneNode {
     call_ = methods_.at("/etcdserverpb.KV/RangeStream").begin(heard_);
     call_->on_message(request_);
   }
-  // All parts together.
+  // Returns the parts of the stream, merged into one response.
   pb::RangeResponse answer() {
     EXPECT_TRUE(heard_->end && heard_->end->code == Status::Code::ok);
     pb::RangeResponse all;

@@ -41,7 +41,7 @@ class RightsTest : public test::OneNode {
     apply(put);
   }
 
-  // The call of `alice`, until it has ended or answered.
+  // Makes a call as `alice`, and serves it until it has ended or answered.
   std::shared_ptr<test::Told> call(const std::string& method, const google::protobuf::Message& request) {
     auto told = std::make_shared<test::Told>(&alice_);
     calls_.push_back(methods_.at(method).begin(told));
@@ -68,7 +68,7 @@ TEST_F(RightsTest, AWatchIsCancelledOnlyIfTheClientMayNotReadTheKeys) {
   EXPECT_TRUE(response.canceled());
   EXPECT_EQ(response.cancel_reason(), "etcdserver: permission denied");
 
-  // The node has just started. The client asks another one.
+  // A node that has just started does not know the roles. It answers `unavailable`, so the client tries another node.
   guard_->set_roles({.state = roles::KnownRoles::State::unknown});
   const auto ended = call("/etcdserverpb.Watch/Watch", request);
   EXPECT_TRUE(ended->answers.empty());

@@ -64,7 +64,7 @@ class BoltReader {
     return all;
   }
 
-  std::set<std::uint64_t> seen = {0, 1, 2};  // pages
+  std::set<std::uint64_t> seen = {0, 1, 2};  // the pages visited so far
 
  private:
   BytesView file_;
@@ -157,7 +157,7 @@ TEST_F(SnapshotCalls, TheFileHasAllKeysAtOneRevision) {
     }
   }
   EXPECT_TRUE(found == wanted);
-  // Two changes of one revision.
+  // The first two records are two changes of one revision, so their keys differ only in the sub-revision.
   const Bytes revision(1, static_cast<char>(first.value));
   EXPECT_EQ(buckets.at("key")[0].key, Bytes(7, '\0') + revision + '_' + Bytes(8, '\0'));
   EXPECT_EQ(buckets.at("key")[1].key, Bytes(7, '\0') + revision + '_' + Bytes(7, '\0') + '\1');

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Calls of clients of etcd while authentication is on. The status of the group tells no version, as after a restart.
+// Calls of etcd clients while authentication is on. The group's status reports no version, as after a restart.
 #include "test/etcd/calls/one_node.h"
 #include "zraft/base/versions.h"
 #include "zraft/etcd/auth/credentials.h"
@@ -228,7 +228,7 @@ TEST_F(UsersTest, ACertificateWithoutANameIsAUserWithoutRightsAndInJsonNobody) {
   }
 }
 
-// Only this answer makes Go's client log in.
+// Go's client logs in only if it gets exactly the error "user name is empty".
 TEST_F(UsersTest, AClientWithoutACertificateIsNobody) {
   change(kv::SetAuthentication{true});
   const node::Principal anonymous{.names = {}, .is_anonymous = true};

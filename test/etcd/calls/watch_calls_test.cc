@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The service Watch: who hears of a change, progress, and limits.
+// The service Watch: which watches get a change, progress notifications, and limits.
 #include "zraft/etcd/calls/watch_calls.h"
 
 #include "test/etcd/calls/one_node.h"
@@ -59,7 +59,7 @@ class WatchCalls : public test::OneNode {
     stream.heard->unread = 0;
     stream.call->on_drained();
   }
-  // The number of events in each response that has some.
+  // Returns the number of events in each response, leaving out responses without events.
   static std::vector<int> events(const Running& stream) {
     std::vector<int> counts;
     for (const std::string& each : stream.heard->answers) {
@@ -69,12 +69,12 @@ class WatchCalls : public test::OneNode {
     }
     return counts;
   }
-  // The member of this node cannot follow, and the group has a version that old builds support.
+  // Makes this node's member stuck, so that watches need the leader, and sets a group version that old builds support.
   void rely_on_old_leader() {
     status_.version = versions::v5;
     status_.problem = "it is stuck";
   }
-  // Lets the store refuse some reads of changes.
+  // Makes the store refuse, with `code`, each read of changes for which `belongs` is true.
   void refuse_changes(Code code, const std::function<bool(const kv::ReadChanges&)>& belongs) {
     refuse_read_ = [code, belongs](const kv::RevisionQuery& query) {
       const auto* changes = std::get_if<kv::ReadChanges>(&query);
@@ -197,7 +197,7 @@ TEST_F(WatchCalls, AWatchThatHasPausedGoesOnAndThenRequestsForProgressShareAnAns
   EXPECT_EQ(stream.heard->last<WatchResponse>().header().revision(), last);
 }
 
-// A client would continue after this progress, and so before the revision that it has asked for.
+// A client resumes after the last progress it got. An early one would make it resume before the revision it requested.
 TEST_F(WatchCalls, NoProgressIsToldBeforeTheFirstRevisionOfAWatch) {
   const kv::Revision first = put("b") + 20;
   const Running stream = watch({"a"}, first);
@@ -444,7 +444,8 @@ TEST_F(WatchCalls, ACompactionEndsOnlyThoseWatchesOfAPassThatNeedIt) {
   refuse_changes(Code::io, [](const kv::ReadChanges&) { return true; });
   serve_for(500);
   version_ = versions::newest;
-  apply(kv::Configure{.retention = kv::Retention{.by = kv::Retention::By::size, .amount = 0}});  // spares nothing
+  // Keeps no compacted change.
+  apply(kv::Configure{.retention = kv::Retention{.by = kv::Retention::By::size, .amount = 0}});
   apply(kv::Compact{compacted});
   put("other");
   refuse_read_ = nullptr;
@@ -506,7 +507,7 @@ TEST_F(WatchCalls, OnlyAClientThatReadsNothingIsCutOffAndOnlyForMemory) {
   EXPECT_FALSE(slow.heard->end);
 }
 
-// The transport keeps the pieces of a call that has ended.
+// The transport still holds the unsent pieces of a call after the call has ended.
 TEST_F(WatchCalls, ClientsThatNeverReadKeepLessThanHalfOfTheMemory) {
   std::vector<Running> stuck;
   for (int number = 100; number < 200; ++number) {

@@ -13,7 +13,7 @@ namespace {
 
 const ClusterSettings of_three{.initial_cluster = "a=http://a:1,b=http://b:1,c=http://c:1"};
 
-// The nodes in the order of their ids.
+// Returns the node `number` of three, without data. The nodes are numbered in the order of their ids.
 Candidacy empty_node(std::size_t number) {
   const std::string name = candidacy_of(of_three, "a")->members.at(number).name;
   return candidacy_of(of_three, name).value();
@@ -47,7 +47,7 @@ bool gives_way(const net::PeerStatus& member, host::Statuses others) {
   return std::holds_alternative<host::GiveWay>(next_step(empty_node(0), std::move(others), member));
 }
 
-// The member of a node that has founded the group with another one.
+// Returns the status of the member at `node`, after `node` has founded the group with `other`.
 net::PeerStatus founder(const Candidacy& node, const Candidacy& other) {
   net::PeerStatus row = waiting(node);
   row.membership = std::get<Found>(next_step(node, {waiting(other)})).start.membership;
@@ -69,7 +69,7 @@ std::string why_it_waits(const Step& step) {
   return std::holds_alternative<Wait>(step) ? std::get<Wait>(step).why + std::get<Wait>(step).advice : "it does not";
 }
 
-// etcd prints them when it starts without settings.
+// The expected ids are those that etcd prints when it starts without settings.
 TEST(InitialCluster, HasTheIdsOfEtcd) {
   const auto members = parse_initial_cluster("default=http://localhost:2380", "etcd-cluster").value();
   EXPECT_EQ(text_of_id(members.at(0).id), "8e9e05c52164694d");
@@ -283,7 +283,7 @@ TEST(Forming, ASnapshotThatIsRestoredAgainDoesNotJoinTheGroupOfItsFirstRestore) 
   EXPECT_TRUE(why_it_waits(next_step(again, {forgotten})).contains("To join its cluster, move away"));
 }
 
-// Otherwise the group would replace the restored data by its own.
+// If it joined any other group, that group would overwrite the restored data with its own.
 TEST(Forming, ARestoredDirectoryJoinsOnlyAGroupThatBeganWithTheSameSnapshot) {
   Candidacy restored = node_with_data(2, 1, 3);
   const net::PeerStatus same = elected(founder(node_with_data(0, 1, 3), node_with_data(1, 1, 3)));

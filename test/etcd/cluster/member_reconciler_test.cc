@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Real hosts and keepers on simulated seams. RECONCILER_SEEDS sets the number of random runs.
+// Real hosts and MemberReconcilers on a simulated network and disk. RECONCILER_SEEDS sets the number of random runs.
 #include "zraft/etcd/cluster/member_reconciler.h"
 
 #include <gtest/gtest.h>
@@ -29,7 +29,7 @@ class Cluster {
     bool is_ready = false;
     std::string ending;
     bool has_formed = false;
-    raft::Position end_of_etcd;  // 0: the node has no data of etcd
+    raft::Position end_of_etcd;  // the last position in etcd's log; 0 if the node has no etcd data
     int stagings = 0;
 
     // The last line of the log that is about forming.
@@ -108,7 +108,7 @@ class Cluster {
     host.mounted = {disk, disk, disk};
   }
   void run_ms(std::int64_t ms) { nodes[0].host->run(Duration::milliseconds(ms)); }
-  // Starts all nodes.
+  // Starts all nodes, and succeeds if all of them become ready.
   testing::AssertionResult becomes_ready() {
     for (std::size_t n = 0; n < nodes.size(); ++n) start(n);
     for (int round = 0; round < 300 && !std::ranges::all_of(nodes, &Node::is_ready); ++round) run_ms(100);
@@ -121,7 +121,7 @@ class Cluster {
     const net::Reply reply = nodes[n].host->told(net::GetStatus{"kv"});
     return reply.error.code == Code::ok ? std::get<net::Status>(reply.body).peers.at(0) : net::PeerStatus();
   }
-  // Returns true if a leader has acknowledged it.
+  // Writes `key`. Returns true if a leader has acknowledged the write.
   bool put(const std::string& key) {
     return std::ranges::any_of(nodes, [&key](const Node& node) {
       const net::Propose put{"kv", encode(kv::Command(kv::Put{key, "v"}))};
@@ -135,7 +135,7 @@ class Cluster {
     return reply.error.code == Code::ok &&
            std::holds_alternative<kv::Found>(*kv::decode_answer(std::get<net::Data>(reply.body).data));
   }
-  // As a front end of the first node does it.
+  // Changes the members as a front end on the first node would.
   Changed edit(const std::function<Changed(const net::PeerStatus&)>& change) {
     HostWorld& host = *nodes[0].host;
     client::AsyncClient client(host.loop(), host.network(), {.hosts = {"n1:1"}, .group = "kv"}, random.fork());
@@ -274,7 +274,6 @@ TEST(MemberReconciler, EmptyNodesFoundNothingWhileTheLastMemberStillRunsEtcd) {
   EXPECT_TRUE(cluster.becomes_ready());
 }
 
-// n2 listens on another port than the membership says.
 TEST(MemberReconciler, NodesWithDataStageItOnceWhileAnotherOneImports) {
   Cluster cluster(3, 1);
   cluster.nodes[0].end_of_etcd = {{2}, {8}};
@@ -324,7 +323,7 @@ TEST(MemberReconciler, ALeaderThatStillAppliesItsLogDoesNotSetTheRetentionOfAnEa
   Cluster cluster(3, 1);
   const kv::Retention retention{.by = kv::Retention::By::revisions, .amount = 1};
   cluster.store = {.now = {.retention = retention, .is_of_etcd = true}, .before_etcd_rules = {.retention = retention}};
-  // With these delays, the log is often applied between the keeper's look and its command.
+  // With these delays, the log is often applied between the reconciler's status check and its command.
   for (const Cluster::Node& node : cluster.nodes) node.host->disk.set_settings({.slowness = 300});
   cluster.nodes[0].host->fabric.set_settings({.delay_min = Duration::milliseconds(10), .peer_frames_in_order = true});
   for (int start = 0; start < 30; ++start) {

@@ -64,7 +64,7 @@ class EtcdDirectory : public testing::Test {
     wal_.entry(1, ++index_, change.SerializeAsString(), etcdfiles::Entry::MEMBER_CHANGE);
   }
 
-  // alice may write the key "a".
+  // Turns authentication on, with a user alice who has `right` on the key "a".
   void turn_on_users(kv::Permission::Type right = kv::Permission::Type::write) {
     const kv::Accounts stored{.is_on = true,
                               .revision = 7,
@@ -153,7 +153,7 @@ class EtcdDirectory : public testing::Test {
     const kv::RevisionQuery query =
         kv::ReadChanges{.from = 1, .keys = kv::KeyRange::of_prefix(""), .page_bytes = 8U << 20};
     Result<Bytes> bytes;
-    do {  // until the election is over
+    do {  // retry until the election is over
       bytes = host_->query("kv", encode(query), Duration::seconds(20));
     } while (!bytes && bytes.error().code == Code::not_leader);
     const auto answer = kv::decode_revision_answer(bytes.value());
@@ -261,7 +261,7 @@ TEST_F(EtcdDirectory, FollowsTheChangesOfMembersThatEtcdAllows) {
   change(Change::ADD, 4, R"({"id":4,"peerURLs":["http://m2"]})");  // the URL is taken
   change(Change::UPDATE, 2, R"({"id":2,"peerURLs":["http://moved"]})");
   change(Change::REMOVE, sample_member);
-  change(Change::ADD, sample_member, member_json(sample_member));  // never again
+  change(Change::ADD, sample_member, member_json(sample_member));  // a removed id can never be added again
   change(Change::ADD_LEARNER, 5, member_json(5, learner));
   request("publication { member: 2 attributes { name: 'two' client_urls: 'http://c' } }");
   EXPECT_EQ(survey(saved(), nullptr).value().members,
@@ -469,7 +469,7 @@ TEST_F(EtcdDirectory, ImportsWhatEtcdStartsOn) {
   EXPECT_EQ(history(), "2+a ");
 }
 
-// The hash is that of the records as the database has them, without the version that a compaction drops.
+// The hash covers the records as etcd's database stores them, without the key version that a compaction drops.
 TEST_F(EtcdDirectory, ATrialComparesTheImportedStoreWithTheHashOfARunningEtcd) {
   database_.grant(5, 60);
   database_.put(2, "a", "dropped", 2, 1);

@@ -21,7 +21,7 @@ using machines::MemoryStore;
 using test::DatabaseSample;
 using test::WalSample;
 
-// As a member restores it. Checks the estimate of its size.
+// Imports the database `file`, and returns the store as a member would restore it. Also checks the size estimates.
 Result<MemoryStore> imported(const Bytes& file, std::uint64_t quota = 0) {
   const Result<Database> database = Database::open(input_of("db", file));
   if (!database) return fail(database);
@@ -106,7 +106,8 @@ TEST(EtcdDatabase, GetsARetentionOnlyIfTheDefaultWouldDropItsHistory) {
   }
 }
 
-// Before the compacted revision, in it and after it; with a lease, and with a negative one.
+// Returns a database with large values before, at and after the compacted revision. One has a lease, and one has a
+// lease with a negative id.
 DatabaseSample with_large_values() {
   DatabaseSample sample;
   sample.put(3, "old", Bytes(5000, 'a'), 2, 2);
@@ -187,7 +188,7 @@ TEST(EtcdDatabase, RefusesABranchThatContainsItself) {
   sample.put(2, "a", Bytes(3900, 'v'), 2, 1);
   sample.put(3, "b", Bytes(3900, 'v'), 3, 1);
   Bytes bytes = sample.bytes();
-  bytes[6 * bolt::page_size + 24] = 6;  // the first child of the branch after two leaves
+  bytes[6 * bolt::page_size + 24] = 6;  // page 6 is the branch after two leaves; make it its own first child
   EXPECT_EQ(imported(bytes).error().text, "db is damaged: its page 6 is invalid");
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Writes the files of etcd, for tests and fuzzers. test/suites/migration checks the readers with a real etcd's.
+// Writes etcd's files, for tests and fuzzers. test/suites/migration checks the readers with the files of a real etcd.
 #pragma once
 
 #include <cstdint>
@@ -32,7 +32,7 @@ inline std::string member_json(std::uint64_t id, const std::string& more = "") {
 
 class DatabaseSample {
  public:
-  // One of etcd 3.6, with one member.
+  // Creates a database of etcd 3.6 with one member.
   DatabaseSample() {
     buckets["meta"]["storageVersion"] = "3.6.0";
     buckets["members"]["a1"] = member_json(sample_member);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Which members a node asks for its clients of etcd. The test plays all nodes. The node of the front end is a:1.
+// Which members a front end sends its etcd clients' requests to. The test plays all nodes. The front end runs on a:1.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -18,7 +18,7 @@ class GroupTest : public client::test::LongBench {
  protected:
   void SetUp() override { group_.emplace(loop_, network_, GroupOptions{.own_address = "a:1"}, Random(3)); }
 
-  // A node describes the group if it has a member.
+  // Answers a status request: a node with a member describes the group, and any other node returns not_found.
   void answer_look(const Ask& ask) override {
     net::PeerStatus here{.group = "kv", .role = "follower", .leader = leader_, .term = term_};
     bool is_member = false;
@@ -50,7 +50,7 @@ class GroupTest : public client::test::LongBench {
       wait_ms(10);
     }
   }
-  // The member that a read of changes reaches. Empty: none within some seconds.
+  // Returns the node that a read of changes reaches, or an empty text if it reaches none within a few seconds.
   std::string serves() {
     for (int tries = 0; tries < 20; ++tries) {
       bool is_over = false;
@@ -104,10 +104,11 @@ class GroupTest : public client::test::LongBench {
   raft::Term term_;
   bool has_leader_ = true;
   int looks_ = 0;
-  std::optional<std::vector<Ask>> waits_;  // for a report; empty: the host refuses them
+  // The held requests that wait for a status change; nullopt if the host refuses them.
+  std::optional<std::vector<Ask>> waits_;
 };
 
-// Followers of changes alone send nothing for which the client would look for the leader.
+// The front end must find the leader itself: watches alone send no request that makes the client look for it.
 TEST_F(GroupTest, ANodeThatLosesItsMemberFindsEachLaterLeader) {
   lead({"a:1", "b:1", "c:1"}, "b:1");
   answer_looks_for(1'500);
@@ -132,7 +133,7 @@ TEST_F(GroupTest, ANodeFollowsItsGroupToOtherNodes) {
   EXPECT_NE(serves(), "");
 }
 
-// `endpoint status` after a change of the leader.
+// This is what `etcdctl endpoint status` needs right after a change of the leader.
 TEST_F(GroupTest, ShowsANewLeaderAtOnceIfItIsAsked) {
   lead({"a:1", "b:1", "c:1"}, "b:1");
   answer_looks_for(1'500);

@@ -18,7 +18,7 @@ class TurnsOfWrites : public ::testing::Test {
  protected:
   static constexpr std::size_t half_window = node::ByteWindow::bytes_min / 2;
 
-  // Each letter is a write.
+  // Adds one write for each letter.
   void add(std::uint64_t connection, std::string_view letters, Duration timeout = Duration::seconds(60),
            const std::shared_ptr<const bool>& is_cancelled = std::make_shared<bool>()) {
     for (const char letter : letters) {

@@ -23,7 +23,7 @@
 namespace zraft::etcd::test {
 
 struct Fake {
-  int calls = 0;  // that exist now
+  int calls = 0;  // the number of calls that exist now
   int puts = 0;
   int flood = 0;
   bool has_last_message = false;

@@ -453,7 +453,7 @@ TEST_F(GrpcTest, APingThatMeasuresSmallAnswersWaitsForTheNextCheck) {
   }
 }
 
-// Otherwise the window of the client would not grow.
+// Go's client sizes its flow-control window by this ping. If the pong were delayed, the window would not grow.
 TEST_F(GrpcTest, APingThatMeasuresLargeAnswersDoesNotWait) {
   const Bytes large = range_of("key", std::string(20'000, 'v'));
   client_->ping(probe_of_go);

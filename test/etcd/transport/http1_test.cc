@@ -275,7 +275,7 @@ TEST(Http1, ReportsTheHealth) {
   EXPECT_EQ(body_of(world.take_output()), "");
 }
 
-// The status and the body.
+// Sends a GET to a server with this health, and returns the status and the body of the response.
 std::string probe(const Health& health, const std::string& address) {
   World world({.health = [health] { return health; }});
   EXPECT_TRUE(world.receive("GET " + address + " HTTP/1.1\r\nHost: a\r\n\r\n"));
@@ -352,7 +352,7 @@ TEST(Http1, LargeRequestsMayWaitBehindAnother) {
   EXPECT_EQ(world.session->memory(), 0U);
 }
 
-// The connection is never checked before its first request.
+// The first request must be refused too, although no periodic check of the connection has run before it.
 TEST(Http1, RequestsThatRequireALeaderEndWithoutOne) {
   const std::string header = "Grpc-Metadata-hasleader: true\r\n";
   World world({.problem = [] { return "no leader"; }});

@@ -26,7 +26,7 @@ struct Answer {
   std::map<std::string, std::string> fields = {};  // headers and trailers
   Bytes body = {};
   bool is_closed = false;
-  std::uint32_t error = 0;  // of RST_STREAM
+  std::uint32_t error = 0;  // the error code of RST_STREAM
 
   [[nodiscard]] std::string field(const std::string& name) const {
     const auto found = fields.find(name);
@@ -45,7 +45,7 @@ class Http2Client {
   Http2Client(const Http2Client&) = delete;
   Http2Client& operator=(const Http2Client&) = delete;
 
-  // A request of gRPC. `is_complete`: no message follows.
+  // Starts a gRPC call, and returns its stream. `is_complete` is true if no further message follows.
   std::int32_t call(const std::string& path, Bytes body, bool is_complete = true, const Fields& more = {});
   std::int32_t request(const Fields& fields, Bytes body, bool is_complete = true);
   void send(std::int32_t stream, BytesView body, bool is_complete);

@@ -35,7 +35,7 @@ class ProtocolWorld final : public http::ConnectionControl {
   [[nodiscard]] const node::Principal* client() const override { return nullptr; }
   [[nodiscard]] std::string client_address() const override { return "192.0.2.1:5000"; }
 
-  // Gives the bytes to the server, and returns what it answers. False: the connection ends.
+  // Passes `input` to the server, and runs the loop. Returns false if the connection ends.
   bool receive(BytesView input) {
     const bool is_open = session->receive(input);
     loop.run();

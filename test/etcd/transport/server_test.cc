@@ -74,7 +74,7 @@ class ServerTest : public testing::Test {
   }
 
   test::Fake fake_;
-  std::string problem_;  // of the group. Used on the loop
+  std::string problem_;  // the problem that the group reports; used only on the loop
   RealLoop loop_;
   Watched<std::string> log_;
   std::unique_ptr<http::Port> server_;
@@ -119,7 +119,7 @@ TEST_F(ServerTest, ServesConnectionsTogether) {
   for (int i = 0; i < 100; ++i) pairs.push_back(std::make_unique<Pair>(address_));
   etcdserverpb::RangeRequest request;
   request.set_key("big");
-  // The loop sees all requests in one turn.
+  // Send while the loop is blocked, so that it sees all requests in one turn.
   loop_.on_loop([&] {
     for (const auto& pair : pairs) {
       pair->stream = pair->client.call("/etcdserverpb.KV/Range", test::framed(request));
@@ -157,7 +157,7 @@ TEST_F(ServerTest, AnswersTheLastRequestsBeforeItsEnd) {
   Watched<bool> has_ended;
   while (loop_.on_loop([&] { return fake_.waiting.empty(); })) std::this_thread::yield();
   loop_.on_loop([&] { server_->send_away([&] { has_ended.change([](bool& it) { it = true; }); }); });
-  // It leaves the client before the notice arrives there.
+  // The client makes a second call before it receives the GOAWAY.
   const std::int32_t second = client.call("/etcdserverpb.KV/Range", test::framed(request));
   const Bytes on_its_way = client.take_output();
   while (!client.has_goaway()) client.receive(socket.receive(1));
@@ -197,7 +197,7 @@ TEST_F(ServerTest, EndsTheStreamsThatRequireALeaderAWhileAfterItIsLost) {
   EXPECT_EQ(finish(client, socket, patient, 2).messages().size(), 2U) << "it goes on";
 }
 
-// Each check counts as one interval, so more of them would shorten all times to wait.
+// The server counts each check as one interval, so additional checks would shorten all timeouts.
 TEST_F(ServerTest, ChecksOnceInEachIntervalAlsoAfterShortConnections) {
   Limits limits;
   limits.request_time = Duration::milliseconds(200);
@@ -355,7 +355,7 @@ TEST_F(ServerTest, TakesConnectionsWhileItHasMemoryForThem) {
   EXPECT_EQ(run(put), "{}");
 }
 
-// Together they are ten times as large as all memory for requests.
+// The requests together are ten times as large as all memory for requests.
 TEST_F(ServerTest, LetsLargeRequestsInJsonWait) {
   Limits limits;
   limits.memory_bytes = std::size_t{2} << 20;
