@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The module zraft._native: zraft_c_node.h for the package in zraft/. It only decides who takes the interpreter's lock.
+// The module zraft._native, which binds zraft_c_node.h for the Python package in zraft/. Its only logic is to decide
+// which threads take the interpreter's lock (the GIL):
 //
-//   - No thread that sends heartbeats takes it. Lines of the log and outcomes go into an Inbox, which Python empties.
-//   - A state machine takes it for its first call of a batch, and keeps it until the batch ends.
-//   - When the interpreter ends, CPython unwinds any other thread that asks for the lock. That would abort the process
-//     in a frame of C++, so such a thread sleeps for ever instead. Callbacks use the plain interface of CPython,
-//     because a destructor would otherwise touch an object during the unwinding.
+//   - Threads that send heartbeats never take the GIL. They put log lines and outcomes into an Inbox, which Python
+//     empties.
+//   - A state machine takes the GIL for its first call of a batch, and keeps it until the batch ends.
+//   - At shutdown, CPython unwinds any other thread that tries to take the GIL. Unwinding a C++ frame would abort the
+//     process, so such a thread sleeps for ever instead. Callbacks use the plain C API of CPython, because a
+//     destructor would otherwise touch a Python object during the unwinding.
 #include <nanobind/nanobind.h>
 #include <pthread.h>
 #include <sys/eventfd.h>
@@ -30,14 +32,14 @@ namespace {
 
 namespace nb = nanobind;
 
-constexpr std::size_t log_lines_max = 10'000;  // that wait for a busy interpreter; later ones are dropped
+constexpr std::size_t log_lines_max = 10'000;  // limit for lines that wait for Python; further lines are dropped
 
 // --- the interpreter's lock ---
 
-thread_local std::optional<PyGILState_STATE> held_lock;  // by a thread of the library
-thread_local bool is_child_of_callback = false;          // the callback has called fork()
+thread_local std::optional<PyGILState_STATE> held_lock;  // set while this thread of the library holds the GIL
+thread_local bool is_child_of_callback = false;          // true in a process that a callback has forked
 thread_local const zraft_command* running_command = nullptr;
-std::atomic<bool> is_ending = false;  // the interpreter, which may be gone when a callback comes
+std::atomic<bool> is_ending = false;  // Python is shutting down, and may be gone when a callback comes
 
 [[noreturn]] void sleep_for_ever() {
   for (;;) ::pause();
@@ -60,7 +62,7 @@ zraft_code with_lock(Call call) {
       held_lock = PyGILState_Ensure();
     }
     const zraft_code code = call();
-    if (is_child_of_callback) ::_exit(0);  // it must not return into the library, whose other threads it lacks
+    if (is_child_of_callback) ::_exit(0);  // a forked child has none of the library's other threads, so it must exit
     return code;
   });
 }
@@ -73,11 +75,12 @@ void release_lock() {
 // --- outcomes and lines of the log ---
 
 struct Event {
-  std::uint64_t token = 0;     // of the request, or the level of the line
-  const char* code = nullptr;  // the name of the error; null: there is none
-  std::string data;            // the value, or the text
+  std::uint64_t token = 0;     // identifies the request; for a log line, its level
+  const char* code = nullptr;  // the name of the error; null on success and for a log line
+  std::string data;            // the result, the error text or the log line
   std::uint64_t number = 0;
-  std::optional<std::vector<Event>> items = {};  // instead of `data`, for several commands
+  // The outcome of each command, if the request has several; replaces `data`.
+  std::optional<std::vector<Event>> items = {};
 };
 
 Event event_of(const zraft_outcome* outcome, std::uint64_t token = 0) {
@@ -91,7 +94,7 @@ Event event_of(const zraft_outcome* outcome, std::uint64_t token = 0) {
   return event;
 }
 
-// Among several outcomes, that of a command that has succeeded is just its bytes, which saves a tuple.
+// Converts an event for Python. In a list of outcomes, a successful command is just its bytes, which saves a tuple.
 nb::tuple tuple_of(const Event& event) {
   if (!event.items)
     return nb::make_tuple(event.token, event.code, nb::bytes(event.data.data(), event.data.size()), event.number);
@@ -119,25 +122,27 @@ struct Events {
   std::mutex mutex;
   std::condition_variable has_some;
   std::vector<Event> waiting;
-  int signal = -1;  // for an event loop; readable while events wait
+  int signal = -1;  // an eventfd for an event loop, readable while events wait; -1 if not opened
 };
 
 class Inbox {
  public:
-  // Returns the last argument of a request. `is_done` may be null.
+  // Returns a callback for the last argument of a request. The callback adds the outcome to this inbox, and on success
+  // sets `*is_done`, unless `is_done` is null.
   zraft_outcome* callback(std::uint64_t token, std::shared_ptr<std::atomic<bool>> is_done = nullptr) const {
     return zraft_callback(deliver, new Ticket{events, token, std::move(is_done)});
   }
 
-  // Requires: no request has this inbox yet.
+  // Returns an eventfd that is readable while events wait. Requires: no request uses this inbox yet.
   [[nodiscard]] int open_signal() const { return events->signal = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK); }
 
-  // Appends to a list of the caller, who then loses no event if a signal interrupts it. Returns that list.
-  [[nodiscard]] nb::list take(nb::list all, double patience) const {
-    if (patience > 0) {
+  // Waits up to `timeout_seconds` for events, appends them to `all`, and returns `all`. The caller owns that list, so
+  // it loses no event if a signal interrupts it.
+  [[nodiscard]] nb::list take(nb::list all, double timeout_seconds) const {
+    if (timeout_seconds > 0) {
       PyThreadState* const thread = PyEval_SaveThread();
       std::unique_lock lock(events->mutex);
-      events->has_some.wait_for(lock, std::chrono::duration<double>(patience),
+      events->has_some.wait_for(lock, std::chrono::duration<double>(timeout_seconds),
                                 [this] { return !events->waiting.empty(); });
       lock.unlock();
       or_sleep_for_ever([thread] { PyEval_RestoreThread(thread); });
@@ -168,7 +173,8 @@ class Inbox {
 
 // --- state machines: see Machine in zraft/_machine.py ---
 
-// Takes the reference to `returned`. `failure`: the code for a text.
+// Converts what a Python method has returned: bytes are its result, a str is an error with the code `failure`, and None
+// means that snapshots are unsupported. Releases the reference to `returned`.
 zraft_code answer_with(PyObject* returned, zraft_code failure, zraft_answer* answer) {
   if (returned == Py_None) {
     constexpr std::string_view text = "this state machine has no snapshots: give it the methods snapshot and restore";
@@ -189,7 +195,7 @@ zraft_code answer_with(PyObject* returned, zraft_code failure, zraft_answer* ans
 
 struct Machine {
   PyObject* object = nullptr;
-  PyObject* apply = nullptr;  // its method, looked up once
+  PyObject* apply = nullptr;  // the method `apply` of `object`, looked up once
 };
 
 PyObject* bytes_for_python(zraft_bytes data) {
@@ -203,7 +209,8 @@ zraft_code call_machine(void* machine, const char* method, zraft_bytes data, zra
   });
 }
 
-// `made` is a text if the call has failed, and None if there is no such method.
+// Stores the object that a Python call has returned in `*to`, or returns an error. `made` is a str if the call has
+// failed, and None if there is no such method.
 zraft_code take_object(PyObject* made, PyObject** to, zraft_answer* answer) {
   if (made == nullptr || made == Py_None || PyUnicode_Check(made)) return answer_with(made, ZRAFT_BAD_REQUEST, answer);
   *to = made;
@@ -253,7 +260,7 @@ zraft_code query(void* machine, zraft_bytes data, zraft_answer* answer) {
   return call_machine(machine, "query", data, ZRAFT_BAD_REQUEST, answer);
 }
 
-// The task is a function that returns the next piece.
+// Sets `*task` to a Python function that returns the next piece of the snapshot at each call.
 zraft_code snapshot_begin(void* machine, void** task, zraft_answer* answer) {
   PyObject* next = nullptr;
   const zraft_code code = with_lock([&] {
@@ -302,7 +309,7 @@ void show_view(void* callback, const zraft_view* view) {
   release_lock();
 }
 
-// --- nodes. The package keeps every object that a node borrows until that has stopped ---
+// --- nodes. The package keeps every object that a node borrows alive until the node has stopped ---
 
 std::vector<const char*> options_of(const nb::list& texts) {
   std::vector<const char*> options;
@@ -314,7 +321,7 @@ std::vector<const char*> options_of(const nb::list& texts) {
 zraft_bytes bytes_of(const nb::bytes& bytes) { return {bytes.data(), bytes.size()}; }
 
 struct Member {
-  zraft_member* handle;  // of the Node
+  zraft_member* handle;  // owned by the Node
 };
 
 struct Node {
@@ -337,7 +344,8 @@ struct Node {
     handle = zraft_node_start(options_of(options).data(), pointers.data(), on_log, lines, inbox.callback(token));
   }
   Node(const Node&) = delete;
-  // A node that still runs is left alone: the interpreter ends while a state machine hangs, or this is a forked child.
+  // Does not free a node that still runs. That happens if Python exits while a state machine hangs, or in a forked
+  // child.
   ~Node() {
     if (!*has_stopped || process != ::getpid()) return;
     for (zraft_member* const member : members) zraft_member_free(member);
@@ -346,13 +354,13 @@ struct Node {
   }
 
   std::shared_ptr<Events>* lines = nullptr;
-  zraft_node* handle = nullptr;  // null: the package calls nothing but start()
+  zraft_node* handle = nullptr;  // null until start() succeeds; the package calls no other function before that
   std::vector<zraft_member*> members;
   const std::shared_ptr<std::atomic<bool>> has_stopped = std::make_shared<std::atomic<bool>>(false);
-  ::pid_t process = 0;  // that has started it
+  ::pid_t process = 0;  // the process that has started the node
 };
 
-// Each request begins with the inbox and the token for its outcome.
+// The first two parameters of each request: the inbox that gets the outcome, and the token that identifies it there.
 using To = const Inbox&;
 using Token = std::uint64_t;
 using Ms = std::int64_t;
@@ -426,13 +434,13 @@ void add_member(nb::module_& module) {
       .def("upgrade", with_timeout<zraft_member_upgrade>);
 }
 
-// The callbacks of a client never take the interpreter's lock, so the destructor may wait for them while it holds that.
+// The callbacks of a client never take the GIL, so the destructor may wait for them while it holds the GIL.
 struct Remote {
   Remote(To to, const nb::list& options) : handle(zraft_remote_connect(options_of(options).data(), to.callback(0))) {}
   Remote(const Remote&) = delete;
   ~Remote() { zraft_remote_free(handle); }
 
-  zraft_remote* const handle;  // null: the package calls nothing
+  zraft_remote* const handle;  // null if connecting has failed; the package then makes no requests
 };
 
 void add_remote(nb::module_& module) {

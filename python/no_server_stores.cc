@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// cli/server_stores.h for the command line of the package, which needs neither RocksDB nor protobuf.
+// Implements cli/server_stores.h for the command line of the Python package, without RocksDB and protobuf.
 #include "cli/server_stores.h"
 
 namespace zraft::cli {
