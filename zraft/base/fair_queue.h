@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The queue for all places where callers meet: the log, the wire, the state machine and the answers. Groups take turns
-// by bytes, and so do the callers within a group. The items of one caller keep their order. So a backlog delays only
-// the caller that has made it.
+// A queue that shares a resource fairly between callers. It is used wherever they compete: for the log, the network,
+// the state machine and the answers. Groups get equal shares of bytes, and so do the callers within a group. The items
+// of one caller keep their order. So a backlog delays only the caller that has caused it.
 //
 // This is self-clocked fair queuing (Golestani, 1994). Each item gets the virtual time at which it would be complete if
 // all callers were served side by side, and the earliest item is next:
@@ -52,7 +52,7 @@ class FairQueue {
     now_ = entries_.begin()->first;
     return take(entries_.begin());
   }
-  // The last item of the flow with the longest backlog. A full queue should drop this one.
+  // Returns the last item of the flow with the longest backlog, which is the item that a full queue should drop.
   [[nodiscard]] const Item& back() const { return entries_.rbegin()->second.item; }
   Item pop_back() {
     const auto last = std::prev(entries_.end());
@@ -64,7 +64,8 @@ class FairQueue {
   std::vector<Item> take_if(auto is_unwanted) {
     std::vector<Item> taken;
     std::map<Flow, std::uint64_t> saved;
-    std::vector<typename Entries::node_type> earlier;  // inserted after the loop, which must not visit them twice
+    // Items that move up; reinserted after the loop, which must not visit them twice.
+    std::vector<typename Entries::node_type> earlier;
     for (auto next = entries_.begin(); next != entries_.end();) {
       const auto at = next++;
       Entry& entry = at->second;
@@ -93,7 +94,7 @@ class FairQueue {
   };
   struct Backlog {
     std::size_t items = 0;
-    std::uint64_t end = 0;  // the virtual time of its last item
+    std::uint64_t end = 0;  // the virtual time of the flow's last item
   };
   using Entries = std::multimap<std::uint64_t, Entry>;  // by virtual time, and then by arrival
 

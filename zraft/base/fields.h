@@ -55,12 +55,12 @@ inline void assign(Bytes& to, BytesView from) {
   });
 }
 
-// For messages that list their fields themselves.
+// The default for the template parameter `Lists`: each message defines list() itself.
 struct OwnFields {
   static void list(auto& message, auto& fields) { message.list(message, fields); }
 };
 
-// `Out` takes the bytes, like Encoder::raw.
+// Encodes fields. `Out` receives the bytes through a function raw(), as in Encoder.
 template <class Lists = OwnFields, class Out = Encoder>
 class FieldWriter {
  public:
@@ -80,12 +80,12 @@ class FieldWriter {
     if (((first != 0) || ... || (later != 0))) put(first);
     if constexpr (sizeof...(later) != 0) endings(later...);
   }
-  // A list. FieldReader refuses one with more than `count_max` elements, before it takes memory for them.
+  // Writes a list. FieldReader rejects a list with more than `count_max` elements before it allocates memory for them.
   template <class Value>
   void limited(const std::vector<Value>& values, std::size_t /*count_max*/) {
     put(values);
   }
-  // Bytes without a length, at the end of a message.
+  // Writes bytes without a length, as the last field of a message.
   void rest(BytesView bytes) { out_.raw(bytes); }
   // States a condition on the preceding fields. Only FieldReader enforces the condition.
   void check(bool /*holds*/) {}
@@ -143,7 +143,8 @@ class FieldReader {
   void operator()(Field&... fields) {
     (take(fields), ...);
   }
-  // See FieldWriter.
+  // Reads an optional last field, if any input is left. Fails if is_there(field) is false, because FieldWriter would
+  // have left that field out.
   template <class Field, class IsThere>
   void ending(Field& field, IsThere is_there) {
     if (in_.left() == 0) return;
@@ -161,7 +162,7 @@ class FieldReader {
     check(left <= count_max);
     for (; left > 0 && !in_.failed(); --left) take(values.emplace_back());
   }
-  // The bytes are a view of the input.
+  // Sets `bytes` to a view of all remaining input.
   void rest(BytesView& bytes) { bytes = in_.raw(in_.left()); }
   void check(bool holds) {
     if (!holds) in_.fail();
@@ -234,13 +235,13 @@ class FieldReader {
   int depth_ = 0;
 };
 
-// Outputs of a FieldWriter.
+// ByteCounter and ByteCursor are outputs for a FieldWriter. One counts the bytes, the other copies them to memory.
 struct ByteCounter {
   std::size_t size = 0;
   void raw(BytesView bytes) { size += bytes.size(); }
 };
 struct ByteCursor {
-  char* next;  // Requires: the memory has room for all bytes
+  char* next;  // where the next byte goes. Requires: the buffer is large enough for all bytes
   void raw(BytesView bytes) { next = std::copy_n(bytes.data(), bytes.size(), next); }
 };
 

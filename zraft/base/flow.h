@@ -11,7 +11,7 @@ namespace zraft {
 struct Flow {
   std::uint64_t group = 0;
   std::uint64_t caller = 0;
-  std::uint8_t kind = 0;  // tells callers apart that are numbered in different ways, such as sessions and links
+  std::uint8_t kind = 0;  // the kind of id in `caller`, such as that of a session or of a link
   friend auto operator<=>(const Flow&, const Flow&) = default;
 };
 

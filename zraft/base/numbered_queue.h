@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A sorted map for numbers that mostly arrive and leave in rising order, such as those of writes in flight. The items
-// lie in a ring, so such an item needs no allocation and no search. Any other order works too: erasing leaves a hole,
-// and inserting moves the later items. Only insert() and shrink() move items.
+// A sorted map for keys that are mostly inserted and erased in rising order, such as the numbers of writes in flight.
+// The items are in a ring buffer, so this order needs no allocation and no search. Any other order works too: erasing
+// leaves a hole, and inserting moves the later items. Only insert() and shrink() move items.
 #pragma once
 
 #include <algorithm>
@@ -54,15 +54,15 @@ class NumberedQueue {
 
   [[nodiscard]] bool empty() const { return size_ == 0; }
   [[nodiscard]] std::size_t size() const { return size_; }
-  // Requires, for these three: the queue is not empty.
+  // first_number(), is_after_last() and front() require that the queue is not empty.
   [[nodiscard]] std::uint64_t first_number() const { return slot(begin_).number; }
-  // True if the last item has the number before this one. May be false if later items were erased.
+  // True if the last item has the number `number - 1`. May be false if later items were erased.
   [[nodiscard]] bool is_after_last(std::uint64_t number) const {
     return number != 0 && slot(end_ - 1).number == number - 1 && slot(end_ - 1).item;
   }
   [[nodiscard]] T& front() { return *slot(begin_).item; }
 
-  // Null: there is no such item.
+  // Returns null if no item has this number.
   [[nodiscard]] const T* find(std::uint64_t number) const {
     const std::size_t place = place_of(number);
     return place < end_ && slot(place).number == number && slot(place).item ? &*slot(place).item : nullptr;
@@ -70,7 +70,7 @@ class NumberedQueue {
   [[nodiscard]] T* find(std::uint64_t number) { return const_cast<T*>(std::as_const(*this).find(number)); }
   [[nodiscard]] bool contains(std::uint64_t number) const { return find(number) != nullptr; }
 
-  // Makes the item from the arguments. Replaces one with the same number.
+  // Constructs an item from `arguments`. It replaces any item with the same number.
   template <class... Arguments>
   T& insert(std::uint64_t number, Arguments&&... arguments) {
     const bool is_next = end_ - begin_ < capacity_ && (begin_ == end_ || slot(end_ - 1).number < number);
@@ -81,8 +81,8 @@ class NumberedQueue {
   }
   // Requires: the item exists, and its destructor does not use this queue.
   void erase(std::uint64_t number) { erase_at(place_of(number)); }
-  // Shows each item up to this number to `last_look`, and erases it. Returns their number.
-  std::size_t erase_up_to(std::uint64_t number, const auto& last_look) {
+  // Erases all items up to and including `number`, and calls `before_erase` with each. Returns how many it has erased.
+  std::size_t erase_up_to(std::uint64_t number, const auto& before_erase) {
     Slot* const ring = slots_.data();
     const std::size_t mask = capacity_ - 1;
     std::size_t count = 0;
@@ -91,7 +91,7 @@ class NumberedQueue {
       Slot& first = ring[place & mask];
       if (!first.item) continue;
       if (number < first.number) break;
-      last_look(first.number, std::as_const(*first.item));
+      before_erase(first.number, std::as_const(*first.item));
       first.item.reset();
       ++count;
     }
@@ -100,7 +100,7 @@ class NumberedQueue {
     if (capacity_ > slots_kept) shrink();
     return count;
   }
-  // Frees the ring of an empty queue. A small one otherwise stays for the next items.
+  // Frees the ring if the queue is empty. Without this call, a small ring stays allocated for the next items.
   void shrink() {
     if (empty()) *this = NumberedQueue();
   }
@@ -121,9 +121,9 @@ class NumberedQueue {
  private:
   struct Slot {
     std::uint64_t number = 0;
-    std::optional<T> item;  // empty: a hole, or outside of the queue
+    std::optional<T> item;  // nullopt for a hole, and for a slot outside of the queue
 
-    void take(Slot& other) {  // Requires: this one is empty
+    void take(Slot& other) {  // Requires: this slot is empty
       number = other.number;
       if (other.item) item.emplace(std::move(*other.item));
       other.item.reset();
@@ -168,7 +168,7 @@ class NumberedQueue {
     if (--size_ == 0 && capacity_ > slots_kept) shrink();
   }
 
-  // Leaves out the holes.
+  // Moves the items to a new ring with `capacity` slots, and leaves out the holes.
   void move_to_ring_of(std::size_t capacity) {
     std::vector<Slot> ring(std::max<std::size_t>(capacity, 1));
     for (std::size_t to = 0; begin_ < end_; ++begin_) {
@@ -190,7 +190,7 @@ class NumberedQueue {
 
   std::vector<Slot> slots_;
   std::size_t capacity_ = 0;  // the number of slots: 0 or a power of two
-  std::size_t begin_ = 0;     // places count on beyond the end of the ring; the first one is never a hole
+  std::size_t begin_ = 0;     // the place of the first item, never of a hole; slot() maps places into the ring
   std::size_t end_ = 0;
   std::size_t size_ = 0;
 };

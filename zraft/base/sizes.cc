@@ -13,7 +13,7 @@
 namespace zraft {
 namespace {
 
-// Returns 0 if it is no unit.
+// Returns the number of bytes that a suffix such as "K" or "GiB" stands for, or 0 if the suffix is invalid.
 std::size_t unit_of(std::string_view suffix) {
   if (suffix.size() > 1 && suffix.front() == ' ') suffix.remove_prefix(1);
   if (suffix.ends_with('B') || suffix.ends_with('b')) suffix.remove_suffix(1);
@@ -24,7 +24,7 @@ std::size_t unit_of(std::string_view suffix) {
   return std::size_t{1024} << (letter / 2 * 10);
 }
 
-// Reads a point and digits. libc++ 19 has no std::from_chars for a double.
+// Parses a decimal point followed by digits, such as ".5". libc++ 19 has no std::from_chars for a double.
 std::optional<double> fraction_of(std::string_view text) {
   if (text.size() < 2 || text.rfind('.') != 0) return std::nullopt;
   double numerator = 0;

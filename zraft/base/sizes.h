@@ -10,8 +10,8 @@
 
 namespace zraft {
 
-// A size with an optional suffix K, M, G, T, P or E (1024 each), also as in 2Gi, 2 GiB, 2GB or 1.5g. Errors:
-// bad_request.
+// Parses a size with an optional suffix K, M, G, T, P or E (powers of 1024). Also accepts forms such as 2Gi, 2 GiB, 2GB
+// and 1.5g. Errors: bad_request.
 [[nodiscard]] Result<std::size_t> parse_bytes(std::string_view text);
 
 }  // namespace zraft

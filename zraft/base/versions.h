@@ -1,27 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The versions of a group, and what each adds. A version names the formats of entries, snapshots and messages, and the
-// results of commands. All members use the version of their group, which only rises, by an entry of its own, when all
-// support the later one. Two hosts speak the lower of their newest versions (docs/versions.md).
+// The versions of a group, and what each adds. A version defines the formats of entries, snapshots and messages, and
+// the results of commands. All members use the version of their group. That version never falls. A log entry raises it
+// once all members support the new one. Two hosts use the lower of their newest versions (docs/versions.md).
 //
-// A release adds at most one version. A version stays here as long as a released build can have stored it: for ever.
+// A release adds at most one version. A version that a released build may have stored is never removed from this file.
 #pragma once
 
 #include <cstdint>
 
 namespace zraft::versions {
 
-// Of a group without an entry that names a version.
+// The version of a group whose log has no entry that sets a version.
 constexpr std::uint16_t v3 = 3;
 
-// Sessions belong to the client that opened them. Requests can raise the version, and can name it for a new member.
+// Sessions belong to the client that opened them. Requests can raise the version, and can set it for a new member.
 constexpr std::uint16_t v4 = 4;
 
 // The store has revisions, a history and leases (kv/revisions.h). Clients can follow changes at any member.
 constexpr std::uint16_t v5 = 5;
 
-// The store has a quota and a retention, alarms and accounts. A lease with a negative id has keys of its own. A restore
-// compacts the history, and a compaction spares changes for watches. Snapshots have parts. The membership has notes.
+// The store has a quota, a retention limit, alarms and accounts. A lease with a negative id has keys of its own. A
+// restore compacts the history, and a compaction keeps the newest changes for watches. Snapshots have parts. The
+// membership has notes.
 constexpr std::uint16_t v10 = 10;
 
 // The quota and the retention can follow etcd's rules, and an alarm refuses a put in any branch of a transaction.
@@ -29,26 +30,27 @@ constexpr std::uint16_t v10 = 10;
 // for a change of a member's status, and send several writes in one request. Raft messages can share a frame.
 constexpr std::uint16_t v11 = 11;
 
-// Members tell their leader what they have applied, and for how long they elect no other. Ids of sessions have an
-// offset for each life of the group. A host answers the first writes of a request early, and says when it is busy.
-// The parity of a snapshot's part covers its keys too. The default quota limits results. Sessions keep no large
-// conflicts. Members forward requests, a write can open its session, and a query can renew a lease.
+// Members report to their leader what they have applied, and for how long they will elect no other leader. Session ids
+// have an offset for each incarnation of the group. A host answers the first writes of a request early, and reports
+// when it is busy. The parity of a snapshot's part covers its keys too. The default quota limits results. Sessions do
+// not store large conflict results. Members forward requests, a write can open its session, and a query can renew a
+// lease. Bookmarks may leave sessions to a journal. Replies have a Cause, and hellos have an Origin.
 // Bookmarks may leave sessions to a journal. Replies have a cause, and hellos an origin.
 constexpr std::uint16_t v12 = 12;
 
-// A node can be asked to form or join a group by itself. Leases have checkpoints. A member admits the writes that it
-// forwards, and tells more of its memory. A record can hold a batch of entries. A session counts the results
-// that it does not keep.
+// A request can make a node form or join a group by itself. Leases have checkpoints. A member checks the writes that it
+// forwards against its own limits, and reports more details of its memory. A record can hold a batch of entries. A
+// session counts the size of the results that it does not store.
 constexpr std::uint16_t v13 = 13;
 
-// A node with an empty directory gets a new member in the place of its lost one. The note of a member can keep the id
-// by which clients of etcd know it. The result of a write that the store refuses names the limit. A member
-// learns whether a client has chosen it as the leader, so the nodes may balance the others.
+// A node with an empty directory gets a new member that replaces its lost member. The note of a member can store the id
+// by which clients of etcd know the member. When the store refuses a write, the result names the limit. A leader learns
+// whether a client has chosen it, so that the nodes rebalance only the other leaders.
 constexpr std::uint16_t v14 = 14;
 
 constexpr std::uint16_t newest = v14;
 
-// Only builds between two releases have used these numbers, each for a part of version 10.
+// True for the versions 6 to 9. Only builds between two releases have used them, each for a part of version 10.
 constexpr bool is_unreleased(std::uint16_t version) { return v5 < version && version < v10; }
 
 }  // namespace zraft::versions
