@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See node_machine.h. A snapshot has the form of node::snapshot_of(), so members in C++ can share a group.
+// See node_machine.h. Snapshots have the format of node::snapshot_of(), so members in C and in C++ can share a group.
 #include "zraft/c/node_machine.h"
 
 #include <algorithm>
@@ -20,9 +20,10 @@ void zraft_answer_append(zraft_answer* answer, zraft_bytes bytes) {
 namespace zraft::c {
 namespace {
 
-constexpr std::size_t error_bytes_max = std::size_t{16} << 10;  // each status repeats the text
+constexpr std::size_t error_bytes_max = std::size_t{16} << 10;  // limits the error text, which every status repeats
 
-// A program may return -1 or an errno. The peers would refuse a code that they do not know.
+// Calls a function of the C backend, and returns its answer or its error. An unknown code, such as -1 or an errno,
+// becomes bad_request, because the peers would reject a code that they do not know.
 template <class Function, class... Arguments>
 Result<Bytes> answer_of(const char* name, Function function, Arguments... arguments) {
   zraft_answer answer;
@@ -53,7 +54,7 @@ class MachineInC final : public node::StateMachine {
 
   [[nodiscard]] Result<node::Queried> query(BytesView query) const override {
     Result<Bytes> result = answer_of("query", backend_.query, machine_, bytes_for_c(query));
-    if (!result) return fail(Code::bad_request, std::move(result.error().text));  // other codes would be retried
+    if (!result) return fail(Code::bad_request, std::move(result.error().text));  // clients would retry other codes
     return node::Queried{std::move(*result)};
   }
 

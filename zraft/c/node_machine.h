@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Lets the functions of a zraft_backend (zraft_c_node.h) take the place of a StateMachine.
+// Adapts the C functions of a zraft_backend (zraft_c_node.h) to the interface StateMachine.
 #pragma once
 
 #include "zraft/c/zraft_c_node.h"

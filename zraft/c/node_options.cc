@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See node_options.h. A name, once released, stays in its table.
+// See node_options.h. An option name that a release has published is never removed from its table.
 #include "zraft/c/node_options.h"
 
 #include <algorithm>
@@ -49,7 +49,7 @@ Result<> read(std::string_view text, Number& to) {
   return {};
 }
 
-// A plain number would be milliseconds to a user of zraftd, and seconds to a user of Python.
+// Requires a unit, because a plain number would mean milliseconds to a user of zraftd, and seconds to a user of Python.
 Result<> read(std::string_view text, Duration& to) {
   constexpr double seconds_max = 1e9;
   const bool is_in_ms = text.ends_with("ms");
@@ -144,7 +144,7 @@ Result<host::EmbedOptions> node_options_of(const char* const* options) {
       {"inbound_bytes_max", all.inbound_bytes_max}});
   // clang-format on
   if (!set) return fail(set);
-  // The start may run later, on another thread.
+  // Resolves the paths now, because the node may start later, on another thread.
   node::make_absolute({&all.data_dir, &all.log_dir, &all.snapshot_dir, &all.tls.cert, &all.tls.key, &all.tls.ca});
   return all;
 }

@@ -18,8 +18,8 @@ struct zraft_outcome {
   zraft::Error error = {};
   zraft::Bytes value = {};
   std::uint64_t number = 0;
-  std::vector<zraft_outcome> items = {};  // of several commands
-  zraft_done done = nullptr;              // not null: the outcome comes from zraft_callback()
+  std::vector<zraft_outcome> items = {};  // the outcome of each command, if the request has several
+  zraft_done done = nullptr;              // set only if zraft_callback() has created this outcome
   void* user = nullptr;
 };
 
@@ -53,7 +53,8 @@ inline void store(zraft_outcome& to, Items&& items) {
   return outcome != nullptr && outcome->done != nullptr;
 }
 
-// Ends a request, and returns what its function returns.
+// Stores the result of a request in `outcome`, or passes it to the callback that `outcome` stands for. Returns the code
+// for the C function to return: that of the result, or ZRAFT_OK with a callback.
 template <class T>
 zraft_code give(zraft_outcome* outcome, Result<T> result) {
   const zraft_code code = result ? ZRAFT_OK : static_cast<zraft_code>(result.error().code);
@@ -69,8 +70,8 @@ zraft_code give(zraft_outcome* outcome, Result<T> result) {
   return ZRAFT_OK;
 }
 
-// Proposes several commands, and gives their outcomes as the items of one. `propose` gets each command with its
-// callback. If `may_block` is an error, a blocking call ends with that error.
+// Proposes several commands, and delivers their outcomes as the items of `outcome`. `propose` is called with each
+// command and its callback. If `may_block` is an error, a blocking call fails with that error.
 template <class Propose>
 zraft_code propose_many(const zraft_bytes* commands, std::size_t count, zraft_outcome* outcome,
                         const Result<>& may_block, Propose propose) noexcept {
@@ -78,7 +79,7 @@ zraft_code propose_many(const zraft_bytes* commands, std::size_t count, zraft_ou
   struct Gathered {
     Items items;
     std::atomic<std::size_t> left;
-    zraft_outcome* callback;  // null: the caller waits
+    zraft_outcome* callback;  // null if the caller blocks on `waited`
     std::promise<Items> waited = {};
   };
   if (count == 0) return give<Items>(outcome, {});

@@ -18,8 +18,8 @@ Result<host::Proposed> proposed_of(client::Outcome&& outcome) {
   return host::Proposed{.result = std::move(outcome.data), .index = {outcome.index}};
 }
 
-// The destructor of a Client ends every request with `stopped`, even a command that was sent. In C, that code promises
-// that the command has no effect.
+// Wraps `done` so that `stopped` becomes timeout_unknown_outcome. The destructor of a Client ends every request with
+// `stopped`, even a command that was sent. But in the C API, that code promises that the command has no effect.
 client::Done for_command(client::Done done) {
   return [done = std::move(done)](client::Outcome outcome) mutable {
     if (outcome.error.code == Code::stopped) outcome.error.code = Code::timeout_unknown_outcome;
@@ -27,18 +27,19 @@ client::Done for_command(client::Done done) {
   };
 }
 
-// `send` gets the callback of the request.
+// Makes one request, and blocks unless `outcome` is a callback. `send` starts the request with the callback it is
+// given.
 template <class Send>
 zraft_code ask_remote(const zraft_remote& remote, zraft_outcome* outcome, Send send) noexcept {
   const Result<> may_block = remote.client->may_block();
   if (!remote.client->has_thread() || (!is_callback(outcome) && !may_block)) return give(outcome, may_block);
   if (is_callback(outcome)) {
-    send([outcome](client::Outcome told) { give(outcome, proposed_of(std::move(told))); });
+    send([outcome](client::Outcome result) { give(outcome, proposed_of(std::move(result))); });
     return ZRAFT_OK;
   }
   std::promise<client::Outcome> promise;
   std::future<client::Outcome> future = promise.get_future();
-  send([promise = std::move(promise)](client::Outcome told) mutable { promise.set_value(std::move(told)); });
+  send([promise = std::move(promise)](client::Outcome result) mutable { promise.set_value(std::move(result)); });
   return give(outcome, proposed_of(future.get()));
 }
 
@@ -69,8 +70,9 @@ zraft_code zraft_remote_propose_many(zraft_remote* remote, const zraft_bytes* co
                                      int64_t timeout_ms, zraft_outcome* outcome) {
   using namespace zraft;
   const auto propose = [&](Bytes&& command, auto done) {
-    remote->client->propose(std::move(command), c::duration_of(timeout_ms),
-                            c::for_command([done](client::Outcome told) { done(c::proposed_of(std::move(told))); }));
+    remote->client->propose(
+        std::move(command), c::duration_of(timeout_ms),
+        c::for_command([done](client::Outcome result) { done(c::proposed_of(std::move(result))); }));
   };
   return c::without_exceptions(
       [&] { return c::propose_many(commands, count, outcome, remote->client->may_block(), propose); });

@@ -28,10 +28,11 @@ using host::LocalMember;
 struct zraft_node {
   using Started = Result<std::unique_ptr<host::EmbeddedHost>>;
   std::shared_future<Started> started;
-  // The threads of its requests, until their callbacks have returned. One of them may free the node.
+  // Counts the threads that run requests, until their callbacks have returned. Shared, because a callback may free the
+  // node.
   const std::shared_ptr<std::atomic<int>> threads = std::make_shared<std::atomic<int>>(0);
   const ::pid_t process = ::getpid();
-  std::atomic<bool> is_told_to_stop = false;  // by on_log, perhaps while the node was starting
+  std::atomic<bool> is_told_to_stop = false;  // on_log has called zraft_node_stop(), perhaps during the start
 };
 struct zraft_member {
   std::unique_ptr<LocalMember> handle;
@@ -49,7 +50,7 @@ namespace {
 thread_local const zraft_node* node_of_thread = nullptr;
 thread_local bool is_in_on_log = false;
 
-// For the functions of Node, which all block. With a callback, `work` runs on a new thread.
+// Runs `work`, which calls a blocking function of Node. If `outcome` is a callback, `work` runs on a new thread.
 template <class Work>
 zraft_code run(const zraft_node& node, zraft_outcome* outcome, Work work) noexcept {
   if (!is_callback(outcome) || node.process != ::getpid()) return give(outcome, work());
@@ -89,7 +90,7 @@ zraft_code ask_node(const zraft_node* node, zraft_outcome* outcome, Work work) {
   });
 }
 
-// Sets zraft_node::started, also if the thread of the start never runs.
+// Sets zraft_node::started: to the result of the start, or to an error if the thread that starts the node never runs.
 class Start {
  public:
   explicit Start(zraft_node& node) { node.started = promise_->get_future(); }
@@ -109,7 +110,8 @@ class Start {
 
 // --- members ---
 
-// Turns bytes of the program into an argument, inside ask().
+// Delays the copy of the caller's bytes until an argument is needed, so that the allocation happens inside the noexcept
+// function ask().
 struct Copied {
   BytesView bytes;
   operator Bytes() const { return Bytes(bytes); }
@@ -128,7 +130,8 @@ Result<c::Items> wait_for_many(LocalMember& handle, std::span<const zraft_bytes>
   return items;
 }
 
-// The type of `request` selects the form with a callback.
+// Makes a request to the member, and blocks unless `outcome` is a callback. The type of `request` selects the overload
+// of LocalMember that takes a callback.
 template <class... Parameters, class... Arguments>
 zraft_code ask(zraft_member* member, zraft_outcome* outcome, void (LocalMember::*request)(Parameters...),
                Arguments&&... arguments) noexcept {
@@ -147,7 +150,7 @@ zraft_code ask_with(zraft_member* member, zraft_outcome* outcome, void (LocalMem
   return ask(member, outcome, request, std::move(*wanted), duration_of(timeout_ms));
 }
 
-// Owns what its pointers point to.
+// A zraft_view that owns the data to which its pointers point.
 struct WholeView : zraft_view {
   explicit WholeView(host::GroupView given) : zraft_view(), source(std::move(given)), why{.error = source.failure} {
     for (const host::GroupView::Member& one : source.members) {
