@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A callback of a Client may begin a request and wait for its future. That would wait for ever, because the request
-// needs the thread of the callback. So a second thread ends such a request at its timeout, if the callback has not
-// returned by then. The thread starts with the first of them.
+// Prevents a deadlock when a callback of a Client starts a request and waits for its future: the request needs the
+// thread that the callback blocks. A second thread ends such a request at its timeout, if the callback has not returned
+// by then. That thread starts with the first request that a callback makes.
 #pragma once
 
 #include <atomic>
@@ -17,7 +17,8 @@ namespace zraft::client {
 
 class BlockingGuard {
  public:
-  // Call it in a callback on `loop`. `done` may then run on either thread. Returns it as it is, if there is no thread.
+  // Wraps `done` so that it gets an error at `deadline` if `loop` is still blocked. `done` may run on either thread.
+  // Returns `done` unchanged if the second thread cannot start. Requires: called in a callback on `loop`.
   [[nodiscard]] Done guard(node::Loop& loop, Instant deadline, Done done) {
     if (!thread_ && !start()) return done;
     const auto once = std::make_shared<Once>(std::move(done));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Calls a callback of the program on a thread of zraft, where an exception would end the process.
+// Catches the exceptions of the program's callbacks. They run on threads of zraft, where an uncaught exception would
+// end the process.
 #pragma once
 
 #include <utility>
@@ -22,14 +23,14 @@ template <class Callback, class... Arguments>
   return called;
 }
 
-// For the callbacks of a Client, which has no log: the error goes to stderr.
+// Like call_guarded(), but writes the error to stderr, because a Client has no log.
 template <class Callback, class... Arguments>
 void call_back(Callback& callback, Arguments&&... arguments) {
   const Result<> called = call_guarded("a callback of a client", callback, std::forward<Arguments>(arguments)...);
   if (!called) net::write_to_stderr("zraft: " + called.error().text + "\n");
 }
 
-// Returns a function of the same type that uses call_back(). Null stays null.
+// Wraps `callback` in call_back(), which catches its exceptions. Returns null if `callback` is null.
 template <class Function>
 [[nodiscard]] Function without_exceptions(Function callback) {
   if (callback == nullptr) return callback;

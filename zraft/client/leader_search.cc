@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How an AsyncClient learns the members of the group and the leader: the client asks a host that answers, and asks
-// other hosts while the leader's answer is overdue.
+// How an AsyncClient finds the members and the leader of its group. It requests the status from a host that answers,
+// and polls other hosts while the leader's answer is overdue.
 #include <algorithm>
 #include <map>
 #include <set>
@@ -12,10 +12,10 @@
 namespace zraft::client {
 namespace {
 
-constexpr std::size_t others_asked = 2;  // hosts asked for the leader at the same time
+constexpr std::size_t others_asked = 2;  // how many further hosts each round of polling asks for the leader
 constexpr Duration learning_interval = Duration::seconds(30);
 
-// Whether the member has all that the query waits for before it runs.
+// True if the member's status meets the consistency level of the query, so that the member can run the query now.
 bool can_run(const net::PeerStatus& member, const net::Query& query) {
   switch (query.consistency) {
     case net::Consistency::stale: return true;
@@ -30,14 +30,15 @@ bool can_run(const net::PeerStatus& member, const net::Query& query) {
 
 }  // namespace
 
-// Asks a host that has just answered for the members: at the first answer, then once per learning_interval.
+// Requests the list of members from a host that has just answered: at the first answer, then once per
+// learning_interval.
 void AsyncClient::learn_members(const std::string& host) {
   if (loop_.turn_time() < next_learning_) return;
   next_learning_ = loop_.now() + learning_interval;
   ask_who_leads(host);
 }
 
-// Asks other hosts for the leader. The pauses grow, so that many waiting clients do not overload the new leader.
+// Polls other hosts for the leader. The pauses grow, so that many waiting clients do not overload the new leader.
 void AsyncClient::look_around(Instant now, Instant overdue_since) {
   const Duration least = settings_.attempt_timeout / 8;
   const Duration pause = std::clamp((now - overdue_since) / 4, least, least * 4);
@@ -64,7 +65,9 @@ void AsyncClient::ask_who_leads(const std::string& host) {
   });
 }
 
-// A leader answers a write, or steps down. A second copy would only wait behind the first, and fill its links.
+// Uses the status of `host` to mark the requests in flight that it may still be working on, which delays their retry. A
+// write at a leader is such a request, because a leader answers it or steps down. Sending the write again would only
+// queue it behind the first attempt, and fill the leader's links.
 void AsyncClient::judge_requests(const std::string& host, const net::Status& status) {
   const Instant now = loop_.now();
   const bool leads =
@@ -81,7 +84,8 @@ void AsyncClient::judge_requests(const std::string& host, const net::Status& sta
   }
 }
 
-// look_around() asks only the hosts that owe the answer of a leader.
+// Requests the status of hosts that are slow with a query that any member may answer. look_around() does not cover
+// these hosts: it handles only overdue answers of a leader.
 void AsyncClient::probe_slow_readers(Instant now) {
   const Duration pause = settings_.attempt_timeout / 4;
   next_probe_ = now + pause;

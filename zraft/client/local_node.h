@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The node in whose process a client runs. The client calls it, and needs neither a connection nor an encoding.
-// host/local/local_route.h implements it.
+// The interface to the node in whose process a client runs. The client calls the node directly, without a connection
+// and without encoding. host/local/local_route.h implements the interface.
 #pragma once
 
 #include <cstdint>
@@ -22,12 +22,13 @@ class LocalNode {
   // `answer` gets the early replies and the last one, on the loop of the client, and never inside this call. It gets
   // nothing more after the node has stopped. Requires: the request is not about a watch, which needs a connection.
   virtual void serve(net::Request&& request, net::Requesters requesters, Answer answer) = 0;
-  // Decides whether the request may be sent to another node now. That node sees only the certificate of this one.
-  // `version`: the newest that it supports. Errors: denied, bad_request, unsupported, loading (try again).
+  // Checks whether the requesters may make this request, before it goes to another node. The other node cannot check
+  // that, because it sees only this node's certificate. `version`: the newest version that the other node supports.
+  // Errors: denied, bad_request, unsupported, loading (try again).
   [[nodiscard]] virtual Result<> admit(const net::Requesters& requesters, net::RequestBody& request,
                                        std::uint16_t version) = 0;
   [[nodiscard]] virtual bool has_address(const std::string& address) const = 0;
-  [[nodiscard]] virtual const net::Hello& hello() const = 0;  // what the node would say on a connection
+  [[nodiscard]] virtual const net::Hello& hello() const = 0;  // the hello that the node would send on a connection
 };
 
 }  // namespace zraft::client

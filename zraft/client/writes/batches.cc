@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How a Proposer puts its writes into requests, and takes their results. A batch only brings successes: a write that
-// gets no result there is sent again alone, and so learns its own error. With a slow state machine, the first results
-// come early, and the request goes on for the others.
+// How a Proposer packs its writes into requests, and handles their results. The reply to a batch reports only
+// successes. A write that gets no result there is sent again alone, and then gets its own error. With a slow state
+// machine, the first results arrive in early replies, while the request continues for the other writes.
 #include <algorithm>
 #include <utility>
 
@@ -35,7 +35,8 @@ void Proposer::send_again_from(std::uint64_t sequence) {
   send_soon();
 }
 
-// A new session waits for the attempts in the old one, whose writes may have to be repeated first.
+// A new session opens only after all attempts in the old session have ended, because their writes may have to be
+// repeated first.
 void Proposer::flush() {
   if (writes_.empty() || next_to_send_ > last_sequence_) return;
   Ended ended;
@@ -47,8 +48,9 @@ void Proposer::flush() {
   tell(ended);
 }
 
-// The group keeps the answers of all writes since the oldest one without an outcome, so it accepts only a limited
-// number. Before version 11 it keeps no order, so ordered writes go one at a time.
+// Sends the waiting writes that fit into the window. There is a window because the group stores the answers of all
+// writes since the oldest write without an outcome. Before version 11 the group does not enforce an order, so ordered
+// writes are sent one at a time.
 void Proposer::send_waiting(Instant now, Ended& ended) {
   if (session_->is_starting() || is_backing_off(now)) return;
   is_ordered_ |= options_.keeps_order && client_.group_version() >= versions::v11;
@@ -62,9 +64,10 @@ void Proposer::send_waiting(Instant now, Ended& ended) {
     const bool is_small = write.bytes().size() <= batched_command_max;
     const std::uint64_t window = options_.keeps_order && !is_ordered_ ? 1 : is_small ? window_ : session_window;
     const std::uint64_t end = writes_.first_number() + std::min(window, limit_.window());
-    if (sequence >= end || (options_.keeps_order && write.is_reserved())) return;  // later ones wait for it
+    if (sequence >= end || (options_.keeps_order && write.is_reserved())) return;  // later writes must wait too
     if (write.run != nullptr && write.attempt == 0 && (sequence + write.count() > end || !may_share(write))) {
-      if (may_share(write) && !attempts_.empty() && limit_.window() == SIZE_MAX) return;  // the window moves on
+      // Keeps the run packed, and waits for the window to advance.
+      if (may_share(write) && !attempts_.empty() && limit_.window() == SIZE_MAX) return;
       unpack(sequence);
       continue;
     }
@@ -90,15 +93,16 @@ bool Proposer::may_share(const Write& write) const {
          !write.is_unwanted && !write.traits.is_single && !writes_singly_ && client_.group_version() >= versions::v11;
 }
 
-// Whether writes with these deadlines may share a request, which lasts until the later one. A leader with a busy state
-// machine holds a request back, and refuses it at its deadline. A write with a much earlier deadline would then end
-// with an unknown outcome, where alone it would have been refused in time.
+// True if writes with these deadlines may share a request, which lasts until the later deadline. A leader with a busy
+// state machine holds a request back, and refuses it at its deadline. A write with a much earlier deadline would then
+// end with an unknown outcome, although alone it would have been refused in time.
 bool Proposer::are_close(Instant deadline, Instant other, Instant now) const {
   const auto [earlier, later] = std::minmax(deadline, other);
   return later - earlier <= same_deadline || (limit_.window() == SIZE_MAX && later - earlier <= earlier - now);
 }
 
-// Makes the next attempt from the write `first`, and from those before `end` that can share its request.
+// Builds the next attempt from the write `first`, and from the following writes before `end` that can share its
+// request. Adds the size of their commands to `bytes`.
 Proposer::Attempt Proposer::gather(std::uint64_t first, std::uint64_t end, Instant now, std::size_t& bytes) {
   auto next = writes_.from(first);
   const Write& head = (*next).second;
@@ -191,8 +195,9 @@ net::RequestBody Proposer::request_for(const Attempt& attempt, std::size_t bytes
   return complete(net::SessionWrites{.commands = raft::Commands(Piece{std::move(buffer), packed}, attempt.count)});
 }
 
-// Otherwise each write that has timed out or was refused would hold up the later ones until it is acknowledged. They
-// would then time out too, and the writes would never catch up.
+// Returns how many writes directly before `sequence` have ended, so that the group does not wait for them. Otherwise
+// each write that has timed out or was refused would block the later ordered writes until it is acknowledged. Those
+// would then time out too, and the session would never catch up.
 std::uint16_t Proposer::ended_before(std::uint64_t sequence) const {
   const auto before = writes_.before(sequence);
   const std::uint64_t open = before == writes_.end() ? acknowledged() : (*before).first + (*before).second.count() - 1;
@@ -215,7 +220,8 @@ void Proposer::on_reply(std::uint64_t number, Repeated&& answer) {
   attempt.count == 1 ? on_result(attempt, std::move(answer)) : on_results(attempt, std::move(answer));
 }
 
-// Otherwise a host that is always slow would never succeed. The writes of an earlier session have ended by now.
+// Accepts a successful reply that arrives after its attempt was withdrawn. Otherwise writes to a host that is always
+// slow would never succeed. A reply from an earlier session does no harm, because its writes have ended by now.
 void Proposer::on_late_success(const Attempt& attempt, net::Reply& reply) {
   const auto next = writes_.from(attempt.first);
   if (reply.error.code != Code::ok || next == writes_.end() || (*next).first >= attempt.first + attempt.count) return;
@@ -228,7 +234,8 @@ void Proposer::on_late_success(const Attempt& attempt, net::Reply& reply) {
   }
 }
 
-// A success without results, or an error with Data, says that the results could not be sent.
+// Handles the last reply to a batch. A success without results, or an error with Data, means that the host could not
+// send the results, so the writes may have been applied.
 void Proposer::on_results(const Attempt& attempt, Repeated&& answer) {
   const Code code = answer.reply.error.code;
   auto* const results = code == Code::ok ? std::get_if<net::Results>(&answer.reply.body) : nullptr;
@@ -243,7 +250,8 @@ void Proposer::on_results(const Attempt& attempt, Repeated&& answer) {
     send_alone_again(attempt.first + at, may_be_applied);
     is_whole = false;
   }
-  // The group refuses all later writes too. They must be back before new ones may follow.
+  // After a failed ordered write, the group refuses all later writes too. Their attempts must end before new ones
+  // start.
   if (!is_whole && is_ordered_ && !backoff_.until) {
     backoff_.until = attempt.sent;
     backoff_.has_refusal = true;
@@ -265,11 +273,11 @@ void Proposer::on_result(const Attempt& attempt, Repeated&& answer) {
   if (write == nullptr) return;
   const Error refusal = error;
   const bool has_expired =
-      error.code == Code::session_expired && data == nullptr;  // with Data, the code is the machine's
+      error.code == Code::session_expired && data == nullptr;  // with Data, the code comes from the state machine
   if (error.code == Code::ok)
     error = {Code::timeout_unknown_outcome, answer.host + " sent an invalid answer to a write"};
   if (answer.reply.cause == node::Cause::answer_is_too_large)
-    write->may_be_applied = false;  // this error says that the write was applied
+    write->may_be_applied = false;  // this error is certain: the write was applied
   backoff_.has_refusal = true;
   Ended ended;
   if (opens_sessions_ && has_expired && !write->may_be_applied) {
@@ -282,7 +290,8 @@ void Proposer::on_result(const Attempt& attempt, Repeated&& answer) {
   if (!life.is_over()) tell(ended);
 }
 
-// In a batch, a result with the index 0 is none. Its last reply repeats the early ones.
+// Completes the writes that have a result. In a batch, the index 0 means that the write has no result. The last reply
+// to a batch repeats the results of the early replies, so some writes may have ended already.
 void Proposer::tell_results(const Attempt& attempt, std::size_t from, std::span<node::Settled> results,
                             bool is_machine_busy) {
   const auto life = lifetime_.watch();

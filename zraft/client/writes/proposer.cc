@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a Proposer does for its caller, and with its sessions. The sequence numbers go on from one session to the next,
-// whose first write acknowledges all earlier ones. So a write keeps its number when it moves there.
+// The public functions of a Proposer, and the handling of its sessions. Sequence numbers continue from one session to
+// the next, and the first write of a new session acknowledges all earlier numbers. So a write keeps its number when it
+// moves to a new session.
 #include "zraft/client/writes/proposer.h"
 
 #include <algorithm>
@@ -13,9 +14,11 @@ namespace {
 
 constexpr Duration rest_after = Duration::seconds(10);
 constexpr Duration rest_timeout = Duration::seconds(5);
-constexpr std::int64_t attempts_in_session = 10;  // so that it outlasts a request, also with a long election timeout
+// The minimum session timeout inside a node, in attempt timeouts, so that the session outlasts a request even with a
+// long election timeout.
+constexpr std::int64_t attempts_in_session = 10;
 
-// A session that has ended in this way says nothing about the next one.
+// True if a new session may succeed after a session has ended with this code.
 bool is_worth_another_session(Code code) {
   return code == Code::session_expired || code == Code::stopped || code == Code::timeout || code == Code::all_failed;
 }
@@ -81,8 +84,8 @@ bool Proposer::write_all(const raft::Commands& commands, Instant deadline, DoneA
   return true;
 }
 
-// Turns the runs up to this write into single writes, which can end one by one. It rebuilds the queue, so it takes some
-// later runs too. References to writes become invalid.
+// Splits the runs (write_all()) up to `sequence` into single writes, which can end one by one. This rebuilds the queue,
+// so it splits some later runs too. References to writes become invalid.
 void Proposer::unpack(std::uint64_t sequence) {
   if (packed_ == 0 || sequence <= unpacked_to_) return;
   unpacked_to_ = std::min(last_sequence_, sequence + session_window);
@@ -126,7 +129,7 @@ void Proposer::write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral
   write->deadline = deadline;
   write->done = std::move(done);
   write->traits = {.is_ephemeral = is_ephemeral,
-                   .bypasses_overload_limit = true};  // an earlier process may have sent it
+                   .bypasses_overload_limit = true};  // an earlier process may have sent this write
   has_ended_for_good() ? end_soon(sequence, session_->why_over()) : begin(sequence, 1, deadline);
 }
 
@@ -148,7 +151,7 @@ void Proposer::cancel(std::uint64_t sequence) {
   unpack(sequence);
   Write* const write = writes_.find(sequence);
   if (write == nullptr) return;
-  if (write->attempt != 0 && !attempts_.contains(write->attempt)) return;  // its result is about to be told
+  if (write->attempt != 0 && !attempts_.contains(write->attempt)) return;  // its result is about to be delivered
   if (write->attempt != 0) leave_attempt(*write);
   if (write->may_be_applied) {
     return end_soon(sequence, {Code::timeout_unknown_outcome, "cancelled before the answer: it may have been applied"});
@@ -178,9 +181,9 @@ void Proposer::abandon(const std::string& why) {
   tell(ended);
 }
 
-// Every failure of a write passes here. A refusal concerns only one attempt: if an earlier attempt may have applied the
-// write, the error becomes timeout_unknown_outcome.
-// A callback may do anything, so it waits in `ended` until this object is consistent again.
+// Fails a write. Every failure passes through here. A refusal concerns only one attempt: if an earlier attempt may have
+// applied the write, the error becomes timeout_unknown_outcome. The callback may do anything, so it waits in `ended`
+// until this object is consistent again.
 void Proposer::end_with(std::uint64_t sequence, Error error, Ended& ended) {
   Write& write = *writes_.find(sequence);
   if (write.may_be_applied && error.code != Code::timeout_unknown_outcome) {
@@ -215,10 +218,12 @@ void Proposer::tell(Ended& ended) {
 
 // --- the session ---
 
-// Earlier writes are never repeated, so the group can forget their answers.
+// Returns the sequence number up to which all writes have ended. They are never retried, so the group can forget their
+// answers.
 std::uint64_t Proposer::acknowledged() const { return writes_.empty() ? last_sequence_ : writes_.first_number() - 1; }
 
-// Writes that were sent still wait for the group, which knows whether they were applied.
+// Called when the session ends. Fails the unsent writes, unless a new session will take them. Writes that were sent
+// keep waiting, because only the group knows whether they were applied.
 void Proposer::on_ended(const Error& why) {
   const auto life = lifetime_.watch();
   if (on_ending_) on_ending_(why);
@@ -239,7 +244,8 @@ void Proposer::forget_session() {
   send_again_from(0);
 }
 
-// The group may refuse to let a write open the session, if the member at home lags. Requires: no attempt is in flight.
+// Replaces the session. Inside a node, the first write opens the new session, unless the group has just refused that,
+// which can happen if the local member lags. Requires: no attempt is in flight.
 void Proposer::renew_session(Ended& ended) {
   std::vector<std::uint64_t> unknown;
   std::vector<std::uint64_t> late;
@@ -269,7 +275,8 @@ void Proposer::renew_session(Ended& ended) {
   if (options_.rests && rest_timer_ == node::TimerId{}) rest_later();
 }
 
-// The request to close may be lost. A write with an unknown outcome could then take effect after later ones.
+// Closes the session after `rest_after` without writes. With `keeps_order`, the session stays open while a write has an
+// unknown outcome: if the request to close were lost, that write could take effect after later writes.
 void Proposer::rest_later() {
   const Instant due = writes_.empty() ? sent_at_ + rest_after : loop_.now() + rest_after;
   rest_timer_ = loop_.wake_at(due, [this] {
@@ -291,7 +298,7 @@ void Proposer::close(Instant deadline, MoveOnlyFunction<void(Result<>)> done) {
   if (opens_sessions_ && (!is_idle || is_session_void_)) return done({});
   Ended ended;
   send_waiting(loop_.now(), ended);
-  for (auto& [told, why] : ended) refuse(std::move(why), std::move(told));
+  for (auto& [callback, why] : ended) refuse(std::move(why), std::move(callback));
   session_->close(deadline, std::move(done));
 }
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The writes of one caller, from the call until their outcome. It is the only object that gives them sequence numbers,
-// keeps their order, retries them and watches their deadlines. Each write is applied at most once (client/session.h).
+// Manages the writes of one caller, from the call until their outcome. Only the Proposer gives them sequence numbers,
+// keeps their order, retries them and enforces their deadlines. Each write is applied at most once (client/session.h).
 //
 // The small writes of one turn of the loop share a request. Inside a node, a request goes straight to the shard of the
-// group, whose member forwards it if it does not lead. Otherwise the AsyncClient carries it to the leader. Neither
-// repeats it.
+// group, whose member forwards it if it does not lead. Otherwise the AsyncClient sends the request to the leader.
+// Neither the member nor the AsyncClient retries it.
 //
 // Each callback runs once, after the call has returned, and at most 10 ms after the deadline. Not thread-safe.
 #pragma once
@@ -26,61 +26,69 @@
 
 namespace zraft::client {
 
-// The distance from the oldest unanswered write to the newest sent one. A leader may offer more for small writes.
+// The maximum distance from the oldest unanswered write to the newest sent write. A leader may allow more for small
+// writes.
 constexpr std::uint64_t session_window = 1'024;
 
 // For a Proposer that opens its sessions by itself.
 struct ProposerOptions {
-  bool keeps_order = false;  // see SessionOptions; it also holds across sessions
-  bool is_patient = false;   // see WriteLimit
-  bool rests = false;        // closes its session after ten idle seconds, because keep-alives keep a group awake
+  bool keeps_order = false;  // writes take effect in order or not at all, also across sessions
+  bool is_patient = false;   // in an overload, a write may wait for half of its timeout (WriteLimit::be_patient)
+  bool rests = false;        // closes the session after ten idle seconds, because keep-alives keep a group awake
 };
 
 struct WriteTraits {
   bool is_ephemeral = false;
-  bool bypasses_overload_limit = false;  // it is not refused in an overload
-  bool is_single = false;                // it shares no request with other writes
+  bool bypasses_overload_limit = false;  // WriteLimit never refuses this write
+  bool is_single = false;                // this write shares no request with other writes
   net::Requesters requesters = {};
 };
 
 class Proposer final : private SessionLease::Owner {
  public:
-  static constexpr std::size_t batched_command_max = std::size_t{1} << 10;  // a larger one is worth a buffer of its own
-  // Gets the outcome of `count` commands from the place `at` on: their results, or one error for all.
+  // A larger command is sent alone, from its own buffer.
+  static constexpr std::size_t batched_command_max = std::size_t{1} << 10;
+  // Receives the outcome of `count` commands, starting at the offset `at`: their results, or one error for all.
   using DoneAll = std::function<void(std::size_t at, std::size_t count, Error error, std::span<node::Settled> results)>;
 
-  // Requires, for both: the loop and the client outlive this object, and see SessionLease for `random`.
+  // Requires, for both constructors: the loop and the client outlive this object, and `random` has a different seed in
+  // every process.
   //
-  // The first write opens a session. When that has expired, the next write opens another one, and writes that were
-  // certainly not applied in the old session are repeated there. So no write ends with session_expired.
+  // This constructor manages the sessions by itself. The first write opens a session. When that session has expired,
+  // the next write opens a new one, and writes that were certainly not applied are repeated in it. So no write ends
+  // with session_expired.
   Proposer(node::Loop& loop, AsyncClient& client, Random random, ProposerOptions options = {});
-  // Writes in one session, which it opens now. `on_ending` runs first when that ends, and may destroy this object.
+  // Opens one session now, and uses only that one. `on_ending` is the first callback to run when the session ends, and
+  // may destroy this object.
   Proposer(node::Loop& loop, AsyncClient& client, Random random, const SessionOptions& options, OnSessionState on_state,
            std::function<void(const Error&)> on_ending);
   ~Proposer() override;  // callbacks of writes in progress are not called
 
-  // Returns the sequence number of the write; 0: refused, and `done` gets the reason. The write waits until the session
-  // is open, and while the window is full. Outcomes, besides those of AsyncClient::propose():
+  // Returns the sequence number of the write, or 0 if it is refused; `done` then gets the reason. The write waits until
+  // the session is open, and while the window is full. Outcomes, besides those of AsyncClient::propose():
   //   busy                      not applied; SessionOptions::writes_max writes have no outcome, or see admit()
   //   session_expired           not applied; the session has ended
   //   timeout_unknown_outcome   the deadline has passed, or the session has ended, and an attempt was not answered
   //   stopped                   not applied; the session is closed
   //   cancelled                 not applied; see cancel()
   std::uint64_t write(Bytes&& command, Instant deadline, Done&& done, WriteTraits traits = {});
-  // Like write() for each command, but while nothing fails, the work is done once for all. Returns false, and does
-  // nothing, if write() might refuse one of them. Requires: several commands that fit into one request, and an owner.
+  // Like write() for each command, but faster: until something fails, the commands are handled as one unit. Returns
+  // false, and does nothing, if write() might refuse one of them. Requires: there are several commands, they fit into
+  // one request, and `commands` owns its buffer.
   [[nodiscard]] bool write_all(const raft::Commands& commands, Instant deadline, DoneAll done);
-  // Tells at once whether write() would refuse because the group is overloaded (write_limit.h). Errors: busy.
+  // Checks at once whether write() would refuse because the group is overloaded (write_limit.h). Errors: busy.
   [[nodiscard]] Result<> admit(Instant deadline) { return limit_.admit(under_way(), deadline); }
   // From now on, an overload of the state machine makes writes wait, and no longer refuses them with `busy`.
   void wait_for_room() { limit_.refuse_none(); }
-  // Sends now what would be sent after the present task. Callbacks of other writes may run.
+  // Sends the waiting writes now, instead of after the current task of the loop. Callbacks of other writes may run.
   void flush();
-  // Reserves a sequence number for write_as(), so that the program can store it before it writes; see client_session.h.
-  // 0: the session has ended, or too many writes are in flight. Requires, for both: it has one session.
+  // Reserves a sequence number for write_as(), so that the program can store the number before it writes; see
+  // client_session.h. Returns 0 if the session has ended, or if too many writes are in flight. Requires, also for
+  // write_as(): this object was constructed for a single session.
   std::uint64_t reserve();
-  // A write of SessionOptions::Known::unanswered gets its answer, or timeout_unknown_outcome. Errors, besides those of
-  // write(): bad_request (the number was not reserved).
+  // Like write(), but with a reserved sequence number. A write with a number from SessionOptions::Known::unanswered
+  // gets its answer, or timeout_unknown_outcome. Errors, besides those of write(): bad_request (the number was not
+  // reserved).
   void write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral, Instant deadline, Done done);
   // Ends a write soon: with timeout_unknown_outcome if it may be applied, otherwise with `cancelled`. Does nothing if
   // it has ended.
@@ -91,13 +99,14 @@ class Proposer final : private SessionLease::Owner {
   // Ends all writes now: with timeout_unknown_outcome if they may be applied, otherwise with `stopped`.
   void abandon(const std::string& why);
 
-  // Later writes use a new session. For a group that was created again: before version 12, its ids repeat.
+  // Makes later writes use a new session. Call it when the group was created again, because before version 12 the new
+  // group reuses the session ids of the old one.
   void forget_session();
-  // Ends the session. Writes in progress may still be applied before. If this object opens its sessions by itself, it
-  // does so only if no write is in progress. Errors: see SessionLease.
+  // Closes the session. Writes in progress may still be applied before it ends. A Proposer that opens its sessions by
+  // itself closes the session only if no write is in progress. Errors: see SessionLease.
   void close(Instant deadline, MoveOnlyFunction<void(Result<>)> done);
 
-  [[nodiscard]] SessionLease& session() const { return *session_; }  // Requires: it has one session
+  [[nodiscard]] SessionLease& session() const { return *session_; }  // Requires: constructed for a single session
   [[nodiscard]] std::uint64_t last_sequence() const { return last_sequence_; }
   [[nodiscard]] std::size_t under_way() const { return writes_.size() + packed_; }
 
@@ -107,20 +116,20 @@ class Proposer final : private SessionLease::Owner {
     DoneAll done;
   };
   struct Write {
-    Bytes command;  // until it is sent alone
+    Bytes command;  // moves to `shared` when the write is first sent alone
     Instant deadline;
     Done done;
     WriteTraits traits = {};
-    bool was_sent = false;        // in this session
-    bool may_be_applied = false;  // by an attempt that was not answered, or by an earlier process; see end_with()
-    bool goes_alone = false;      // a batch has brought no result for it
-    std::uint64_t attempt = 0;    // the one in flight; 0: it waits
+    bool was_sent = false;        // true once the write was sent in the current session
+    bool may_be_applied = false;  // an unanswered attempt or an earlier process may have applied it; see end_with()
+    bool goes_alone = false;      // a batch has returned no result for this write, so it is retried alone
+    std::uint64_t attempt = 0;    // the number of the attempt in flight; 0 while the write waits
     Instant not_before = {};
     SharedBytes shared = nullptr;                        // the command, for all attempts that carry it alone
-    std::shared_ptr<const Failures> failures = nullptr;  // null: there was none
-    // Instead of `command` and `done`: it stands for all writes of write_all(), until unpack().
+    std::shared_ptr<const Failures> failures = nullptr;  // of earlier attempts; null if none has failed
+    // If set, this Write stands for all writes of one write_all() until unpack(), and `command` and `done` are unused.
     std::unique_ptr<Run> run = nullptr;
-    bool is_unwanted = false;  // see cancel_unless_applied()
+    bool is_unwanted = false;  // cancel_unless_applied() was called for this write
 
     [[nodiscard]] BytesView bytes() const { return shared == nullptr ? command : *shared; }
     [[nodiscard]] std::size_t count() const { return run == nullptr ? 1 : run->commands.size(); }
@@ -131,16 +140,16 @@ class Proposer final : private SessionLease::Owner {
     std::uint64_t first = 0;
     std::size_t count = 0;
     Instant sent;
-    Instant deadline;            // the latest of its writes; earlier ones leave the attempt
-    RequestNumber request = {};  // 0: the node of this process has it
+    Instant deadline;            // the latest deadline of its writes; a write with an earlier one leaves the attempt
+    RequestNumber request = {};  // the request in the AsyncClient; 0 if it went to the node of this process
   };
   // After a failure of writes that must stay in order, nothing is sent for a while (retries.cc).
   struct Backoff {
     std::optional<Instant> until;
-    std::size_t attempts_max = SIZE_MAX;       // in flight
+    std::size_t attempts_max = SIZE_MAX;       // limit for the attempts in flight
     bool has_progress = false;                 // a write has ended since the last backoff
-    bool has_refusal = false;                  // a command was refused since then
-    std::shared_ptr<const Failures> failures;  // of the write that holds up the others, until one succeeds
+    bool has_refusal = false;                  // a command was refused since the last backoff
+    std::shared_ptr<const Failures> failures;  // of the write that blocks the others; cleared by a success
   };
   using Ended = std::vector<std::pair<Done, Error>>;
 
@@ -196,28 +205,28 @@ class Proposer final : private SessionLease::Owner {
   const bool opens_sessions_;
   const std::size_t writes_max_;
   const std::function<void(const Error&)> on_ending_;
-  NumberedQueue<Write> writes_;  // without an outcome
-  std::size_t packed_ = 0;       // further ones, which are in runs
+  NumberedQueue<Write> writes_;  // the writes without an outcome, by sequence number
+  std::size_t packed_ = 0;       // writes inside runs that writes_.size() does not count
   NumberedQueue<Attempt> attempts_;
   WriteLimit limit_{loop_, writes_max_};
   std::uint64_t last_sequence_ = 0;
-  std::uint64_t unpacked_to_ = 0;  // no run begins here or before
+  std::uint64_t unpacked_to_ = 0;  // no run begins at or before this sequence number
   std::uint64_t last_attempt_ = 0;
   std::uint64_t next_to_send_ = 0;  // no write before it can be sent now
   std::uint64_t window_ = session_window;
-  std::uint64_t unknown_ = 0;    // the last write with an unknown outcome, until a later one has succeeded
-  bool is_ordered_ = false;      // the group keeps the order
-  bool writes_singly_ = false;   // a host has refused a batch
-  bool has_requesters_ = false;  // any write has had some
+  std::uint64_t unknown_ = 0;    // the last write with an unknown outcome; reset to 0 when a later write succeeds
+  bool is_ordered_ = false;      // the group enforces the order of this session's writes
+  bool writes_singly_ = false;   // a host has refused a batch as unsupported
+  bool has_requesters_ = false;  // true once any write has had WriteTraits::requesters
   bool is_send_posted_ = false;
-  bool is_session_void_ = false;  // see forget_session()
+  bool is_session_void_ = false;  // forget_session() was called, so `session_` must be replaced
   Backoff backoff_;
-  Instant sent_at_;  // the last attempt
-  // Each with the time at which it rings.
+  Instant sent_at_;  // when the last attempt was sent
+  // Each timer is paired with the time at which it fires.
   std::pair<node::TimerId, Instant> send_timer_{{}, Instant::never()};
   std::pair<node::TimerId, Instant> deadline_timer_{{}, Instant::never()};
   node::TimerId rest_timer_;
-  std::unique_ptr<SessionLease> session_;  // null: none is open
+  std::unique_ptr<SessionLease> session_;  // null if no session is open
   node::Lifetime lifetime_;
 };
 

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a Proposer does when an attempt fails, or a deadline passes. Writes in any order are retried each by itself.
+// What a Proposer does when an attempt fails, or a deadline passes. Unordered writes are retried independently.
 //
-// Ordered writes go back N. The group refuses one if it lacks the one before, so after a failure all later attempts
-// fail too. The Proposer waits until they have ended, and starts again at the oldest write. It sends one request, and
-// one more at a time for each that ends. So a group without a leader, or at a limit, does not get the whole window in
-// each round. It pauses only if no write has ended in the last round: otherwise the failure may just follow from that
-// of an earlier write.
+// Ordered writes use go-back-N. The group refuses a write if the write before it is missing, so after a failure all
+// later attempts fail too. The Proposer waits until they have ended, and starts again at the oldest write. It begins
+// with one request in flight, and allows one more for each request that ends. So a group without a leader, or at a
+// limit, does not get the whole window in each round. The Proposer pauses only if no write has ended in the last round:
+// otherwise the failure may just follow from the failure of an earlier write.
 //
-// After a refused command it sends all writes again. So one round finds all commands that the leader refuses, and the
-// next one skips them. Otherwise each would cost a round of its own.
+// After a refused command, the Proposer sends all writes again at once. So one round finds all commands that the leader
+// refuses, and the next round skips them. Otherwise each refused command would cost a round of its own.
 //
-// Other writes go back N too while their session is full. Its room returns only when the oldest write ends, so retries
-// in a random order would fill it with later ones.
+// Unordered writes use go-back-N too while their session is full. The session frees capacity only when the oldest write
+// ends, so retries in a random order would fill it with later writes.
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -22,10 +22,13 @@
 namespace zraft::client {
 namespace {
 
-constexpr Duration deadline_look_interval = Duration::milliseconds(5);  // at least, between two looks at all writes
-// An attempt in flight gets this much longer. So one that is refused at once does not end with an unknown outcome.
+// Minimum pause between two scans for late writes.
+constexpr Duration deadline_scan_interval = Duration::milliseconds(5);
+// An attempt in flight may exceed its deadline by this much, so that a prompt refusal still arrives and the outcome is
+// not unknown.
 constexpr Duration answer_grace = Duration::milliseconds(4);
-constexpr std::size_t ended_in_turn_max = 2'048;  // the loop may be that of a shard, with its heartbeats
+// Limit for the late writes that one turn ends, because the loop may be that of a shard and must send heartbeats too.
+constexpr std::size_t ended_in_turn_max = 2'048;
 
 }  // namespace
 
@@ -54,7 +57,7 @@ void Proposer::send_alone_again(std::uint64_t sequence, bool may_be_applied) {
   if (write == nullptr) return;
   write->attempt = 0;
   write->may_be_applied |= may_be_applied;
-  write->goes_alone = write->run == nullptr;  // a run has one deadline
+  write->goes_alone = write->run == nullptr;  // a run stays together, because its writes share one deadline
   send_again_from(sequence);
 }
 
@@ -140,14 +143,15 @@ void Proposer::end_late() {
   if (late.size() == ended_in_turn_max) {
     watch_deadline(now);
   } else if (next != Instant::never()) {
-    watch_deadline(std::max(next, now + deadline_look_interval));
+    watch_deadline(std::max(next, now + deadline_scan_interval));
   }
   Ended ended;
   for (const std::uint64_t sequence : late) end_with(sequence, error_at_deadline(*writes_.find(sequence)), ended);
   tell(ended);
 }
 
-// A write that waits behind another one tells the failure of that one.
+// Returns the error for a write whose deadline has passed. A write that is blocked by an earlier write reports the
+// failure of the earlier write.
 Error Proposer::error_at_deadline(const Write& write) const {
   const std::string unchanged = "; nothing was changed";
   const Failures* const failures = (backoff_.failures != nullptr ? backoff_.failures : write.failures).get();
@@ -170,7 +174,7 @@ Error Proposer::error_at_deadline(const Write& write) const {
           (write.was_sent ? "it did not succeed in time" : "earlier writes were not answered in time") + unchanged};
 }
 
-// When an overload begins, the newest writes are refused, so that the others keep consecutive numbers.
+// Called when an overload begins. Refuses the newest unsent writes, so that the others keep consecutive numbers.
 void Proposer::shed() {
   if (writes_.empty()) return;
   unpack(writes_.first_number() + limit_.window());

@@ -15,7 +15,8 @@ constexpr Duration timeout_least = Duration::milliseconds(3);
 constexpr Duration timeout_most = Duration::milliseconds(UINT32_MAX);
 constexpr Duration attempt_least = Duration::milliseconds(50);
 constexpr Duration keep_alive_pause = Duration::milliseconds(100);  // after a keep-alive that failed at once
-constexpr Duration proof_timeout = Duration::milliseconds(200);     // the least that a group accepts
+// The shortest session timeout that a group accepts; used by the request that verifies the secret of a resumed session.
+constexpr Duration proof_timeout = Duration::milliseconds(200);
 constexpr Duration farewell_timeout = Duration::seconds(5);
 
 }  // namespace
@@ -50,7 +51,8 @@ SessionLease::~SessionLease() {
 
 // --- opening ---
 
-// The secret is the nonce, so opening with it again names the session. A wrong one opens another, which expires soon.
+// Opens or resumes the session. The secret of a session is its nonce, so an OpenSession with the right secret returns
+// the id of that session. A wrong secret opens a new session, which expires soon.
 void SessionLease::open() {
   net::RequestBody body;
   if (options_.resume && !options_.secret) {
@@ -69,7 +71,8 @@ void SessionLease::open() {
                                   }});
 }
 
-// The member at home knows the version of the group and an index that is committed, without asking anybody.
+// Lets the first write open the session. That needs the version of the group and a committed index, which the member on
+// this host knows without a request to another node.
 void SessionLease::open_by_write() {
   const auto go_on = [this, life = lifetime_.watch()](const net::Reply& reply) {
     if (life.is_over() || is_over()) return;
@@ -98,13 +101,13 @@ void SessionLease::on_opened(Repeated answer) {
   if (error.code != Code::ok) {
     if (is_over()) return;
     if (error.code == Code::session_expired) return end(SessionState::expired, error);
-    // No write of the session was sent, and a session that nobody knows just expires.
+    // The outcome does not matter: no write of the session was sent, and an unused session just expires.
     if (error.code == Code::timeout_unknown_outcome) error.code = Code::timeout;
     return end(SessionState::closed, {error.code, "the session could not be opened: " + error.text});
   }
   id_ = options_.resume ? options_.resume->id : opened->session;
   if (is_over()) {
-    // close() has ended before the session was open.
+    // close() has timed out before the session was open, so close the session now.
     client_.repeat({.body = net::CloseSession{client_.group(), id_},
                     .deadline = loop_.now() + farewell_timeout,
                     .done = [](const Repeated&) {}});
@@ -123,7 +126,8 @@ void SessionLease::on_opened(Repeated answer) {
   if (on_state_) on_state_(state_, {});
 }
 
-// Without an answer, the writes go one at a time until the client has learned the version.
+// Requests the version of the group. If no answer comes, ordered writes are sent one at a time until the client learns
+// the version.
 void SessionLease::ask_version() {
   awaits_version_ = true;
   const auto done = [this, life = lifetime_.watch()](const Repeated& answer) {
@@ -172,7 +176,7 @@ void SessionLease::on_kept_alive(const Repeated& answer) {
   if (is_over() || was_closed_) return;
   if (answer.reply.error.code == Code::session_expired) return on_expired(answer.reply.error);
   if (answer.reply.error.code == Code::ok) {
-    loop_.cancel(std::exchange(timer_, {}));  // it does not wait for the next keep-alive
+    loop_.cancel(std::exchange(timer_, {}));  // on_renewed() must set the timer for the next keep-alive
     return on_renewed(answer.sent);
   }
   next_keep_alive_ = loop_.now() + std::min(interval() / 4, keep_alive_pause);
@@ -184,7 +188,7 @@ void SessionLease::on_renewed(Instant sent) {
   opening_.reset();
   renewed_ = std::max(renewed_, sent);
   next_keep_alive_ = std::max(next_keep_alive_, renewed_ + interval());
-  if (timer_ == node::TimerId{}) arm();  // otherwise it rings too early, and is armed again
+  if (timer_ == node::TimerId{}) arm();  // a running timer fires too early, and is set again then
   // An answer to an old request does not show that the session is connected now.
   if (state_ != SessionState::suspended || renewed_ + interval() * 4 / 3 <= loop_.now()) return;
   state_ = SessionState::connected;
@@ -251,7 +255,7 @@ void SessionLease::send_close() {
                   }});
 }
 
-// session_expired after an attempt in doubt counts as success, because that attempt may have closed the session.
+// session_expired after an unanswered attempt counts as success, because that attempt may have closed the session.
 void SessionLease::on_closed(const Repeated& answer) {
   const Error& error = answer.reply.error;
   const bool is_closed = error.code == Code::ok || (error.code == Code::session_expired && answer.is_outcome_unknown);
@@ -269,11 +273,11 @@ void SessionLease::end(SessionState state, Error why) {
   why_over_ = std::move(why);
   loop_.cancel(std::exchange(timer_, {}));
   const auto life = lifetime_.watch();
-  Error told = why_over();
+  Error reported = why_over();
   const bool was_never_open = id_ == node::SessionId{} && why_over_.code != Code::ok;
-  if (was_never_open) told.code = why_over_.code;
-  if (told.code == Code::timeout_unknown_outcome) told.code = Code::timeout;  // no write was sent
-  owner_.on_ended(told);
+  if (was_never_open) reported.code = why_over_.code;
+  if (reported.code == Code::timeout_unknown_outcome) reported.code = Code::timeout;  // no write was sent
+  owner_.on_ended(reported);
   if (life.is_over()) return;
   if (std::optional<Closing> closing = std::exchange(closing_, std::nullopt)) {
     loop_.cancel(closing->timer);

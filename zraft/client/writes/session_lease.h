@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The life of one session at its client: it opens the session, keeps it alive, and closes it. It continues after a
-// change of the leader, a broken connection or a host that hangs. The writes belong to its Proposer. Not thread-safe.
+// Opens one session, keeps it alive, and closes it, on the side of the client. The session survives a change of the
+// leader, a broken connection and a host that hangs. The Proposer handles the session's writes. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -18,27 +18,28 @@ class SessionLease {
   class Owner {
    public:
     virtual ~Owner() = default;
-    [[nodiscard]] virtual std::uint64_t acknowledged() const = 0;  // see session::Write
+    [[nodiscard]] virtual std::uint64_t acknowledged() const = 0;  // all writes up to this sequence number have ended
     virtual void on_writable() = 0;                                // may_write() has become true
-    virtual void on_keep_alive() = 0;                              // no write was answered for a while
+    virtual void on_keep_alive() = 0;  // called before each keep-alive, so after a time without answered writes
     // Called first when the session ends, with the error for requests that were not sent. It may destroy the lease.
     virtual void on_ended(const Error& why) = 0;
   };
-  // by_write: the first write opens the session if the group allows it (node/opening.h). Only for a client inside a
-  // node: id() is then an alias.
+  // How the session is opened. by_write: the first write opens it if the group allows that (node/opening.h), and id()
+  // is an alias. Only a client inside a node can use by_write.
   enum class Opens : std::uint8_t { by_request, by_write };
 
   // Requires: the references outlive this object. `on_state` may be null. `random` must have a different seed in every
-  // process, or two of them could share one session.
+  // process, or two processes could share one session.
   SessionLease(node::Loop& loop, AsyncClient& client, Owner& owner, SessionOptions options, Random random,
                OnSessionState on_state, Opens opens);
   ~SessionLease();  // the group keeps the session until its timeout
 
-  // After any error except session_expired, the group ends the session after its timeout.
+  // Closes the session. If `done` gets any error except session_expired, the group ends the session after its timeout.
   void close(Instant deadline, MoveOnlyFunction<void(Result<>)> done);
-  // The group has answered a request of this session that was sent at this time.
+  // Call when the group has answered a request of this session. `sent`: when that request was sent.
   void on_renewed(Instant sent);
-  // The group has said that the session is over. After close(), the answer to that decides instead.
+  // Call when the group reports that the session has expired. Ignored after close(), whose reply decides the final
+  // state.
   void on_expired(const Error& why);
 
   [[nodiscard]] SessionState state() const { return state_; }
@@ -46,20 +47,20 @@ class SessionLease {
   [[nodiscard]] bool is_ending() const { return is_over() || was_closed_; }
   [[nodiscard]] bool is_starting() const { return state_ == SessionState::opening || awaits_version_; }
   [[nodiscard]] bool may_write() const { return !is_starting() && !is_ending(); }
-  [[nodiscard]] std::string why_starting() const;  // for a write whose deadline has passed meanwhile
+  [[nodiscard]] std::string why_starting() const;  // the error text for a write that times out while is_starting()
   [[nodiscard]] Error why_over() const;            // Requires: is_ending()
-  // The group does not end the session before this instant of the local clock. Assumes that clocks run at the same
-  // speed, like lease reads. An instant in the past, if the session is not open.
+  // Returns the local time before which the group will not end the session, or a time in the past if the session is not
+  // open. Assumes that all clocks run at the same speed, as lease reads do.
   [[nodiscard]] Instant safe_until() const;
   [[nodiscard]] node::SessionId id() const { return id_; }  // 0: not opened yet
-  // What each write must carry, until one is known to have opened the session.
+  // The fields that each write must carry until some write is known to have opened the session; nullopt after that.
   [[nodiscard]] const std::optional<node::Opening>& opening() const { return opening_; }
 
  private:
   struct Closing {
     Instant deadline;
     MoveOnlyFunction<void(Result<>)> done;
-    node::TimerId timer;  // while it is opening
+    node::TimerId timer;  // ends close() at its deadline if the session is still opening
   };
 
   [[nodiscard]] Duration interval() const { return options_.timeout / 3; }
@@ -86,7 +87,7 @@ class SessionLease {
   node::SessionId id_;
   RequestNumber open_request_;
   std::optional<node::Opening> opening_;
-  bool awaits_version_ = false;  // of the group, which decides how the order is kept
+  bool awaits_version_ = false;  // waits for the group's version, which decides how writes are kept in order
   Instant renewed_;              // when the newest request that renewed the session was sent
   Instant next_keep_alive_;
   bool is_keeping_alive_ = false;  // a keep-alive is in flight

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See write_limit.h. A period ends with an answer, so each has an applied write.
+// See write_limit.h. A period of measurement ends only in on_applied(), so each period has at least one applied write.
 #include "zraft/client/writes/write_limit.h"
 
 #include <algorithm>
@@ -12,7 +12,7 @@ namespace {
 
 constexpr Duration limit_period_min = Duration::milliseconds(150);
 constexpr int growths_of_overload = 3;
-constexpr std::size_t backlog_min = 2;  // one is applied, and one travels
+constexpr std::size_t backlog_min = 2;  // one write is being applied, and one is in transit
 
 }  // namespace
 
@@ -58,7 +58,8 @@ Error WriteLimit::refusal() {
   return {Code::busy, "writes arrive faster than the state machine applies them: send less; nothing was changed"};
 }
 
-// If the machine has time again and the writes are still slow, refusing them does not help.
+// The overload is extended only while the state machine is busy. If the writes are slow for another reason, refusing
+// them does not help.
 Result<> WriteLimit::admit_in_overload(std::size_t backlog, Instant deadline) {
   const Instant now = loop_->now();
   is_overloaded_ = now < overloaded_until_;

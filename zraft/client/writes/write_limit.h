@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Tells a session when to refuse new writes, because its caller offers more than the state machine applies. The writes
-// would wait longer and longer, until none ends in time.
+// Decides when a session refuses new writes because its caller sends more than the state machine can apply. Without a
+// limit, the writes would wait longer and longer, until all of them time out.
 //
-// A burst may wait, and so may a fixed number of writes in flight. Overload is a backlog that needs more than
-// `backlog_time_max`, and grows in three periods in a row, while the leader says that its machine is busy. From then
-// on, the session takes only as many writes as it has lately got applied in that time, until it has refused none for as
-// long. A group without a leader applies nothing, so an election never counts as overload.
+// Neither a burst nor a fixed number of writes in flight counts as overload. An overload begins when the backlog needs
+// more than `backlog_time_max` and grows in three periods in a row, while the leader reports that its state machine is
+// busy. The session then accepts only as many writes as the group has recently applied in `backlog_time_max`. The
+// overload ends after `backlog_time_max` without a refusal. A group without a leader applies nothing, so an election
+// never counts as overload.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +20,7 @@ namespace zraft::client {
 
 constexpr Duration backlog_time_max = Duration::milliseconds(500);
 
-// `backlog`: the writes of the session without an outcome.
+// In all functions, `backlog` is the number of the session's writes that have no outcome yet.
 class WriteLimit {
  public:
   // A backlog near `backlog_max` cannot grow, and counts as growing.
@@ -33,17 +34,19 @@ class WriteLimit {
     is_overloaded_ = false;
   }
 
-  // Asked before a new write. Errors: busy.
+  // Call before each new write. Errors: busy, if the write must be refused.
   [[nodiscard]] Result<> admit(std::size_t backlog, Instant deadline) {
     return is_overloaded_ ? admit_in_overload(backlog, deadline) : Result<>();
   }
-  // `backlog` includes the `count` new writes.
+  // Call when `count` new writes begin. `backlog` includes them.
   void on_begun(std::size_t backlog, std::size_t count = 1);
-  // Returns true when an overload begins. The session then refuses the writes beyond kept() that it has not sent.
+  // Call when `count` writes were applied. Returns true when an overload begins. The session then refuses its unsent
+  // writes beyond kept().
   bool on_applied(std::size_t count, bool is_machine_busy);
-  // How many writes to send at a time. It is small while an overload may begin, because a sent write cannot be refused.
+  // Returns how many writes may be in flight. The number is small while an overload may begin, because a write that was
+  // sent cannot be refused.
   [[nodiscard]] std::size_t window() const;
-  // The backlog behind which a write is refused in an overload.
+  // Returns the size of the backlog at which a write with this deadline is refused in an overload.
   [[nodiscard]] std::size_t kept(Instant deadline) const;
   [[nodiscard]] static Error refusal();
 
@@ -52,7 +55,7 @@ class WriteLimit {
     Instant since;
     std::size_t begun = 0;
     std::size_t applied = 0;
-    std::size_t peak = 0;  // of the backlog
+    std::size_t peak = 0;  // the largest backlog in this period
   };
 
   [[nodiscard]] Result<> admit_in_overload(std::size_t backlog, Instant deadline);
@@ -61,9 +64,9 @@ class WriteLimit {
   const node::Loop* loop_;
   std::size_t backlog_max_;
   Period period_;
-  Duration cost_;            // the length of the last period, for each applied write
-  std::size_t highest_ = 0;  // backlog, since it has needed too long
-  int growths_ = 0;          // in a row
+  Duration cost_;            // the average time per applied write in the last period
+  std::size_t highest_ = 0;  // the largest backlog since the backlog first needed more than backlog_time_max
+  int growths_ = 0;          // consecutive periods in which the backlog was too long and grew
   bool is_patient_ = false;
   bool refuses_ = true;
   bool is_machine_busy_ = false;
