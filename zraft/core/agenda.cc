@@ -24,8 +24,9 @@ void Agenda::refuse(Request first, std::size_t count, Code code, std::string why
   }
 }
 
-// A proposal that is gone from this log may still be committed from another one. That is ruled out only by a committed
-// entry of a later term, because none of an earlier term follows it.
+// Adds the tasks for committed records. A proposal that was dropped from this log may still be committed from the log
+// of another member. So it fails only when an entry of a later term is committed, because no entry of an earlier term
+// can follow that entry.
 void Agenda::apply(std::vector<raft::Record> records) {
   if (records.empty()) return;
   tasks_.reserve(tasks_.size() + raft::count_entries(records));

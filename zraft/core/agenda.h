@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Puts entries, snapshots and the ends of requests into the one order in which the user performs them (Task in raft.h).
-// So a read cannot be answered too early, a snapshot never replaces a later state, and a proposal gets the result of
-// its own entry only.
+// Puts entries, snapshots and the results of requests into the one order in which the user handles them (Task in
+// raft.h). So a read cannot be answered too early, a snapshot never replaces a later state, and a proposal gets the
+// result of its own entry only.
 #pragma once
 
 #include <deque>
@@ -21,7 +21,8 @@ class Agenda {
   [[nodiscard]] raft::Index applied() const { return applied_; }
   [[nodiscard]] std::size_t reads() const { return reads_.size(); }
 
-  // The requests from `first` on have these places in the log. Requires: they follow those of earlier calls.
+  // Notes that `count` consecutive requests, starting with `first`, have the log entries from `position` on. Requires:
+  // these entries follow those of earlier calls.
   void await_entries(Request first, raft::Position position, std::size_t count);
   void await_index(Request read, raft::Index index);
   void complete(Request request) {
@@ -41,7 +42,7 @@ class Agenda {
     raft::Position position;
     std::size_t count = 0;
   };
-  // The tasks point into it.
+  // Owns the bytes to which the tasks point.
   struct Memory {
     std::vector<std::vector<raft::Record>> records;
     std::deque<std::string> texts;

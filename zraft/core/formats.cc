@@ -17,7 +17,8 @@ namespace {
 constexpr BytesView message_magic = "ZM";
 constexpr BytesView write_magic = "ZW";
 constexpr std::size_t write_header_size = 44;
-constexpr std::uint64_t number_max = std::uint64_t{1} << 62;  // nothing overflows below it
+// The limit for decoded numbers, so that no arithmetic overflows.
+constexpr std::uint64_t number_max = std::uint64_t{1} << 62;
 
 struct Fields : raft::MessageFields {
   using MessageFields::list;
@@ -54,7 +55,7 @@ std::uint8_t format_for(std::span<const raft::Record> entries) {
                                                                                                 : batch_format;
 }
 
-// Records that were made or received together are copied in one piece.
+// Appends the encoded records to `out`. Records that are adjacent in one buffer are copied in one piece.
 void append_entries(std::span<const raft::Record> entries, Bytes& out) {
   std::size_t size = out.size();
   for (const raft::Record& record : entries) size += record.size();
@@ -67,7 +68,7 @@ void append_entries(std::span<const raft::Record> entries, Bytes& out) {
   }
 }
 
-// The records share one copy of the bytes.
+// Decodes records and appends them to `to`. They share one copy of `bytes`. Returns false if a record is invalid.
 bool take_entries(BytesView bytes, raft::GroupId group, std::vector<raft::Record>& to) {
   if (bytes.empty()) return true;
   const Piece copy = piece_of(Bytes(bytes));
@@ -101,11 +102,11 @@ std::optional<Header> header_at(BytesView bytes) {
   return is_there ? std::optional(header) : std::nullopt;
 }
 
-// What the files contain.
+// The writes and headers that were found in the stored files.
 struct Survey {
-  std::map<std::uint64_t, std::pair<Header, BytesView>> whole;  // by number, with their bodies
-  std::vector<Header> headers;                                  // of all writes whose place is certain
-  std::vector<Header> strays;                                   // after damage; a command may look like one
+  std::map<std::uint64_t, std::pair<Header, BytesView>> whole;  // the complete writes with their bodies, by number
+  std::vector<Header> headers;  // of all writes that were found by reading a file in sequence
+  std::vector<Header> strays;   // found by a search after damage; may be just bytes of a command
 };
 
 Result<> add_file(BytesView file, Survey& survey) {
@@ -129,8 +130,8 @@ Result<> add_file(BytesView file, Survey& survey) {
   return {};
 }
 
-// True if the file is a remnant of the first write of a member, before which it has promised nothing. A damaged later
-// write must not be taken for one, so either the header or the start of the body must still tell it.
+// True if the file is a remnant of a member's first write, before which the member has promised nothing. A damaged
+// later write must not be mistaken for the first, so the header or the start of the body must still identify it.
 bool is_first_write(BytesView file) {
   if (file.find_last_not_of('\0') + 1 < write_header_size) return true;
   Header header;
@@ -241,8 +242,9 @@ Bytes encode_write(const RepeatedFields& repeated, const Snapshot* snapshot, std
   return bytes;
 }
 
-// The state is that of the newest whole write that begins anew, and of those that follow it without a gap. The member
-// has promised nothing that depends on a later one, unless some write says that the gap was reported as stored.
+// Replays the newest complete write that begins anew (has a snapshot), and the writes that follow it without a gap.
+// Writes after a gap can be ignored, because the member has promised nothing that depends on them, unless some header
+// shows that the missing write was reported as stored.
 Result<Stored> decode_writes(const std::vector<Bytes>& files) {
   const std::string advice = ". Restore the missing bytes, or delete all writes of this member and call join()";
   Survey survey;

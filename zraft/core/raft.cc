@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The class of raft.h, around raft::Core. It turns the requirements of that class into errors, or meets them itself: it
-// orders the reports of writes, keeps the time from going back, and counts an entry as applied when it gives it out.
+// Implements the class Raft of raft.h as a wrapper around raft::Core. The wrapper turns the preconditions of the core
+// into errors, or meets them itself: it puts the reports of stored writes in order, keeps the time from going back, and
+// counts an entry as applied when it passes the entry to the user.
 //
-// A start may read writes that a killed process has never synced. So it writes all that it has read anew, and the
-// member is silent until that is durable.
+// At a start, the member may read writes that a killed process never synced. So it writes everything that it has read
+// again, and sends no message until that write is durable.
 #include "zraft/core/raft.h"
 
 #include <algorithm>
@@ -25,16 +26,18 @@ namespace {
 
 constexpr std::size_t address_bytes_max = 1024;
 constexpr std::size_t senders_max = 2048;
-constexpr std::size_t gathered_bytes_max = std::size_t{64} << 10;  // of the proposals that share one buffer
-// A start leaves a gap in the numbers, so that no late write of the run before can be taken for one of this run.
+constexpr std::size_t gathered_bytes_max = std::size_t{64} << 10;  // limit for the proposals that share one buffer
+// Each start rounds the write number up to a multiple of this value, so that a late write of the previous run cannot be
+// mistaken for a write of this run.
 constexpr std::uint64_t writes_of_run = 10'000'000'000;
-// The core takes the Instant 0 for long ago.
+// The time at the start. It is far from 0, because the core treats the Instant 0 as "long ago".
 constexpr Instant first_instant{std::int64_t{1} << 59};
 constexpr Duration run_max = Duration::nanoseconds(std::int64_t{1} << 61);
 
 Error public_error(const zraft::Error& error) { return {static_cast<Code>(error.code), error.text}; }
 
-// Addresses may be empty or equal, but the core wants distinct ones.
+// Returns the user's address of a member. Such addresses may be empty or equal, but the core needs distinct ones, so
+// `peer` has the form ID@ADDRESS.
 std::string address_of(const raft::Member& member) { return member.peer.substr(member.peer.find('@') + 1); }
 
 Result<raft::Membership> membership_from(std::vector<Member> members) {
@@ -127,11 +130,11 @@ class CoreMember final : public Raft {
 
  private:
   struct Unstored {
-    raft::WriteId covers;  // the writes of the core up to this one
+    raft::WriteId covers;  // this write contains the core's writes up to this id
     Instant since;
     bool is_reported = false;
   };
-  // Where a member has last sent from.
+  // What the last message of a member has shown about it.
   struct Sender {
     std::string address;
     Instant heard;
@@ -139,7 +142,7 @@ class CoreMember final : public Raft {
   };
 
   [[nodiscard]] bool has_started() const { return first_write_ <= repeated_.stored; }
-  [[nodiscard]] Duration patience() const { return core_.config().election_timeout * 10; }
+  [[nodiscard]] Duration long_timeout() const { return core_.config().election_timeout * 10; }
   void advance(Time now);
   void step(raft::Input input);
   void append_gathered();
@@ -158,32 +161,33 @@ class CoreMember final : public Raft {
   Instant now_ = first_instant;
   RepeatedFields repeated_;
   const std::uint64_t first_write_;
-  Bytes state_;  // of the core's snapshot
+  Bytes state_;  // the user's state in the core's snapshot
   raft::Core core_;
   Agenda agenda_;
 
-  std::deque<Unstored> unstored_;   // the last writes, up to RepeatedFields::number
-  bool begins_anew_ = true;         // the next write
-  std::optional<raft::Write> due_;  // all that the core has asked for since the last write
-  raft::WriteId written_;           // the last one that the core knows to be durable
-  // A write that begins anew and is not reported. A later one that was stored before it would go with the old file.
+  std::deque<Unstored> unstored_;   // the writes from the oldest unreported one up to RepeatedFields::number
+  bool begins_anew_ = true;         // the next write has a snapshot, and replaces all earlier writes
+  std::optional<raft::Write> due_;  // what the core has requested to write since the last write
+  raft::WriteId written_;           // the last write id that the core knows to be durable
+  // The number of a write that begins anew and is not yet reported as stored. Later writes wait for the report, because
+  // a write that was stored earlier would be deleted with the old file.
   std::optional<std::uint64_t> awaited_;
-  // The core's snapshot is restored when this write is stored, and the entries after it wait. A state machine on disk
-  // is never ahead of the log then.
+  // The user gets the task to restore the core's snapshot when the write with this number is stored. Until then, later
+  // entries wait in `waiting_`. So a state machine on disk is never ahead of the log.
   std::optional<std::uint64_t> restored_after_ = first_write_;
   std::vector<raft::Record> waiting_;
 
   Request last_request_ = 0;
-  // The last requests, if they are proposals that the core has not got yet, packed as raft::Commands.
+  // The newest proposals, which the core has not received yet, packed as raft::Commands.
   std::vector<char> gathered_;
   std::size_t gathered_bytes_ = 0;
   std::size_t gathered_count_ = 0;
-  std::map<Request, std::size_t> proposed_;  // the counts of those that it has not answered
+  std::map<Request, std::size_t> proposed_;  // the size of each batch that the core has not answered, by first request
   std::map<Request, raft::Term> transfers_;
   std::map<raft::NodeId, Sender> senders_;
   std::optional<Offer> offer_;
   Instant next_warning_;
-  bool looks_for_leader_ = false;  // as soon as it has started
+  bool looks_for_leader_ = false;  // look_for_leader() was called; it takes effect once has_started()
 };
 
 // --- inputs ---
@@ -193,7 +197,8 @@ void CoreMember::advance(Time now) {
   now_ = std::max(now_, first_instant + std::min(passed, run_max));
 }
 
-// A proposal belongs to the term in which it was made, so no input overtakes it.
+// Passes the gathered proposals to the core before `input`, because a proposal belongs to the term in which it was
+// made.
 void CoreMember::step(raft::Input input) {
   append_gathered();
   core_.step(now_, std::move(input));
@@ -229,7 +234,8 @@ Result<Envelope> CoreMember::admit(std::string_view bytes) const {
 Error CoreMember::receive(std::string_view bytes, Time now) {
   Result<Envelope> envelope = admit(bytes);
   if (!envelope) return public_error(envelope.error());
-  // The id of a member whose addition was undone may be added again. This object must not count as that member.
+  // A removed member ignores messages. If its addition was undone, its id may be added again, and this object must not
+  // act as that new member.
   if (!has_started() || core_.is_removed()) return {};
   advance(now);
   const raft::NodeId from = envelope->message.from;
@@ -251,7 +257,7 @@ Error CoreMember::stored(std::uint64_t write) {
     return {Code::bad_request, "this object has not given out the write " + std::to_string(write)};
   }
   if (awaited_ == write) awaited_.reset();
-  if (repeated_.number - write >= unstored_.size()) return {};  // reported before
+  if (repeated_.number - write >= unstored_.size()) return {};  // this write was already reported
   unstored_[unstored_.size() - 1 - (repeated_.number - write)].is_reported = true;
   for (; !unstored_.empty() && unstored_.front().is_reported; unstored_.pop_front()) {
     repeated_.stored = repeated_.number - unstored_.size() + 1;
@@ -384,7 +390,8 @@ Output CoreMember::take(Time now) {
   return output;
 }
 
-// The core truncates only to append, or for a snapshot. So its writes can be joined by joining their entries.
+// Merges the core's pending writes, and adds one write to `output` if possible. The core truncates its log only to
+// append, or for a snapshot, so concatenating the entries is enough to merge writes.
 void CoreMember::give_write(std::optional<raft::Write> wanted, Output& output) {
   if (wanted && due_) {
     due_->id = wanted->id;
@@ -410,7 +417,7 @@ void CoreMember::give_write(std::optional<raft::Write> wanted, Output& output) {
   awaited_ = repeated_.number;
 }
 
-// Members that were just removed are still told so.
+// Searches earlier memberships too, so that a member that was just removed can still be notified of its removal.
 std::optional<std::string> CoreMember::listed_address(raft::NodeId id) const {
   for (const raft::LogWindow::Placed& placed : std::views::reverse(core_.log().memberships())) {
     if (const raft::Member* member = placed.membership.find(id)) return address_of(*member);
@@ -418,7 +425,8 @@ std::optional<std::string> CoreMember::listed_address(raft::NodeId id) const {
   return std::nullopt;
 }
 
-// For a member that reads only the first format. Such entries are larger, so they may need several messages.
+// Splits the batches of an append into single entries, for a member that reads only the first format. Single entries
+// take more bytes, so they may need several messages.
 static std::vector<raft::Append> in_single_entries(const raft::Append& append, std::size_t bytes_max) {
   std::vector<raft::Append> parts;
   raft::Position previous = append.previous;
@@ -437,8 +445,9 @@ static std::vector<raft::Append> in_single_entries(const raft::Append& append, s
   return parts;
 }
 
-// An offer always names the newest snapshot, because the user may have deleted the others. If the receiver has lately
-// sent from another address than this log has, either may be outdated, so the message goes to both.
+// An OfferSnapshot always describes the newest snapshot, because the user may have deleted the others. If the receiver
+// has recently sent from an address that differs from its address in the membership, either address may be outdated, so
+// the message goes to both.
 void CoreMember::send(raft::Message message, Output& output) const {
   const raft::NodeId to = message.to;
   Envelope envelope{repeated_.group, repeated_.origin, address_, std::move(message)};
@@ -456,7 +465,7 @@ void CoreMember::send(raft::Message message, Output& output) const {
   const std::optional<std::string> listed = listed_address(to);
   if (listed) output.messages.push_back({to.value, *listed, encode(envelope)});
   if (found == senders_.end() || found->second.address == listed) return;
-  if (listed && (found->second.address.empty() || found->second.heard + patience() < now_)) return;
+  if (listed && (found->second.address.empty() || found->second.heard + long_timeout() < now_)) return;
   output.messages.push_back({to.value, found->second.address, encode(envelope)});
 }
 
@@ -494,19 +503,19 @@ void CoreMember::give_entries(std::vector<raft::Record> records) {
 
 void CoreMember::warn(Output& output) {
   if (now_ < next_warning_) return;
-  if (!unstored_.empty() && unstored_.front().since + patience() <= now_) {
+  if (!unstored_.empty() && unstored_.front().since + long_timeout() <= now_) {
     output.lines.push_back("the write " + std::to_string(repeated_.number - unstored_.size() + 1) +
                            " is not reported, and all later ones wait: call stored() when it is durable");
   } else if (core_.log().bytes() > core_.config().log_bytes_max / 4 * 3) {
     output.lines.emplace_back("the log is nearly full (log_bytes_max): call save_snapshot()");
   } else if (const auto listed = listed_address(repeated_.self); listed && listed != address_) {
     output.lines.push_back("the list of members has another address than Options::address: " + *listed);
-  } else if (core_.hard_state().is_incomplete && core_.leader_heard() + patience() <= now_) {
+  } else if (core_.hard_state().is_incomplete && core_.leader_heard() + long_timeout() <= now_) {
     output.lines.emplace_back("this member has joined or lost writes, and waits for a leader among the others");
   } else {
     return;
   }
-  next_warning_ = now_ + patience();
+  next_warning_ = now_ + long_timeout();
 }
 
 // --- the state ---
@@ -551,7 +560,8 @@ std::vector<Member> CoreMember::members() const {
   return members;
 }
 
-// Requests of the core have random numbers, which must differ from those of an earlier run.
+// The seed includes the time and the write number, because the random request ids of the core must differ from those of
+// an earlier run.
 Started start(const Options& options, Stored stored, Time now) {
   if (const char* const problem = problem_of(options)) return {nullptr, {Code::bad_request, problem}};
   RepeatedFields& repeated = stored.repeated;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// check_storage() of raft.h. Three members run in virtual time, and the first one stores its writes in the storage of
-// the user. After each step it restarts. The storage must then return each write that it still needs.
+// Implements check_storage() of raft.h. Three members run in virtual time, and member 1 stores its writes in the user's
+// storage. After each step, member 1 restarts. The storage must then return every write that the member still needs.
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -143,7 +143,8 @@ class StorageTrial {
     return !output.messages.empty() || !output.writes.empty() || output.offer;
   }
 
-  // Returns true if the write is whole. After a torn one the member has crashed, so it gets no messages.
+  // Stores a write of member 1. Returns false if the write was torn, which simulates a crash: the member then gets no
+  // more messages.
   bool store(Write write) {
     const bool is_torn = torn_percent_ != 0 && !write.begins_anew;
     if (is_torn) write.bytes.resize(write.bytes.size() * std::exchange(torn_percent_, 0) / 100);
@@ -159,7 +160,7 @@ class StorageTrial {
   Time now_;
   Random random_{1};
   std::vector<Write> needed_;
-  bool is_cut_off_ = false;  // the first member
+  bool is_cut_off_ = false;  // member 1 neither sends nor receives messages
   std::size_t torn_percent_ = 0;
   std::string step_;
   Error error_;
