@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What an idle connection takes of the memory of a node, in the process and in the kernel.
+// How much of a node's memory an idle connection uses, in the process and in the kernel.
 #pragma once
 
 #include <cstddef>
@@ -8,10 +8,10 @@
 namespace zraft::net {
 
 constexpr std::size_t connection_bytes = std::size_t{6} << 10;
-constexpr std::size_t tls_connection_bytes = std::size_t{24} << 10;    // in addition
-constexpr std::size_t http2_connection_bytes = std::size_t{24} << 10;  // in addition
+constexpr std::size_t tls_connection_bytes = std::size_t{24} << 10;    // in addition to connection_bytes
+constexpr std::size_t http2_connection_bytes = std::size_t{24} << 10;  // in addition to connection_bytes
 
-// Why a connection or a watch is ended (node::Allowance::surplus).
+// The error text for a connection or a watch that is ended to free memory (node::Allowance::surplus).
 constexpr const char* stores_need_memory = "the stores need its memory; give this node more, or use another node";
 
 }  // namespace zraft::net

@@ -28,7 +28,8 @@ void Forwarder::close(const std::string& why) {
   end(0, UINT64_MAX, why);
 }
 
-// An older host takes the rights of a client from its hello.
+// Returns the link for this request. A host before version 12 derives the rights of a client from its hello, so each
+// kind of client needs its own link.
 node::Link& Forwarder::link_for(const Request& request, Lane lane) {
   if (version_ >= versions::v12) return lane == Lane::control ? *control_ : *entries_;
   AsClient& client = request.is_from_client ? as_front_end_ : as_node_;
@@ -47,7 +48,7 @@ void Forwarder::send(Sender sender, Lane lane, Request&& request, Answer answer,
   };
   if (link.queued_bytes() > queue_bytes_max_) return refuse(std::move(answer), is_too_slow());
   request.id = id_of(sender, ++last_number_);
-  request.is_for_leader = false;  // a request makes one hop
+  request.is_for_leader = false;  // the receiver must not forward the request again
   Bytes body = encode(request, version_);
   if (body.size() > frame_body_max) return refuse(std::move(answer), too_large_for_frame(body.size()));
   const Instant deadline =
@@ -69,7 +70,8 @@ void Forwarder::send(Sender sender, Lane lane, Request&& request, Answer answer,
   release();
 }
 
-// The entries of other groups alone do not hold a request up.
+// True if requests must be held back. The link must have a long queue, and many bytes of forwarded requests must be
+// unanswered: the entries of other groups alone do not delay a request.
 bool Forwarder::is_behind(const node::Link& link) const {
   return sent_bytes_ > backlog_max && link.queued_bytes() > backlog_max;
 }
@@ -96,7 +98,7 @@ void Forwarder::release() {
   }
 }
 
-// An answer may send or end other requests, so it is outside of the list while it runs.
+// The callback may send or end other requests, so its request is taken out of `sent_` while it runs.
 Result<> Forwarder::take(const SharedBytes& body) {
   auto reply = decode_reply(*body, version_);
   if (!reply) return fail(reply.error().code, address_ + " sent an invalid " + reply.error().text);

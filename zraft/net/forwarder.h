@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The requests that members of this host have sent to their leaders at one other host, and that wait for their replies.
-// They need no timer: the other host answers by the deadline of the request, or the link breaks, or the member learns
-// of another leader. In the last two cases the owner calls give_up().
+// Forwards requests from the members of this host to their leaders at one other host, and waits for the replies. A
+// request that was sent needs no timer: the other host answers by its deadline, or the link breaks, or the member
+// learns of another leader. In the last two cases the owner calls give_up().
 //
-// What a link has taken cannot be withdrawn, and delays the entries of other groups. So while the link is behind,
-// requests are *held* here. Their groups and callers take turns, and a request whose deadline passes is never sent.
+// A request in the queue of a link cannot be withdrawn, and delays the entries of other groups. So while the link has a
+// backlog, requests are *held* here, in a FairQueue of groups and callers. A held request whose deadline passes is
+// never sent.
 //
-// Since version 12, they travel on the lanes of the link between the hosts. An older host takes requests only from a
-// client, so it gets a further link for each kind of client, when the first request needs it.
+// Since version 12, requests use the two connections (lanes) between the hosts. An older host accepts requests only
+// from clients, so the Forwarder connects to it once for each kind of client, when a request first needs that link.
 #pragma once
 
 #include <cstdint>
@@ -26,12 +27,12 @@ namespace zraft::net {
 
 class Forwarder {
  public:
-  using Answer = MoveOnlyFunction<void(Reply)>;         // also gets early replies
-  using Confirm = MoveOnlyFunction<Result<>()>;         // whether a held request may still be sent; null: it may
-  using Sender = std::uint32_t;                         // a number for each member
+  using Answer = MoveOnlyFunction<void(Reply)>;  // also gets early replies
+  using Confirm = MoveOnlyFunction<Result<>()>;  // checks whether a held request may still be sent; null allows it
+  using Sender = std::uint32_t;                  // identifies the local member that forwards a request
   enum class Lane : std::uint8_t { entries, control };  // control: only for small requests that must not wait
 
-  static constexpr std::size_t backlog_max = std::size_t{512} << 10;  // a link with a longer queue is behind
+  static constexpr std::size_t backlog_max = std::size_t{512} << 10;  // a link with more queued bytes has a backlog
 
   // Requires: the loop and the network outlive this object.
   Forwarder(node::Loop& loop, node::Network& network, std::string address, std::size_t queue_bytes_max)
@@ -40,7 +41,7 @@ class Forwarder {
   Forwarder(const Forwarder&) = delete;
   Forwarder& operator=(const Forwarder&) = delete;
 
-  // The links reach the other host, and last until close(). Both sides use `version`.
+  // Sets the two links to the other host, which must stay valid until close(). Both hosts use `version`.
   void open(node::Link& entries, node::Link& control, std::uint16_t version);
   void close(const std::string& why);  // ends all requests
 
@@ -48,7 +49,7 @@ class Forwarder {
   void send(Sender sender, Lane lane, Request&& request, Answer answer, Confirm confirm = nullptr);
   // Call with the replies that arrive on the link. Errors: corrupt.
   [[nodiscard]] Result<> take(const SharedBytes& body);
-  void release();  // call it when a link has sent something
+  void release();  // sends held requests; call it when a link has sent some bytes
   // Ends the requests of this member with timeout_unknown_outcome, in a later task.
   void give_up(Sender sender, const std::string& why);
 
@@ -66,7 +67,7 @@ class Forwarder {
     Confirm confirm;
   };
 
-  // A link to an older host.
+  // A link on which this host acts as a client, for a host before version 12.
   struct AsClient final : node::LinkHandler {
     explicit AsClient(Forwarder& its_owner) : owner(its_owner) {}
     void on_frame(node::FrameKind kind, const SharedBytes& body) override;
@@ -92,10 +93,10 @@ class Forwarder {
   AsClient as_node_{*this};
   AsClient as_front_end_{*this};
   std::uint16_t version_ = 0;
-  std::map<std::uint64_t, Sent> sent_;  // by id, which begins with the sender
+  std::map<std::uint64_t, Sent> sent_;  // by request id, whose upper 32 bits are the Sender
   FairQueue<Held> held_;
   std::size_t sent_bytes_ = 0;
-  node::TimerId timer_;  // for the deadline of the request whose turn it is
+  node::TimerId timer_;  // fires at the deadline of the first held request
   std::uint32_t last_number_ = 0;
 };
 

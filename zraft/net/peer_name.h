@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The two parts of a peer, "name@host:port", for texts that parse_peer() has accepted before. Without an @, each part
-// is the whole text.
+// Splits a peer, "name@host:port", into its name and its address. The text must have passed parse_peer(). Without an @,
+// both functions return the whole text.
 #pragma once
 
 #include <string>

@@ -18,15 +18,15 @@ struct Requester {
   enum class Way : std::uint8_t {
     front_end,     // through the HTTP or etcd port of this process
     link,          // over a connection of its own
-    link_of_node,  // the same, and the client has introduced itself as a node, or as a node's front end
+    link_of_node,  // like `link`, and the client has introduced itself as a node, or as a node's front end
   };
   node::Principal certificate;
   std::string address;  // for the audit log
   Way way = Way::front_end;
 };
 
-// The roles of each Requester must allow the whole request. A front end names several clients if it has joined their
-// requests. Empty: the client has no TLS, or the node makes the request for itself.
+// The clients of one request. The roles of each must allow the whole request. There are several clients if a front end
+// has merged their requests. The list is empty if the client has no TLS, or if the node makes the request for itself.
 using Requesters = std::vector<std::shared_ptr<const Requester>>;
 
 }  // namespace zraft::net

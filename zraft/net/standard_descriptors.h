@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The descriptors 0 to 2 of a program that was started without some of them (`zraft put a 1 >&-`). The system gives
-// their numbers to the next files and sockets that are opened. Lines for stdout or stderr would then go into a
-// connection or a file with data, and stdin would be read from there.
+// Protects a program that was started with stdin, stdout or stderr closed (`zraft put a 1 >&-`). The system would give
+// these descriptor numbers to the next files and sockets that are opened. Output for stdout or stderr would then go
+// into a connection or a data file, and stdin would be read from there.
 #pragma once
 
 namespace zraft::net {

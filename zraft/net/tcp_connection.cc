@@ -22,10 +22,12 @@ namespace zraft::net {
 namespace {
 
 constexpr std::size_t small_max = std::size_t{64} << 10;
-constexpr std::size_t small_share = 4'096;  // with a low limit, a connection is small up to this part of it
-// The buffers of sockets count towards the limit of a cgroup. With a low limit, the kernel takes few unsent bytes.
+// A connection counts as small up to the total memory limit divided by this, and at most up to small_max.
+constexpr std::size_t small_share = 4'096;
+// Socket buffers count towards the limit of a cgroup. So the kernel accepts only `few_unsent_bytes` per inbound
+// socket if the node has less than `little_memory` or, without a MemoryAccount, if `inbound_bytes_max` is below this.
 constexpr std::size_t low_limit_bytes = std::size_t{64} << 20;
-constexpr std::int64_t little_memory = std::int64_t{5} << 29;  // of a node
+constexpr std::int64_t little_memory = std::int64_t{5} << 29;  // 2.5 GiB, compared with the memory limit of the node
 constexpr int few_unsent_bytes = 32 << 10;
 // Limits for one turn of a connection, so that other connections are served too.
 constexpr std::size_t write_turn_max = std::size_t{4} << 20;
@@ -107,7 +109,7 @@ void TcpConnection::on_ready() {
   if (is_open() && !(can_write && (is_input_over_ || is_paused_))) read_soon();
 }
 
-// --- a change of the loop ---
+// --- moving to another loop ---
 
 TcpConnection::Detached::~Detached() {
   if (socket >= 0) ::close(socket);
@@ -135,8 +137,8 @@ void TcpConnection::attach(Detached& from) {
 
 // --- many connections in one turn ---
 
-// A connection is in the list at most once, also if flush() runs meanwhile. Twice in one batch, it would send the same
-// bytes twice.
+// Adds the connection to `to_flush` at most once, even if flush() runs meanwhile. A connection that is twice in one
+// batch would send the same bytes twice.
 void TcpConnection::flush_soon() {
   if (!is_open() || is_waiting_to_write_ || std::exchange(is_flush_wanted_, true)) return;
   shared_->to_flush.push_back(weak_from_this());
@@ -151,8 +153,8 @@ void TcpConnection::read_soon() {
   if (shared_->to_read.size() == 1) shared_->loop.post([shared = shared_] { read_together(*shared); });
 }
 
-// Takes the next open connections that are being served, as many as can share one system call. Returns false at the
-// end.
+// Fills `shared.taken` with the next open connections of `shared.serving`, as many as can share one system call.
+// Returns false if none is left.
 bool TcpConnection::take_some(TcpConnections& shared, std::size_t& next) {
   shared.taken.clear();
   for (; next < shared.serving.size() && shared.taken.size() < TcpCalls::calls_max; ++next) {
@@ -278,8 +280,9 @@ void TcpConnection::pause_input(bool is_paused) {
   shared_->loop.report_ready(socket_, wants_input(), is_waiting_to_write_);
 }
 
-// Reads the available data, up to the limit for one turn. Returns false if the connection is closed. A request that
-// must wait keeps what was read with its head, so the reads shrink while many do.
+// Reads the available data, up to the limit for one turn. Returns false if the connection is closed. An HTTP request
+// that must wait keeps all bytes that were read with its header, so the reads are smaller while inbound connections
+// hold much memory.
 bool TcpConnection::read() {
   std::span<char> buffer = shared_->read_buffer;
   if (shared_->settings.is_http && shared_->inbound_bytes > shared_->bytes_max / 4) {
@@ -378,9 +381,9 @@ bool TcpConnection::give(BytesView input) {
 
 std::size_t TcpConnection::small_bytes() const { return std::min(small_max, shared_->bytes_max / small_share); }
 
-// Above the total limit, closes the largest inbound connection. Small connections are no candidates.
-// A leader with more memory may send an entry that exceeds the limit alone, and would send it again for ever. So one
-// such frame at a time is exempt.
+// Updates the memory count of an inbound connection. Above the total limit, closes the largest inbound connection, but
+// never a small one. A leader with more memory may send an entry that alone exceeds the limit, and would resend it for
+// ever. So one such frame at a time is exempt.
 void TcpConnection::count_memory() {
   if (!is_inbound_ || is_closed()) return;
   const std::size_t input = memory();
@@ -398,8 +401,9 @@ void TcpConnection::count_memory() {
   (*std::ranges::max_element(shared_->large, {}, &TcpConnection::counted_bytes_))->evict();
 }
 
-// Evicted connections keep their memory until a later task. In one turn of the loop, each further connection could
-// evict another and take its place. So above 3/2 of the limit, a connection that grows is evicted itself.
+// An evicted connection keeps its memory until a later task closes it. So within one turn of the loop, connections
+// could keep evicting each other while the memory grows. Above 3/2 of the limit, a connection that grows is therefore
+// evicted itself.
 bool TcpConnection::may_grow(std::size_t size) {
   const bool is_overdrawn = (shared_->evicted_bytes + shared_->inbound_bytes) / 3 > shared_->bytes_max / 2;
   if (is_overdrawn && is_inbound_ && !evicted_ && counted_bytes_ + size > small_max) evict();

@@ -32,12 +32,12 @@ class TcpConnection;
 // The state that the connections of one network, or of one server, share. The loop must outlive this object.
 struct TcpConnections {
   struct Settings {
-    Duration dead_after = {};               // see NetworkSettings
-    node::Allowance inbound_bytes_max = 0;  // see NetworkSettings
+    Duration dead_after = {};               // how long the peer may be unresponsive; see NetworkSettings
+    node::Allowance inbound_bytes_max = 0;  // memory limit for all inbound connections together
     std::string advice = {};                // tells the user what to do when `inbound_bytes_max` is reached
     std::shared_ptr<TlsContext> tls = {};
-    bool is_http = false;  // see TlsContext::begin()
-    bool is_unix = false;  // see NetworkSettings
+    bool is_http = false;  // TLS negotiates h2 or http/1.1 (ALPN)
+    bool is_unix = false;  // addresses are names of Unix sockets
   };
   TcpConnections(EventLoop& its_loop, Settings its_settings) : loop(its_loop), settings(std::move(its_settings)) {}
 
@@ -52,7 +52,8 @@ struct TcpConnections {
   const std::unique_ptr<char[]> parts = std::make_unique_for_overwrite<char[]>(TcpCalls::calls_max * part_size);
   std::vector<std::weak_ptr<TcpConnection>> to_flush;  // weak, to avoid a cycle of ownership
   std::vector<std::weak_ptr<TcpConnection>> to_read;
-  // Only while one of these lists is served. They keep their memory for the next time.
+  // Scratch lists, used only while `to_flush` or `to_read` is processed. They are members so that they keep their
+  // capacity.
   std::vector<std::weak_ptr<TcpConnection>> serving;
   std::vector<std::shared_ptr<TcpConnection>> taken;
   std::vector<TcpConnection*> senders;
@@ -60,9 +61,9 @@ struct TcpConnections {
   std::size_t inbound_bytes = 0;
   std::size_t evicted_bytes = 0;          // of connections that will be closed for their memory; not in `inbound_bytes`
   std::set<TcpConnection*> large;         // inbound connections that use much memory
-  const TcpConnection* exempt = nullptr;  // its incomplete frame does not count: see count_memory()
+  const TcpConnection* exempt = nullptr;  // the connection whose incomplete frame is not counted; see count_memory()
   node::Allowance::Charge charge{settings.inbound_bytes_max};
-  std::size_t bytes_max = settings.inbound_bytes_max.size();  // when `charge` last changed
+  std::size_t bytes_max = settings.inbound_bytes_max.size();  // cached; updated whenever `charge` changes
 };
 
 class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
@@ -84,13 +85,13 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   [[nodiscard]] bool is_open() const { return state_ == State::open; }
   [[nodiscard]] bool is_closed() const { return state_ == State::closed; }
   [[nodiscard]] std::size_t queued_bytes() const { return queue_.bytes() + (tls_ ? tls_->output().size() : 0); }
-  [[nodiscard]] std::size_t undelivered_bytes() const;  // those, and the ones in the kernel
+  [[nodiscard]] std::size_t undelivered_bytes() const;  // queued_bytes(), plus the bytes still in the kernel
   // The authenticated identity of the other side. Null: the other side is not authenticated.
   [[nodiscard]] const node::Principal* principal() const { return tls_ ? tls_->principal() : nullptr; }
   [[nodiscard]] const std::string& remote() const { return remote_; }
 
  protected:
-  // An open connection on its way to another loop.
+  // The state of an open connection while it moves to another loop.
   struct Detached {
     Detached() = default;
     ~Detached();  // closes the socket
@@ -108,7 +109,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
 
   // --- the protocol ---
 
-  virtual void on_open() {}  // only after dial()
+  virtual void on_open() {}  // called when an outbound connection (dial()) is ready
   // Called when bytes arrive. An error closes the connection. take() may call close(), but must then return at once.
   [[nodiscard]] virtual Result<> take(BytesView input) = 0;
   // Called when the peer has closed its side. Returns true if output will still be sent.
@@ -130,12 +131,13 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   void flush_soon();    // call after a change of the queue
   void flush();         // sends at once
   void count_memory();  // call after a change of memory() or of the queue
-  // Returns false if the connection will be closed for lack of memory, so that these bytes must not be queued.
+  // Call before queueing `size` bytes. Returns false if the connection will be closed for lack of memory; the bytes
+  // must then not be queued.
   [[nodiscard]] bool may_grow(std::size_t size);
   // Applies `dead_after` to an inbound connection, which otherwise survives minutes without a network. Requires:
   // is_open().
   void use_short_timeout();
-  // While paused, little more is read, so the other side must wait. Requires: is_open().
+  // While the input is paused, the connection reads almost nothing, so the other side must wait. Requires: is_open().
   void pause_input(bool is_paused);
   // Closes the sending side; the peer may still send. Requires: is_open().
   void end_output() const;
@@ -146,7 +148,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   enum class State { connecting, open, closed };
   enum class Next { wait, read_more, nothing };
 
-  // Serve all waiting connections in batches, with few system calls.
+  // These functions flush or read all waiting connections in batches, with few system calls.
   static void flush_together(TcpConnections& shared);
   static void read_together(TcpConnections& shared);
   static bool take_some(TcpConnections& shared, std::size_t& next);

@@ -97,7 +97,8 @@ Result<CertificateFilter> CertificateFilter::load(const TlsRules& rules) {
   for (const PemBlock& block : pem.blocks) {
     if (block.type == "X509 CRL") lists.insert(lists.end(), block.der.begin(), block.der.end());
   }
-  if (!pem.blocks.empty() && text->contains('\x06')) return refuse("mixes DER and PEM; use one format");  // an OID
+  // 0x06 is the DER tag of an OID, and does not occur in PEM text.
+  if (!pem.blocks.empty() && text->contains('\x06')) return refuse("mixes DER and PEM; use one format");
   const unsigned char* const end = lists.data() + lists.size();
   for (const unsigned char* at = lists.data(); at != end;) {
     if (!filter.lists_.emplace_back(d2i_X509_CRL(nullptr, &at, end - at), X509_CRL_free)) break;
@@ -128,7 +129,8 @@ int CertificateFilter::judge(X509* certificate, bool is_leaf) const {
   return has_name && (hosts_.empty() || std::ranges::any_of(hosts_, is_its)) ? X509_V_OK : X509_V_ERR_CERT_REJECTED;
 }
 
-// A revoked node cannot send messages, because each node sends them over the connections that it has opened.
+// Checks revocation only for clients. That still silences a revoked node, because each node sends its messages over the
+// connections that it has opened.
 int CertificateFilter::judge_as_etcd(std::span<const GoCertificate> sent, CertificateRole role) const {
   const auto is_listed = [this](const GoCertificate& one) { return is_revoked(one.x509); };
   if (role == CertificateRole::client && is_in_doubt_) return X509_V_ERR_UNABLE_TO_GET_CRL;

@@ -22,12 +22,13 @@ namespace zraft::net {
 
 // Whether the certificate has this DNS name or IP address. Its common name does not count.
 [[nodiscard]] bool is_certificate_for(X509* certificate, const std::string& host);
-// See TlsStream::names_to_resolve().
+// Returns nullopt if a certificate with these names may connect from `ip`. Otherwise returns its DNS names, one of
+// which must resolve to `ip` (TlsStream::names_to_resolve).
 [[nodiscard]] std::optional<std::vector<std::string>> names_to_confirm(const GoNames& names, const std::string& ip);
 // Returns the last common name of the certificate, as etcd does.
 [[nodiscard]] std::string common_name_of(const X509* certificate);
 
-// Tells the server the DNS name to which this side connects.
+// Sends the DNS name to which this side connects to the server (SNI). Does nothing for an IP address.
 void name_server(SSL* ssl, std::string host);
 
 // Refuses certain certificates although their authority is trusted.
@@ -36,16 +37,18 @@ class CertificateFilter {
   // Reads the list of revoked certificates. It is trusted like the file of the CA, so neither its signature nor its
   // dates are checked. Errors: bad_request.
   static Result<CertificateFilter> load(const TlsRules& rules);
-  // A copy for the time in which the list cannot be read. Any certificate may be in it, so the judges refuse all.
+  // Returns a copy to use while the revocation list cannot be read. Any certificate may be revoked then, so the copy
+  // refuses all certificates whose revocation it would check.
   [[nodiscard]] CertificateFilter in_doubt() const;
   [[nodiscard]] bool is_in_doubt() const { return is_in_doubt_; }
-  // By the last file that could be read. A list concerns only the certificates of its issuer (RFC 5280, 5.3).
+  // Uses the last revocation file that could be read. A list applies only to the certificates of its issuer (RFC 5280,
+  // 5.3).
   [[nodiscard]] bool is_revoked(X509* certificate) const;
 
   // Returns X509_V_OK, or the reason for a refusal. `is_leaf`: the certificate is the peer's own, not an authority's.
   [[nodiscard]] int judge(X509* certificate, bool is_leaf) const;
-  // The same for all that the other side has sent. As in etcd, only the certificates that a client sends count as
-  // revoked, and not the trusted CAs.
+  // Like judge(), but for all certificates that the other side has sent. As in etcd, revocation is checked only for the
+  // certificates that a client sends, and not for the trusted CAs.
   [[nodiscard]] int judge_as_etcd(std::span<const GoCertificate> sent, CertificateRole role) const;
 
  private:

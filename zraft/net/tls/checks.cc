@@ -25,7 +25,8 @@
 namespace zraft::net {
 namespace {
 
-// A connection whose calls block until one deadline. The texts of its errors follow the name of the other side.
+// A connection whose calls block until a shared deadline. Its error texts have no subject: the caller puts the name of
+// the other side before them.
 class ProbeSocket {
  public:
   explicit ProbeSocket(Duration timeout) : deadline_(Clock::now() + std::chrono::nanoseconds(timeout.ns)) {}
@@ -44,7 +45,7 @@ class ProbeSocket {
     return fail(Code::io, "cannot be reached: " + why + "; check that this member runs, and the network");
   }
 
-  // A closed connection shows at the next receive(), after an alert that came before.
+  // Ignores errors. The next receive() reports a closed connection, after any TLS alert that arrived before.
   void send(BytesView rest) {
     while (!rest.empty() && waits_for(POLLOUT)) {
       const ssize_t sent = ::send(socket_, rest.data(), rest.size(), MSG_NOSIGNAL);
@@ -59,7 +60,7 @@ class ProbeSocket {
     static_cast<void>(BIO_reset(from));
   }
 
-  // Both return false at the end of the connection.
+  // Both overloads of receive() return false if the other side has closed the connection.
   Result<bool> receive(std::span<char> into, int& size) {
     if (!waits_for(POLLIN)) return fail(Code::io, "does not answer in time; check this member, and the network");
     size = static_cast<int>(::recv(socket_, into.data(), into.size(), 0));
@@ -135,7 +136,7 @@ Result<bool> completes(SSL* ssl, ProbeSocket& socket, Call call) {
   }
 }
 
-// The verdict on the certificates that the server has sent, if it sent them as a client.
+// Verifies the certificates that the server has sent as if it had sent them as a client. Returns an X509_V_* code.
 int verdict_on_caller(SSL* ssl, Handshake handshake) {
   const Owned<STACK_OF(X509)> sent(sk_X509_deep_copy(SSL_get_peer_cert_chain(ssl), X509_dup, X509_free));
   const Owned<X509_STORE_CTX> chain(X509_STORE_CTX_new());
@@ -147,8 +148,8 @@ int verdict_on_caller(SSL* ssl, Handshake handshake) {
   return judge_as_etcd(chain.get(), handshake);
 }
 
-// After the handshake, a node checks the address of the caller, and etcd also its list of revoked certificates. Both
-// close the connection without an alert.
+// Guesses why the peer has closed the connection after the handshake. At that point a zraft node checks the address of
+// the client, and etcd also checks its list of revoked certificates. Both close the connection without an alert.
 std::string why_closed(const SSL* ssl, const std::string& own_ip) {
   const X509* const own = SSL_get_certificate(ssl);
   const auto names = own == nullptr ? std::nullopt : names_to_confirm(go_names_of(own), own_ip);
@@ -163,7 +164,7 @@ Handshake handshake_with(const Url& url) {
   return {.is_connecting = true, .server = parse_address(url.address).value_or(Address()).host};
 }
 
-// Shakes hands, and sends the question. `handshake` must outlive the result.
+// Performs the TLS handshake, and sends `probe.question`. `handshake` must outlive the result.
 Result<Owned<SSL>> begin_talk(const PeerProbe& probe, const LoadedFiles& loaded, ProbeSocket& socket,
                               Handshake& handshake) {
   Owned<SSL> owned = new_connection(loaded, probe.files, probe.rules, handshake);
@@ -203,7 +204,8 @@ Result<Bytes> talk_with_peer(const PeerProbe& probe, const LoadedFiles& loaded, 
   if (!is_done) return fail(is_done);
   if (!*is_done) return fail(Code::wrong_owner, why_closed(ssl, socket.own_ip()));
   Bytes answer(part.data(), static_cast<std::size_t>(size));
-  // If this node has a second certificate for its calls, the peer probably has one too, which only a call would show.
+  // If this node has a separate certificate for outbound connections, the peer probably has one too. That certificate
+  // cannot be checked here, because the peer sends it only when it connects.
   if (probe.files.ca.empty() || loaded.for_connecting != nullptr) return answer;
   const int verdict = verdict_on_caller(ssl, handshake);
   if (verdict == X509_V_OK) return answer;
@@ -217,7 +219,8 @@ Result<LoadedFiles> load_for_probe(const PeerProbe& probe) {
   return LoadedFiles{std::move(*context), nullptr, std::make_shared<const CertificateFilter>()};
 }
 
-// etcd 3.4 often closes the connection only 5 seconds after its answer.
+// True if the HTTP response is complete according to its Content-Length. Waiting for the end of the connection would be
+// slow, because etcd 3.4 often closes it only 5 seconds after its answer.
 bool is_whole_answer(BytesView http) {
   constexpr BytesView field = "\r\nContent-Length: ";
   constexpr BytesView end_of_head = "\r\n\r\n";

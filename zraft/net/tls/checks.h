@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Tries certificates before a node depends on them: with themselves in memory, and with a running peer. The functions
-// block, and change no file. They are for the identities `address` and `server_address`; TlsContext::check() is for
-// `node`. Their errors name the `tls_` settings, and say what to do.
+// Tests certificates before a node depends on them: in a handshake with themselves in memory, and with a running peer.
+// The functions block, and change no file. They are for the TlsRules::Identity values `address` and `server_address`;
+// TlsContext::check() is for `node`. Their errors name the `tls_` settings, and say what to do.
 #pragma once
 
 #include <optional>
@@ -19,7 +19,8 @@ namespace zraft::net {
 // Whether a client that verifies nothing could complete a handshake with this server.
 [[nodiscard]] Result<> check_as_server(const TlsFiles& files, const TlsRules& rules);
 
-// Whether two nodes with these files and rules accept each other. `host`: to which the others connect, if known.
+// Checks that two nodes with these files and rules accept each other. `host`: the name or address to which other nodes
+// connect, if it is known.
 [[nodiscard]] Result<> check_as_peer(const TlsFiles& files, const TlsRules& rules,
                                      const std::optional<std::string>& host);
 
@@ -27,8 +28,8 @@ struct PeerProbe {
   Url url = {};
   TlsFiles files = {};  // may be empty with TlsRules::trusts_any_server
   TlsRules rules = {};
-  Bytes question = {};    // which the peer answers if it has accepted this side
-  Duration timeout = {};  // for all but the resolution of names
+  Bytes question = {};    // a request that the peer answers if it has accepted this side
+  Duration timeout = {};  // for the whole probe, except for DNS lookups
 };
 
 // Returns the beginning of the answer, if this node and the running peer accept each other. The text of an error begins

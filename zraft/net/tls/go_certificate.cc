@@ -67,7 +67,8 @@ bool has_valid_strings(const X509_NAME* name) {
   return true;
 }
 
-// A key of a type that Go does not know is readable, and only useless.
+// True if Go can parse the public key. A key of a type that Go does not know counts as readable, although Go cannot use
+// it.
 bool has_readable_key(const X509* certificate) {
   ASN1_OBJECT* type = nullptr;
   const unsigned char* bytes = nullptr;
@@ -95,7 +96,7 @@ bool add_name(const GENERAL_NAME* name, GoNames& names) {
   }
 }
 
-enum class Reading : std::uint8_t { understood, unknown, invalid };  // of an extension
+enum class Reading : std::uint8_t { understood, unknown, invalid };  // the result of parsing an extension
 
 Reading read_names(X509_EXTENSION* extension, GoNames& names) {
   const auto all = decoded(extension, GENERAL_NAMES_free);
@@ -144,7 +145,7 @@ Reading read_basic_constraints(X509_EXTENSION* extension, GoCertificate& read) {
   return constraints->pathlen == nullptr || read.path_length ? Reading::understood : Reading::invalid;
 }
 
-// Only the right to sign certificates counts, and a key usage without any right restricts nothing.
+// Of the key usages, only keyCertSign matters. An extension in which no usage is set restricts nothing.
 Reading read_key_usage(X509_EXTENSION* extension, GoCertificate& read) {
   constexpr int usages = 9;
   constexpr int signs_certificates = 5;
@@ -281,7 +282,8 @@ bool is_usable_by_go(const EVP_PKEY* key) {
   return has_small_exponent && EVP_PKEY_get_bits(key) >= rsa_bits_min;
 }
 
-// OpenSSL encodes a certificate anew if an extension is removed, but not if one is changed in place.
+// Changes the type of each extension instead of removing it, because OpenSSL would re-encode the certificate after a
+// removal.
 void hide_extensions(X509* certificate) {
   for (int i = 0; i < X509_get_ext_count(certificate); ++i) {
     X509_EXTENSION* const extension = X509_get_ext(certificate, i);

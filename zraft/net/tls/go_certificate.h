@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A certificate as Go's package x509 sees it, and so etcd. OpenSSL decodes the fields. Which of them count, and which
-// make a certificate unreadable, differs between the two. test/suites/comparisons compares these rules with Go's.
+// A certificate as Go's package x509, and therefore etcd, sees it. OpenSSL decodes the fields. But Go and OpenSSL
+// differ in which fields matter, and in which make a certificate unreadable. test/suites/comparisons compares these
+// rules with Go's.
 #pragma once
 
 #include <openssl/x509.h>
@@ -41,11 +42,11 @@ struct GoCertificate {
   X509* x509 = nullptr;  // not owned
   std::string subject;   // in DER: Go compares names byte by byte
   std::string issuer;
-  std::string identity;  // subject, key and names. A chain has each identity once
-  bool is_ca = false;    // by its basic constraints
-  bool may_sign = true;  // certificates. Before version 3, a root may do so without being a CA
+  std::string identity;  // subject, key and alternative names; must be unique within a chain
+  bool is_ca = false;    // according to the basic constraints
+  bool may_sign = true;  // may sign certificates. Before X.509 version 3, a root may do so without being a CA
   std::optional<std::int64_t> path_length;
-  bool may_be_server = true;  // by its extended key usage
+  bool may_be_server = true;  // according to the extended key usage
   bool may_be_client = true;
   bool has_unknown_critical_extension = false;
   GoNames names;
@@ -55,7 +56,7 @@ struct GoCertificate {
   GoPolicies policies;
 };
 
-// Errors: bad_request; the text continues a sentence that begins with the certificate.
+// Parses the certificate as Go does. Errors: bad_request; the text has no subject, so put the certificate's name first.
 [[nodiscard]] Result<GoCertificate> read_as_go(X509* certificate);
 
 // Returns the subject's alternative names. Returns none if they cannot be decoded.

@@ -15,7 +15,7 @@ namespace {
 
 using GoChain = std::vector<const GoCertificate*>;  // begins with the leaf
 
-constexpr int parents_tried_max = 100;  // limits the work that a stranger can cause
+constexpr int parents_tried_max = 100;  // limits the work that an unauthenticated peer can cause
 
 int check_alone(const GoCertificate& certificate) {
   if (certificate.has_unknown_critical_extension) return X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION;
@@ -38,7 +38,7 @@ bool has_signature_that_go_knows(X509* certificate) {
     case NID_rsassaPss: break;
     default: return false;
   }
-  std::uint32_t flags = 0;  // the flag for TLS: one hash of SHA-2 throughout, and a salt of its size
+  std::uint32_t flags = 0;  // X509_SIG_INFO_TLS means one SHA-2 hash throughout, and a salt of the hash's size
   return X509_get_signature_info(certificate, nullptr, nullptr, nullptr, &flags) == 1 &&
          (flags & X509_SIG_INFO_TLS) != 0;
 }
@@ -139,7 +139,7 @@ class ChainSearch {
     return is_valid;
   }
 
-  // Keeps the reason for a refusal. The last one is that of the chain that was tried last.
+  // Returns true if `verdict` is X509_V_OK. Otherwise stores it in `reason_`, so run() reports the last refusal.
   bool holds(int verdict) {
     if (verdict != X509_V_OK) reason_ = verdict;
     return verdict == X509_V_OK;

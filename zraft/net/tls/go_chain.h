@@ -2,8 +2,9 @@
 //
 // Verifies a certificate by the rules of Go's package x509, which etcd uses. OpenSSL verifies the signatures.
 //
-// Go tries every certificate whose subject equals the issuer, whatever their key identifiers say, and accepts if any
-// chain is valid. Each trusted certificate ends a chain. The key usage of a leaf and Netscape's types do not count.
+// As a parent, Go tries every certificate whose subject equals the child's issuer, whatever the key identifiers say. It
+// accepts the leaf if any chain is valid. Each trusted certificate ends a chain. Go ignores the key usage of a leaf,
+// and Netscape's certificate types.
 #pragma once
 
 #include <openssl/x509.h>
@@ -17,8 +18,8 @@ namespace zraft::net {
 
 enum class CertificateRole : std::uint8_t { server, client };
 
-// `sent`: the leaf, and then the other certificates that its owner has sent. `trusted` finds the trusted ones.
-// Returns X509_V_OK, or the reason for a refusal.
+// `sent`: the leaf, and then the other certificates that the peer has sent. `trusted` is used to look up the trusted
+// certificates. Returns X509_V_OK, or the reason for a refusal.
 [[nodiscard]] int verify_as_go(std::span<const GoCertificate> sent, X509_STORE_CTX* trusted, CertificateRole role);
 
 }  // namespace zraft::net

@@ -39,7 +39,8 @@ Result<> check_as_go(X509* certificate, const std::string& subject) {
   return {};
 }
 
-// The type of the block says nothing about the format of a plain key. Some tools encrypt one with an empty password.
+// Detects the key's format from its bytes, because the type of the PEM block does not determine it. Also accepts a key
+// that is encrypted with an empty password, as some tools write it.
 EVP_PKEY* decode_key(const PemBlock& block) {
   const unsigned char* bytes = block.der.data();
   const int size = static_cast<int>(block.der.size());
@@ -49,7 +50,8 @@ EVP_PKEY* decode_key(const PemBlock& block) {
   return source == nullptr ? nullptr : d2i_PKCS8PrivateKey_bio(source.get(), nullptr, no_password, nullptr);
 }
 
-// A handshake has room for 64 KiB of names. A client must not get only some of them, and takes none to mean any.
+// Makes a server send the names of its trusted CAs to clients. A handshake holds at most 64 KiB of names. If they do
+// not all fit, none is sent: a partial list would mislead a client, whereas an empty list allows any CA.
 void name_authorities(SSL_CTX* context, const std::vector<OwnedCertificate>& authorities) {
   constexpr int names_bytes_max = 60'000;
   int bytes = 0;
@@ -157,7 +159,8 @@ Result<> load_authorities_as_go(SSL_CTX* context, const std::string& file) {
   return {};
 }
 
-// Most CAs are in three files, and decoding is slow. As in Go, a damaged one is skipped.
+// Skips duplicates, because most CAs appear in three files and decoding is slow. As in Go, a damaged certificate is
+// skipped too.
 void load_system_authorities_as_go(SSL_CTX* context) {
   std::set<std::vector<unsigned char>> seen;
   for (const std::string& file : files_of_system_authorities()) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Loads certificates and keys as etcd does. A file may mix them with other blocks and with text. Only the certificates
-// in the file are sent, and none is refused for being weak: the side that verifies it decides.
+// Loads certificates and keys as etcd does. A file may mix them with other blocks and with text. A node sends only the
+// certificates that are in its file, and loads a weak chain too: the side that verifies the chain decides.
 #pragma once
 
 #include <openssl/ssl.h>
@@ -15,11 +15,11 @@ namespace zraft::net {
 // Gives the context the signature algorithms of Go, in place of OpenSSL's security level.
 void use_algorithms_of_go(SSL_CTX* context);
 
-// Errors of these three: bad_request; the text begins with the setting. load_key() is for all identities, and requires
-// that the context has the certificates.
+// Errors of the next three functions: bad_request; the text begins with the name of the setting. load_key() works for
+// every TlsRules::Identity, and requires that the context already has its certificates.
 [[nodiscard]] Result<> load_key(SSL_CTX* context, const std::string& cert_file, const std::string& key_file);
 [[nodiscard]] Result<> load_pair_as_go(SSL_CTX* context, const std::string& cert_file, const std::string& key_file);
-// As a server, the context then names these CAs, so that a client with several certificates can choose.
+// Trusts the CAs in `file`. A server also sends their names, so that a client with several certificates can choose one.
 [[nodiscard]] Result<> load_authorities_as_go(SSL_CTX* context, const std::string& file);
 
 // Trusts the CAs of this machine: the first bundle that exists, and all files in the usual folders. SSL_CERT_FILE and

@@ -42,7 +42,8 @@ bool is_usual_host(std::string_view name) {
 // Returns ".b.c" for "a.b.c", and "" for a single label.
 std::string_view after_first_label(std::string_view name) { return name.substr(std::min(name.find('.'), name.size())); }
 
-// A star stands for one whole label, also in "*.etcd". Unusual names must be equal. Requires: both are in lower case.
+// True if a DNS name of a certificate matches the host. A star stands for one whole label, also in "*.etcd". A host
+// that fails is_usual_host() must match exactly. Requires: both names are in lower case.
 bool covers_host(std::string_view pattern, std::string_view host) {
   if (pattern == host) return !host.empty() && host != ".";
   if (host.ends_with('.')) host.remove_suffix(1);
@@ -55,14 +56,14 @@ bool contains_domain(std::string_view constraint, std::string_view domain, bool 
   const std::string tree = in_lower_case(constraint);
   const std::string name = in_lower_case(domain);
   if (tree.empty() || name == tree || name.ends_with(tree.starts_with('.') ? tree : "." + tree)) return true;
-  // A wildcard is excluded if one of the names for which it stands is.
+  // A wildcard name is excluded if any name that it matches is excluded.
   return is_excluded && name.starts_with('*') && tree.contains('.') &&
          after_first_label(name) == after_first_label(tree);
 }
 
 bool contains_ip(std::string_view network, std::string_view ip, bool /*is_excluded*/) {
   if (network.size() != 2 * ip.size()) return false;
-  // A mapped IPv4 address is in no ordinary network of IPv6.
+  // An IPv4-mapped address (::ffff:a.b.c.d) never matches an ordinary IPv6 network.
   if (ip.size() > 4 && ip.starts_with(mapped_ipv4) != network.starts_with(mapped_ipv4)) return false;
   for (std::size_t i = 0; i < ip.size(); ++i) {
     if (((network[i] ^ ip[i]) & network[ip.size() + i]) != 0) return false;

@@ -35,15 +35,16 @@ int verify_as_etcd(X509_STORE_CTX* chain, void* /*unused*/) {
   const auto* const ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
   ERR_set_mark();
   const int verdict = judge_as_etcd(chain, *handshake_of(ssl));
-  ERR_pop_to_mark();  // the error of a chain that was tried in vain would end the connection
+  ERR_pop_to_mark();  // an error left over from a rejected candidate chain would end the connection
   X509_STORE_CTX_set_error(chain, verdict);
   return verdict == X509_V_OK ? 1 : 0;
 }
 
-// With the length of each one before it.
+// The ALPN list: each protocol name follows its length.
 constexpr std::string_view http_protocols = "\x02h2\x08http/1.1";
 
-// Chooses the first of our protocols that the client offers. A stream of frames has none, and ignores the offer.
+// The ALPN callback: chooses the first of `http_protocols` that the client offers. A connection that carries zraft's
+// frames instead of HTTP ignores the offer.
 int choose_protocol(SSL* ssl, const unsigned char** chosen, unsigned char* chosen_size, const unsigned char* offered,
                     unsigned int offered_size, void* /*unused*/) {
   if (!handshake_of(ssl)->is_http) return SSL_TLSEXT_ERR_NOACK;
@@ -84,7 +85,8 @@ Result<> check_name(SSL_CTX* context, const std::string& file, const std::string
                                      "; use a certificate with the DNS name " + name);
 }
 
-// Whether OpenSSL can trust a certificate of another process because of those in tls_ca.
+// True if the certificates in tls_ca let OpenSSL trust some other process. False if the file has only this process's
+// own certificate, and that is neither a CA nor self-signed.
 bool can_verify(SSL_CTX* context) {
   return std::ranges::any_of(certificates_of_ca(context), [own = SSL_CTX_get0_certificate(context)](X509* one) {
     return X509_check_ca(one) != 0 || X509_self_signed(one, 0) == 1 || X509_cmp(one, own) != 0;
@@ -124,7 +126,7 @@ Result<Owned<SSL_CTX>> load_files(const TlsFiles& files, const std::string& name
   if (!context) return context;
   SSL_CTX* const raw = context->get();
   ERR_clear_error();
-  // A server that has issued its own certificate asks for none.
+  // A client of servers with self-signed certificates needs no certificate itself, because such servers request none.
   if (rules.trusts_any_server && files.cert.empty() && files.key.empty()) return context;
   Result<> good =
       rules.identity == TlsIdentity::node ? load_pair(raw, files) : load_pair_as_go(raw, files.cert, files.key);
@@ -236,7 +238,7 @@ Result<SSL*> shake_hands_in_memory(SSL* connecting, SSL* accepting) {
   for (const std::size_t side : {0U, 1U}) SSL_set_bio(sides[side], ends[side], ends[side]);
   SSL_set_connect_state(connecting);
   SSL_set_accept_state(accepting);
-  constexpr std::size_t turns_max = 64;  // a long chain of certificates needs several
+  constexpr std::size_t turns_max = 64;  // a long certificate chain needs several turns
   for (std::size_t turn = 0; turn < turns_max && SSL_is_init_finished(accepting) != 1; ++turn) {
     SSL* const ssl = sides[turn % 2];
     ERR_clear_error();
@@ -254,7 +256,7 @@ std::vector<X509*> certificates_of_ca(SSL_CTX* context) {
   const STACK_OF(X509_OBJECT)* const trusted = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
   std::vector<X509*> all;
   for (int i = 0; i < sk_X509_OBJECT_num(trusted); ++i) {
-    // Null: a list of revoked certificates.
+    // Skips revocation lists, for which X509_OBJECT_get0_X509() returns null.
     if (X509* const certificate = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(trusted, i))) all.push_back(certificate);
   }
   return all;
@@ -268,7 +270,7 @@ node::Principal principal_of(X509* certificate) {
       static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
   for (int i = 0; names != nullptr && i < sk_GENERAL_NAME_num(names.get()); ++i) {
     const GENERAL_NAME* name = sk_GENERAL_NAME_value(names.get(), i);
-    if (name->type != GEN_DNS || ASN1_STRING_length(name->d.dNSName) == 0) continue;  // cfssl makes empty ones
+    if (name->type != GEN_DNS || ASN1_STRING_length(name->d.dNSName) == 0) continue;  // cfssl creates empty DNS names
     principal.names.emplace_back(reinterpret_cast<const char*>(ASN1_STRING_get0_data(name->d.dNSName)),
                                  static_cast<std::size_t>(ASN1_STRING_length(name->d.dNSName)));
   }

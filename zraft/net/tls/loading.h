@@ -2,8 +2,8 @@
 //
 // Turns TlsFiles and TlsRules into the contexts and connections of OpenSSL. Part of tls.cc and checks.cc.
 //
-// With TlsRules::Identity::node, OpenSSL's rules decide which certificates are valid. Otherwise those of etcd do
-// (tls_go_*).
+// With TlsRules::Identity::node, OpenSSL's rules decide which certificates are valid. Otherwise etcd's rules decide
+// (go_certificate.h, go_chain.h, go_files.h).
 #pragma once
 
 #include <openssl/ssl.h>
@@ -36,7 +36,7 @@ using TlsIdentity = TlsRules::Identity;
 
 struct LoadedFiles {
   Owned<SSL_CTX> context;
-  Owned<SSL_CTX> for_connecting;  // null: `context`
+  Owned<SSL_CTX> for_connecting;  // for outbound connections; null if they use `context` too
   std::shared_ptr<const CertificateFilter> filter;
 };
 
@@ -44,17 +44,18 @@ struct LoadedFiles {
 struct Handshake {
   bool is_connecting = false;
   bool is_http = false;
-  std::optional<std::string> server = std::string();  // the host to which this side connects; none: any
-  // new_connection() sets these two.
+  std::optional<std::string> server = std::string();  // the host to which this side connects; nullopt accepts any
+  // new_connection() sets `filter` and `identity`.
   std::shared_ptr<const CertificateFilter> filter = {};
   TlsIdentity identity = TlsIdentity::node;
 };
 
 // Returns a context without certificates. Errors: bad_request, io.
 [[nodiscard]] Result<Owned<SSL_CTX>> new_context(const TlsRules& rules);
-// `name`: of the node that the certificate must name; empty: none. Errors: bad_request, io.
+// Loads all TLS files. `name`: the node name that the certificate must contain; empty skips that check. Errors:
+// bad_request, io.
 [[nodiscard]] Result<LoadedFiles> load_all(const TlsFiles& files, const std::string& name, const TlsRules& rules);
-// Returns a connection without a BIO, or null if OpenSSL has no memory. It refers to `handshake`.
+// Returns a connection without a BIO, or null if OpenSSL has no memory. `handshake` must outlive the connection.
 [[nodiscard]] Owned<SSL> new_connection(const LoadedFiles& loaded, const TlsFiles& files, const TlsRules& rules,
                                         Handshake& handshake);
 
@@ -62,7 +63,8 @@ struct Handshake {
 // Returns X509_V_OK, or the reason for a refusal. Requires: nothing has used them since they were decoded.
 [[nodiscard]] int judge_as_etcd(X509_STORE_CTX* chain, const Handshake& handshake);
 
-// Returns the side that failed first, or null. Errors: io, also for a side that is null.
+// Performs a handshake between two connections of this process. Returns the side that failed first, or null if none
+// failed. Errors: io, also if an argument is null.
 [[nodiscard]] Result<SSL*> shake_hands_in_memory(SSL* connecting, SSL* accepting);
 
 // Whether the context's own certificate is valid now. Errors: bad_request.

@@ -24,7 +24,8 @@ constexpr BytesView pem_begin = "-----BEGIN ";
 constexpr BytesView pem_end = "-----END ";
 constexpr BytesView pem_dashes = "-----";
 
-// For a line between the blocks. In base64, a certificate or a list of revocations starts with "MI".
+// True if a line outside of any block looks like part of a block whose BEGIN line is damaged. In base64, a certificate
+// or a revocation list starts with "MI".
 bool is_rest_of_block(BytesView line) {
   constexpr std::size_t digits_min = 60;
   constexpr BytesView digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -79,7 +80,7 @@ class PemParser {
 
   PemFile file_;
   std::size_t line_ = 0;
-  std::optional<std::string> type_;  // of the block that has begun
+  std::optional<std::string> type_;  // the type of the current block; nullopt between blocks
   std::vector<unsigned char> base64_;
 };
 
@@ -98,7 +99,8 @@ PemFile parse_pem(BytesView text) {
 
 Result<Bytes> read_tls_file(const std::string& setting, const std::string& path) {
   if (path.empty()) return fail(Code::bad_request, setting + " is missing; TLS needs tls_cert, tls_key and tls_ca");
-  // With `e`, a process that another thread starts meanwhile does not inherit the file of a private key.
+  // The mode `e` sets O_CLOEXEC, so a process that another thread starts meanwhile does not inherit an open private
+  // key.
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rbe"), std::fclose);
   if (!file) {
     const std::string why = std::system_category().message(errno);

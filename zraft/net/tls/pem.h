@@ -18,13 +18,13 @@ struct PemBlock {
 };
 
 struct PemFile {
-  std::vector<PemBlock> blocks;  // all that are whole
-  std::string problem;           // with the first one that is not; it continues a sentence about the file
+  std::vector<PemBlock> blocks;  // all undamaged blocks
+  std::string problem;           // describes the first damage, to follow the file's name; empty if there is none
 };
 
-// Takes CRLF, byte order marks, text between the blocks, and blank lines within them.
+// Accepts CRLF, byte order marks, text between the blocks, and blank lines within them.
 [[nodiscard]] PemFile parse_pem(BytesView text);
-// Errors of both: bad_request; the text begins with the setting.
+// Errors of read_tls_file() and read_pem(): bad_request; the text begins with `setting`.
 [[nodiscard]] Result<Bytes> read_tls_file(const std::string& setting, const std::string& path);
 [[nodiscard]] Result<std::vector<PemBlock>> read_pem(const std::string& setting, const std::string& path);
 
