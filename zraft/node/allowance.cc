@@ -23,7 +23,8 @@ void Allowance::State::add(std::size_t bytes) {
   if (static_cast<std::int64_t>(bytes) < 0) room->notify();
 }
 
-// What lasts leaves room for the reserve. But it is not refused while something that passes uses that room.
+// A long-lived MemoryKind (up to `watches`) must leave the reserve free. But it is not refused just because short-lived
+// kinds use the reserve's memory at the moment.
 std::size_t Allowance::size() const {
   const Terms& terms = state_->terms;
   const MemoryAccount* const account = state_->account.get();

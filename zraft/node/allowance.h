@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the holders of one sort may take together, such as the unread answers of a port. Its size is fixed, or a part
-// of the memory that all others leave in the node's account. So one allowance can use much of an idle node, each
-// shrinks as the others grow, and together they always leave some:
+// A memory budget that all users of one kind share, such as the unread answers of a port. Its size is fixed, or a
+// fraction of the memory that all others leave free in the node's MemoryAccount. So one allowance can use much of an
+// idle node, each allowance shrinks as the others grow, and together they always leave some memory free:
 //
 //   100 are free, and each may have half of what the others leave:   one takes 50    two take 33    three take 25
 //
@@ -23,14 +23,15 @@ class Allowance {
  public:
   struct Terms {
     MemoryKind kind = MemoryKind::other;
-    std::int64_t eighths = 4;  // of what the others leave
-    std::size_t least = 0;     // also when memory is short
+    std::int64_t eighths = 4;  // the size, in eighths of the memory that the others leave free
+    std::size_t least = 0;     // the minimum size, even when memory is short
     std::size_t most = SIZE_MAX;
-    std::int64_t least_part = 128;  // like `least`: the limit of the account, divided by this
+    std::int64_t least_part = 128;  // a second minimum size: the limit of the account, divided by this
   };
   using Share = std::shared_ptr<const void>;
 
-  Allowance(std::size_t size = SIZE_MAX) : Allowance(nullptr, {.most = size}) {}  // implicit: a limit is a number
+  // Implicit, so that a number can serve as a fixed allowance.
+  Allowance(std::size_t size = SIZE_MAX) : Allowance(nullptr, {.most = size}) {}
   // Without an account, the size is `most`.
   Allowance(std::shared_ptr<MemoryAccount> account, Terms terms);
 
@@ -38,19 +39,20 @@ class Allowance {
   [[nodiscard]] std::size_t used() const { return state_->used.load(std::memory_order_relaxed); }
   [[nodiscard]] const MemoryAccount* account() const { return state_->account.get(); }  // may be null
 
-  // `own`: what the client that asks has already. One client gets at most seven eighths, so that it locks out no other.
+  // True if `amount` more bytes fit. `own`: the bytes that the requesting client already holds. One client gets at most
+  // seven eighths, so that it cannot lock out the others.
   [[nodiscard]] bool has_room(std::size_t amount, std::size_t own = 0) const;
-  // Returns null unless has_room().
+  // Takes `amount` bytes until the returned Share is destroyed. Returns null unless has_room().
   [[nodiscard]] Share take(std::size_t amount, std::size_t own = 0) const;
   // Connections and watches may use memory that histories and the reserve have yet to fill. Returns the bytes that they
   // must give back because the stores have grown.
   [[nodiscard]] std::size_t surplus() const;
-  // Is notified when there may be more room.
+  // Returns the signal that is notified when more bytes may be available.
   [[nodiscard]] const std::shared_ptr<RoomSignal>& room() const { return state_->room; }
 
  private:
   struct State {
-    void add(std::size_t bytes);  // subtracts by overflow
+    void add(std::size_t bytes);  // to subtract, pass a negative number cast to unsigned
 
     const std::shared_ptr<MemoryAccount> account;
     const Terms terms;
@@ -59,7 +61,7 @@ class Allowance {
   };
 
  public:
-  // Bytes that are held whether there is room or not. One thread at a time may use it.
+  // Counts bytes against the allowance, even if they exceed its size. One thread at a time may use a Charge.
   class Charge {
    public:
     explicit Charge(const Allowance& allowance, std::size_t bytes = 0) : state_(allowance.state_) { set(bytes); }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How many bytes of writes may be in a pipeline in which nothing overtakes, such as the log. A small write waits for
-// all of them. The window is therefore only as large as it must be to keep disks and links busy: `bytes_min`, plus what
-// the pipeline gets through in two *delays*. While the window alone limits the rate, it doubles with each delay.
+// Limits the bytes of writes in a first-in, first-out pipeline, such as the log. A small write waits for all bytes
+// before it. The window is therefore only as large as it must be to keep disks and links busy: `bytes_min`, plus what
+// passes through the pipeline in two *delays*. While the window alone limits the rate, it doubles with each delay.
 //
-// A delay is the time that a write needs however small it is. The owner must not take it from writes that have waited
-// in the pipeline, because their time grows with the window.
+// A delay is the latency that even the smallest write has. The owner must not measure it on writes that have waited in
+// the pipeline, because their latency grows with the window.
 #pragma once
 
 #include <algorithm>
@@ -21,8 +21,8 @@ class ByteWindow {
   static constexpr std::size_t bytes_min = std::size_t{5} << 19;
   static constexpr std::size_t small_write_bytes = std::size_t{4} << 10;
 
-  // Whether a write of this size may follow those in flight. The last one may exceed the window. Smaller writes may
-  // fill it two or three times, so that they need not wait until a larger one has left.
+  // True if a write of this size may follow those in flight. The last write that is admitted may exceed the window.
+  // Medium and small writes may fill two and three windows, so that they need not wait until a larger write has left.
   [[nodiscard]] bool has_room_for(std::size_t bytes, std::size_t bytes_in_flight) const {
     const std::size_t windows = bytes <= small_write_bytes ? 3 : bytes <= medium_write_bytes ? 2 : 1;
     return bytes_in_flight < windows * (bytes_min + further_bytes_);
@@ -40,9 +40,10 @@ class ByteWindow {
 
  private:
   static constexpr std::size_t medium_write_bytes = std::size_t{128} << 10;
-  static constexpr Duration period_min = Duration::milliseconds(20);  // over which the rate is measured
+  // The minimum time over which the rate is measured.
+  static constexpr Duration period_min = Duration::milliseconds(20);
 
-  std::size_t further_bytes_ = 0;  // beyond bytes_min
+  std::size_t further_bytes_ = 0;  // the size of the window beyond bytes_min
   std::size_t sent_bytes_ = 0;     // since `counted_since_`
   Instant counted_since_;
 };

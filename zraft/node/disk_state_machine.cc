@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Gives a DiskStateMachine the functions that it shares with a StateMachine. session/bookmarks.h calls the others.
+// Adapts a DiskStateMachine to the interface StateMachine, by forwarding the functions that both have.
+// session/bookmarks.h calls the remaining functions of the DiskStateMachine directly.
 #include "zraft/node/disk_state_machine.h"
 
 #include <memory>

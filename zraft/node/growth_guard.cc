@@ -8,11 +8,11 @@
 namespace zraft::node {
 namespace {
 
-// How long a leader without room in its log waits before it asks another member again to lead, in election timeouts.
+// Limits for the pause between two attempts to hand over the leadership for lack of space, in election timeouts.
 constexpr std::int64_t yield_pause_min = 10;
 constexpr std::int64_t yield_pause_max = 10'000;
-constexpr std::size_t small_log = std::size_t{1} << 20;  // is not worth a second snapshot on a full disk
-constexpr std::size_t small_entry = 256;                 // as those that keep sessions alive
+constexpr std::size_t small_log = std::size_t{1} << 20;  // a smaller log is not worth a second snapshot on a full disk
+constexpr std::size_t small_entry = 256;                 // covers entries such as the keep-alives of sessions
 
 }  // namespace
 
@@ -22,7 +22,7 @@ bool GrowthGuard::has_room_for(std::size_t bytes) const {
 
 Result<> GrowthGuard::check(raft::EntryType type, BytesView data, BytesView command, std::size_t bytes) {
   if (has_room_for(bytes)) return {};
-  // Only a large state tells which commands add data.
+  // Commands that add no data always pass. Only a LargeState can identify them; otherwise small entries pass.
   if (member_.runner.has_large_state() ? !member_.runner.machine().adds_data(type, data, command)
                                        : bytes <= small_entry)
     return {};
@@ -33,7 +33,7 @@ Result<> GrowthGuard::check(raft::EntryType type, BytesView data, BytesView comm
   }
   note_refusal(bytes);
   if (obstacle == Obstacle::disk_nearly_full) return refuse();
-  // Otherwise the log would fill the memory, and the next start would have to apply all of it.
+  // Without this backpressure the log would fill the memory, and the next start would have to apply all of it.
   return fail(Code::busy, "writes arrive faster than the disk takes them, and nothing was written: try again");
 }
 
@@ -53,7 +53,7 @@ GrowthGuard::Shortage GrowthGuard::shortage() const {
   const auto obstacle_for = [&](std::size_t bytes) {
     if (!member_.log.has_room(bytes)) return Obstacle::disk_full;
     const Obstacle obstacle = obstacle_to_growth(bytes);
-    // Under load, snapshots hold writes up again and again for a moment.
+    // A short backlog is not reported, because under load each snapshot delays writes for a moment.
     const bool is_brief = obstacle == Obstacle::backlog && (!is_recent || refused_->last - refused_->since < long_wait);
     return is_brief ? Obstacle::none : obstacle;
   };
@@ -71,7 +71,7 @@ GrowthGuard::Shortage GrowthGuard::shortage() const {
   return found;
 }
 
-// The next snapshot of a store writes the values of the log once more, so they need room twice, maybe on two disks.
+// The next snapshot of a store writes the values of the log again, so they need disk space twice, maybe on two disks.
 Obstacle GrowthGuard::obstacle_to_growth(std::size_t bytes) const {
   if (!member_.runner.has_stopped() && member_.runner.has_large_state()) {
     const std::size_t unsaved = bytes + unsaved_bytes();
@@ -93,7 +93,8 @@ void GrowthGuard::note_refusal(std::size_t bytes) {
   refused_ = {.bytes = bytes, .since = goes_on ? refused_->since : now, .last = now};
 }
 
-// The client tries again as long as something may help: first a new measurement and a snapshot, then another leader.
+// Refuses a write because the disk is nearly full. Returns `busy`, so that the client retries, as long as something may
+// help: first a new measurement and a snapshot, then another leader. After that it returns no_space.
 std::unexpected<Error> GrowthGuard::refuse() {
   const Instant now = member_.loop.now();
   const raft::Index snapshot = member_.core.snapshot().last.index;

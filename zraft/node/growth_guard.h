@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Decides whether a leader takes commands that add data while its disk or its memory is short. Before it refuses them
-// for good, it tries what may help: a snapshot, and then another leader.
+// Decides whether a leader accepts commands that add data while it is short of disk space or memory. Before it refuses
+// them with a final error, it tries what may help: a snapshot, and then a handover to another leader.
 //
-// The rules depend on the size of a write, and a report has none. So shortage() applies them to the write that was
-// refused last, until data is added again or that refusal is old. Otherwise it applies them to a small write.
+// The rules depend on the size of a write, but a status report concerns no particular write. So shortage() applies them
+// to the write that was refused last, until data is added again or that refusal is old. Otherwise it applies them to a
+// small write.
 #pragma once
 
 #include <cstddef>
@@ -20,7 +21,7 @@
 
 namespace zraft::node {
 
-// For how long a refused write stands for the writes of clients, if no later one succeeds.
+// For how long shortage() uses the size of the last refused write, if no later write succeeds.
 constexpr Duration refusal_memory = Duration::seconds(120);
 // A wait of this length is no longer part of normal operation.
 constexpr Duration long_wait = Duration::seconds(5);
@@ -35,28 +36,30 @@ class GrowthGuard {
     GroupLog& log;
     Snapshots& snapshots;
     std::function<bool()> is_short_of_memory;
-    std::function<void()> hand_over;   // to any other member
-    std::function<void()> on_refused;  // for lack of disk space
+    std::function<void()> hand_over;   // hands the leadership to any other member
+    std::function<void()> on_refused;  // called when a write is refused for lack of disk space
   };
 
   explicit GrowthGuard(Member member) : member_(std::move(member)) {}
 
-  // If this is false, call check() for each entry.
+  // A quick test for entries with this total size. If it returns false, call check() for each entry.
   [[nodiscard]] bool has_room_for(std::size_t bytes) const;
-  // `bytes`: of this entry, and of those that are proposed with it. Errors: busy, no_space.
+  // Checks whether the leader may append this entry. `bytes`: the size of this entry and of those that are proposed
+  // with it. Errors: busy, no_space.
   [[nodiscard]] Result<> check(raft::EntryType type, BytesView data, BytesView command, std::size_t bytes);
-  // False if the disk has no room for entries of this size, whatever they do. Also for a follower.
+  // Returns false if the disk has no space for entries of this size, even if they add no data. Followers call it too.
   [[nodiscard]] bool admit_to_log(std::size_t bytes);
 
   struct Shortage {
     Obstacle obstacle = Obstacle::none;  // disk_full, disk_nearly_full, backlog or none
-    std::size_t bytes = 0;               // only writes of this size are refused; 0: small ones too
+    std::size_t bytes = 0;               // the size of the writes that are refused; 0 if small writes are refused too
     Level disk = {};
-    bool may_hand_over = false;  // no write was refused yet, and the next one would go on to another leader
+    bool may_hand_over = false;  // no write was refused yet, and a refusal would lead to a handover
   };
-  // What this member refuses, or would refuse as the leader.
+  // Returns which writes this member refuses, or would refuse as the leader, and why.
   [[nodiscard]] Shortage shortage() const;
-  // Hands over, unless it has just tried that. The pause grows with each attempt, because an election uses space too.
+  // Hands over the leadership, unless the last attempt is recent. The pause grows with each attempt, because an
+  // election uses disk space too.
   void let_another_lead();
 
  private:
@@ -64,13 +67,13 @@ class GrowthGuard {
   struct Refusals {
     Instant since;
     Instant last;
-    raft::Index snapshot;            // the newest one at `since`
-    std::uint64_t stored_bytes = 0;  // of the state at `since`
+    raft::Index snapshot;            // the end of the newest snapshot at `since`
+    std::uint64_t stored_bytes = 0;  // the size of the state on disk at `since`
   };
 
   // The writes that were refused since data was last added.
   struct Refused {
-    std::size_t bytes = 0;  // of the last one
+    std::size_t bytes = 0;  // the size of the last refused write
     Instant since;
     Instant last;
   };
@@ -84,8 +87,8 @@ class GrowthGuard {
   const Member member_;
   Refusals refusals_;
   std::optional<Refused> refused_;
-  Instant next_handover_;  // at the earliest
-  Duration pause_;         // after the last handover
+  Instant next_handover_;  // the earliest time for the next handover
+  Duration pause_;         // the pause after the last handover; doubles each time
 };
 
 }  // namespace zraft::node

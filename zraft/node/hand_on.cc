@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The end of a node that has failed or was removed, while the log works. Messages and answers that the core has not
-// sent are dropped, as in a crash.
+// The last writes of a Node that has failed or was removed while its log still works. Messages and answers that the
+// core has not sent yet are dropped, as in a crash.
 #include <utility>
 
 #include "zraft/base/check.h"
@@ -19,7 +19,8 @@ void Node::hand_on(MoveOnlyFunction<void(Result<raft::Recovered>)> done) {
   CHECK(stopped_, "a running node changes its state");
   raft::Output rest = core_.take_output();
   raft::Write last = rest.write ? std::move(*rest.write) : raft::Write{};
-  // Writes are completed in order. This one is never empty, so it ends after all earlier ones.
+  // Writes complete in order. The hard state keeps this write from being empty, so it completes after all earlier
+  // writes.
   last.hard_state = core_.hard_state();
   seams_.log.write(std::move(last), Durability::durable,
                    [this, life = lifetime_.watch(), done = std::move(done)](Result<> written) mutable {

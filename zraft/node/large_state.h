@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a node asks a state machine that runs on the loop and keeps a large state, such as the backend
-// `memory`. The answers let the node move the few long tasks to the worker, so that heartbeats and votes never wait for
-// them, and tell when a snapshot is worth its work.
+// An extra interface of a state machine that runs on the event loop and keeps a large state, such as the backend
+// `memory`. It lets the node move the few long tasks to the worker, so that heartbeats and votes never wait for them.
+// It also lets the node decide when a snapshot is worth its cost.
 //
 // Each function takes microseconds, and is called while no other function of the state machine runs, unless it says
 // otherwise.
@@ -25,18 +25,22 @@ class Store;
 namespace zraft::node {
 
 struct SnapshotNeeds {
-  bool is_slow_to_copy = false;                 // snapshot() takes long
-  std::optional<std::uint64_t> snapshot_work;   // a snapshot costs as much as writing this many bytes; empty: its size
-  std::optional<std::uint64_t> snapshot_after;  // with this much log, a snapshot would move enough values to the disk
-  std::optional<std::uint64_t> stored_bytes;    // set if a snapshot frees the disk: about the size that it needs
-  bool has_waste = false;                       // the last snapshot has left some of that work to the next one
-  std::uint64_t unsaved_percent = 0;            // of the values that may arrive while a snapshot is written
-  std::uint64_t unlogged_bytes = 0;             // of those values, the ones that are not in the log
-  std::uint64_t copied_bytes = 0;               // and the ones that have memory of their own
+  bool is_slow_to_copy = false;  // snapshot() takes long
+  // The cost of a snapshot, as a number of bytes to write; nullopt if the cost is the snapshot's size.
+  std::optional<std::uint64_t> snapshot_work;
+  std::optional<std::uint64_t> snapshot_after;  // the log size at which a snapshot would move enough values to the disk
+  // Roughly the disk space that the state needs; set only if a snapshot can free disk space.
+  std::optional<std::uint64_t> stored_bytes;
+  bool has_waste = false;  // the last snapshot has left wasted disk space for the next snapshot to free
+  // The size of the values that no snapshot has yet, in percent of what may arrive while a snapshot is written.
+  std::uint64_t unsaved_percent = 0;
+  std::uint64_t unlogged_bytes = 0;  // the bytes of unsaved values that are not in the log
+  std::uint64_t copied_bytes = 0;    // the bytes of unsaved values that were copied into memory of their own
 };
 
-// The changes of an entry that are too large to copy, such as those of a deletion of all keys. Calls `show` for each,
-// in order, also after later entries, and ends with its first error. `event` may read the disk.
+// LongChanges stands for the changes of an entry that are too large to copy, such as those of a deletion of all keys.
+// It calls `show` for each change in order, and stops at the first error of `show`. It stays valid after later entries
+// are applied. `event` may read the disk.
 using ShowChange = std::function<Result<>(BytesView key, const std::function<Result<Bytes>()>& event)>;
 using LongChanges = std::function<Result<>(const ShowChange& show)>;
 
@@ -50,7 +54,7 @@ class Fetch {
 
   [[nodiscard]] virtual std::uint64_t bytes() const = 0;
   [[nodiscard]] virtual std::size_t values() const = 0;
-  virtual void announce() const = 0;  // see OpenPart
+  virtual void announce() const = 0;  // lets the disk start all reads at once, before run() waits for them
   [[nodiscard]] virtual Result<> run() = 0;
 };
 
@@ -66,39 +70,40 @@ class LargeState {
   // Returns null if the query cannot run on a copy of the state.
   [[nodiscard]] virtual FrozenQuery freeze(BytesView query) = 0;
 
-  // Between these calls, StateMachine::apply() and expire() may return no changes although there are many.
-  // end_changes() then returns them, and otherwise null.
+  // Between begin_changes() and end_changes(), StateMachine::apply() and expire() may omit their changes if there are
+  // many. end_changes() returns the omitted changes, or null if none were omitted.
   virtual void begin_changes() {}
   [[nodiscard]] virtual LongChanges end_changes() { return nullptr; }
 
   [[nodiscard]] virtual SnapshotNeeds needs() const = 0;
-  // For the host. The node knows nothing about it.
+  // Returns the key-value store, if this state has one. Only the host uses the store; the Node does not.
   [[nodiscard]] virtual kv::Store* store() { return nullptr; }
 
   // --- for a state whose values may be on the disk ---
 
-  // Between these calls, StateMachine::query() does not read the disk. If end_trial() returns a Fetch, the answer is
-  // void: run the fetch, and pass it to the next trial of this query.
+  // Between begin_trial() and end_trial(), StateMachine::query() does not read the disk. If end_trial() returns a
+  // Fetch, the query's answer is invalid: run the Fetch, and pass it to the next begin_trial() for this query.
   virtual void begin_trial(std::shared_ptr<Fetch> /*fetched*/) {}  // NOLINT(performance-unnecessary-value-param)
   [[nodiscard]] virtual std::shared_ptr<Fetch> end_trial() { return nullptr; }
 
-  // Frees all that is no longer needed, and lets the next snapshot free the disk as far as possible. May take long.
+  // Frees everything that is no longer needed, and lets the next snapshot free as much disk space as possible. May take
+  // long.
   virtual void tidy() {}
-  // Frees the state before a restore, so that the memory need not hold two. May take long.
+  // Frees the state before a restore, so that the memory need not hold two states. May take long.
   virtual void discard() {}
 
   // The next functions may be called at any time.
 
-  // Set once a read has found a snapshot damaged beyond correction. The request has got an error; this tells the member
-  // to stop, so that it repairs its snapshot.
+  // Returns an error once a read has found uncorrectable damage in a snapshot. The request has already failed. This
+  // error makes the member stop, so that it repairs its snapshot.
   [[nodiscard]] virtual std::optional<Error> damage() const { return std::nullopt; }
-  // Returns the parts of a snapshot that were damaged where the state has read them, if it could correct that.
+  // Returns the parts of a snapshot in which a read has found damage that it could correct.
   [[nodiscard]] virtual std::vector<std::string> take_corrected_parts() { return {}; }
-  // Returns a task for a worker, such as closing files. Null: there is none.
+  // Returns a task to run on a worker, such as closing files, or null if there is none.
   [[nodiscard]] virtual MoveOnlyFunction<void()> take_chore() { return nullptr; }
   // False for commands that a full disk must still take, such as deletions.
   [[nodiscard]] virtual bool adds_data(BytesView /*command*/) const { return false; }
-  // See Machine::outlives_deadline().
+  // True if the command must be applied even after its caller has given up (Machine::outlives_deadline).
   [[nodiscard]] virtual bool outlives_deadline(BytesView /*command*/) const { return false; }
 };
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a batch means: the same as its entries one by one. A machine may have a faster way with the same results.
+// The default implementations for batches, which handle the entries one by one. A Machine may override them with faster
+// code that gives the same results.
 #include "zraft/node/machine.h"
 
 namespace zraft::node {

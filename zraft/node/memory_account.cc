@@ -11,10 +11,11 @@ namespace {
 
 constexpr std::uint64_t account_limit_max = std::uint64_t{1} << 56;  // so that no product overflows
 
-// What `other` holds in a node at rest.
+// Returns the memory that an idle node holds as MemoryKind::other.
 std::int64_t program_bytes_of(std::int64_t limit) { return std::min(std::int64_t{16} << 20, limit / 4); }
 
-// What the kinds that last leave to the others. In a small node, these have least sizes that do not shrink with it.
+// Returns the memory that the long-lived kinds must leave to the short-lived kinds. A small node leaves a larger
+// fraction, because the short-lived kinds have fixed minimum sizes.
 std::int64_t headroom_of(std::int64_t limit) {
   constexpr std::int64_t least = std::int64_t{32} << 20;
   return std::clamp(least, limit / 8, limit / 4);
@@ -47,7 +48,8 @@ void MemoryAccount::add(MemoryKind kind, std::int64_t bytes) {
 void MemoryAccount::note_measured(std::uint64_t bytes) {
   const std::int64_t other = std::max<std::int64_t>(static_cast<std::int64_t>(bytes) - drawn(), 0);
   const std::int64_t rise = other - held_[std::to_underlying(MemoryKind::other)].exchange(other);
-  // What the stores have freed, and the process still holds, lies between their keys. It lasts from the beginning.
+  // Memory that the stores have freed but the process still holds is fragmentation between their keys. It counts as
+  // long-lived at once, without waiting for end_period().
   const std::int64_t stores = held(MemoryKind::stores);
   if (const std::int64_t gaps = std::min(rise, std::exchange(measured_stores_, stores) - stores); gaps > 0) {
     lasting_other_ += gaps;

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The memory of one node: its limit, and how much of it is held for what. Holders draw from it through an Allowance
-// (allowance.h). What nobody has drawn, such as the code's own data, is measured and counts as `other`.
+// Accounts for the memory of one node: its limit, and how much is held for each purpose. Users take memory through an
+// Allowance (allowance.h). All remaining memory of the process, such as the code's own data, is measured and counts as
+// `other`.
 //
 //   0 |--- stores, reserve, connections, watches ---|--- everything else ---|--- the kernel and the code ---| limit
 //                                               at most 7/8             at most 15/16; both less below 256 MiB
 //
-// Whether memory is short differs between members. So it may decide what a leader admits, and never a result.
-// Thread-safe.
+// Memory may be short at one member and not at another. So a shortage may decide which writes a leader admits, but
+// never the result of a command. Thread-safe.
 #pragma once
 
 #include <array>
@@ -22,13 +23,13 @@
 namespace zraft::node {
 
 enum class MemoryKind : std::uint8_t {
-  // These last: waiting does not free them.
+  // Long-lived kinds: waiting does not free them.
   stores,   // keys, small values and histories
-  reserve,  // not in use: what a deletion of all keys would add
+  reserve,  // not in use, but kept free for what a deletion of all keys would allocate
   connections,
   watches,
-  // These pass.
-  logs,  // with the values that no snapshot has yet, and the recent changes for watches
+  // Short-lived kinds.
+  logs,  // includes the values that no snapshot has yet, and the recent changes for watches
   caches,
   requests,
   buffers,  // incomplete input, and output for sockets
@@ -42,7 +43,7 @@ constexpr std::array<std::string_view, 11> memory_kind_names = {"stores",  "rese
 
 class MemoryAccount {
  public:
-  // The stores are promised the limit divided by `promised_part`; 0: nothing.
+  // The limit divided by `promised_part` is set aside for the stores. With 0, nothing is set aside.
   explicit MemoryAccount(std::uint64_t limit, std::int64_t promised_part = 0) : promised_part_(promised_part) {
     set_limit(limit);
   }
@@ -51,25 +52,27 @@ class MemoryAccount {
   void set_limit(std::uint64_t limit);
 
   [[nodiscard]] std::int64_t held(MemoryKind kind) const;
-  [[nodiscard]] std::int64_t drawn() const;  // all but `reserve` and `other`
+  [[nodiscard]] std::int64_t drawn() const;  // the sum of all kinds except `reserve` and `other`
   void add(MemoryKind kind, std::int64_t bytes);
-  // Takes a measurement of all that the process holds.
+  // Records a measurement of the process's total memory. The part beyond drawn() counts as `other`.
   void note_measured(std::uint64_t bytes);
-  // What `other` has had for a whole period counts as lasting, such as the gaps between the keys that a deletion has
-  // left. Call it and note_measured() on one thread.
+  // Ends a period of measurements. The minimum of `other` over the period then counts as long-lived, such as the
+  // fragmentation that a deletion of keys has left. Call this function and note_measured() on the same thread.
   void end_period();
 
-  // What all holders together may still take. Negative if they have too much.
+  // Returns the bytes that all users together may still take. Negative if they hold too much.
   [[nodiscard]] std::int64_t free() const;
-  // The same for the kinds that last, if the others give way. It does not change with the load.
+  // Like free(), but for the long-lived kinds, if the short-lived kinds release their memory. It does not change with
+  // the load.
   [[nodiscard]] std::int64_t free_for_good() const;
-  // The same for the stores, if connections and watches give way too (Allowance::surplus).
+  // Like free_for_good(), but for the stores, if connections and watches release their memory too (Allowance::surplus).
   [[nodiscard]] std::int64_t free_for_stores() const;
-  // What the stores have not taken of their promise. A snapshot fills it faster than clients could give it back.
+  // Returns the unused part of the memory that is set aside for the stores. Connections and watches may not use it,
+  // because a snapshot fills it faster than they could give it back.
   [[nodiscard]] std::int64_t promised() const;
-  // The lasting part of `other`, beyond that of a node at rest.
+  // Returns the long-lived part of `other`, minus what an idle node holds.
   [[nodiscard]] std::int64_t unaccounted() const;
-  // Is notified when free() may have risen.
+  // Returns the signal that is notified when free() may have risen.
   [[nodiscard]] const std::shared_ptr<RoomSignal>& room() const { return room_; }
 
  private:
@@ -80,8 +83,8 @@ class MemoryAccount {
   std::atomic<std::int64_t> limit_;
   std::array<std::atomic<std::int64_t>, memory_kind_names.size()> held_{};
   std::atomic<std::int64_t> lasting_other_ = 0;
-  std::int64_t least_other_ = 0;      // in this period
-  std::int64_t measured_stores_ = 0;  // at the last measurement
+  std::int64_t least_other_ = 0;      // the minimum of `other` in the current period
+  std::int64_t measured_stores_ = 0;  // what the stores held at the last measurement
 };
 
 }  // namespace zraft::node

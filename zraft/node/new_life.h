@@ -5,7 +5,8 @@
 //
 //   8, u64 random number
 //
-// No leader admits it. Before version 12 of the group, all members refuse it, like any entry that they do not know.
+// No leader accepts this entry as a proposal. Before version 12 of the group, all members refuse to apply it, like any
+// entry that they do not know.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +26,7 @@ constexpr std::uint8_t new_life_number = 8;
   return payload;
 }
 
-// Returns the random number, or nothing for another entry.
+// Returns the random number of the entry, or nullopt if the payload is of another kind of entry.
 [[nodiscard]] inline std::optional<std::uint64_t> decode_new_life(BytesView payload) {
   Decoder from(payload);
   const bool is_new_life = from.u8() == new_life_number;

@@ -32,7 +32,8 @@ void OldLogReads::run(raft::NodeId member) {
 void OldLogReads::end(raft::NodeId member, raft::Position bound, Result<std::optional<OldLogReader::Found>> found) {
   Reading& reading = readings_.at(member);
   if (!found) reading.reader = log_.open_old_log();
-  // A reader goes on from its last place, which may be gone although the wanted entries are there.
+  // A reader continues from its last position, which may have been deleted although the wanted entries still exist. So
+  // after such a failure, a new reader tries once more.
   if (!found && std::exchange(reading.has_succeeded, false)) return run(member);
   if ((found && !*found) || (reading.wanted && reading.wanted->bound != bound)) return run(member);
   reading.wanted.reset();

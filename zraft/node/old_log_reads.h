@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Performs the reads of the old log that the core of a leader asks for (raft/old_log.cc), on the Worker. Each member
-// that catches up has its own reader, with one read at a time. A reader that is not used any more is closed.
+// Reads entries that a leader no longer has in memory from its disk, on the Worker, when the core requests them
+// (raft/old_log.cc). Each member that catches up has its own reader, with one read at a time. An unused reader is
+// closed.
 //
 // Everything runs on the loop.
 #pragma once
@@ -20,20 +21,21 @@ namespace zraft::node {
 
 class OldLogReads {
  public:
-  // `news`: the first read for the member has succeeded (code ok), or a read has failed.
+  // Receives the entries. `news` is set if a read has failed, and with the code ok for the member's first successful
+  // read.
   using Done = std::function<void(raft::OldEntries entries, const std::optional<Error>& news)>;
 
   // Requires: the loop, the worker and the log outlive this object. `done` must not destroy it.
   OldLogReads(Loop& loop, Worker& worker, GroupLog& log, Done done)
       : loop_(loop), worker_(worker), log_(log), done_(std::move(done)) {}
 
-  // Replaces an earlier request for this member.
+  // Starts a read for `member`, or replaces the member's pending request.
   void read(raft::NodeId member, const OldLogReader::Wanted& wanted);
 
  private:
   struct Reading {
     std::shared_ptr<OldLogReader> reader;
-    std::optional<OldLogReader::Wanted> wanted;  // without an answer yet
+    std::optional<OldLogReader::Wanted> wanted;  // the pending request; nullopt if there is none
     Instant used;
     bool has_succeeded = false;
   };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A session that its first write opens, which saves the client a round of consensus. The client cannot know the id yet,
-// so it calls the session by an *alias* that it has drawn at random. Requests and entries share these types.
+// Lets the first write of a session open the session, which saves the client a round of consensus. The client cannot
+// know the session's id yet, so it uses a random *alias* instead. Requests and log entries share these types.
 //
 // A delayed copy of that write must not open the session again after it has ended (SessionTable::may_open):
 // 1. The write names an index that was committed before the client drew the alias.
@@ -19,18 +19,18 @@
 
 namespace zraft::node {
 
-constexpr std::uint64_t alias_bit = std::uint64_t{1} << 63;  // no id has it
+constexpr std::uint64_t alias_bit = std::uint64_t{1} << 63;  // set in every alias, and in no real session id
 
 [[nodiscard]] constexpr bool is_alias(SessionId session) { return session.value >= alias_bit; }
 
-// In each write of such a session, until one has been answered.
+// The fields with which a write opens its session. Each write of the session has them, until one write is answered.
 struct Opening {
-  raft::Index after;  // was committed before the client drew the alias
+  raft::Index after;  // an index that was committed before the client chose the alias
   std::uint32_t timeout_ms = 0;
   friend bool operator==(const Opening&, const Opening&) = default;
 };
 
-// The flags of a write, and the fields that they announce (base/fields.h).
+// Encodes or decodes the flags of a write, and the optional fields that depend on them (base/fields.h).
 template <class Write>
 void list_flags_of_write(Write& write, auto& fields) {
   constexpr unsigned ephemeral = 1;

@@ -6,7 +6,8 @@
 namespace zraft::node {
 namespace {
 
-// Reading the clock takes as long as a small entry. So while entries are quick, only some are timed.
+// Reading the clock takes as long as applying a small entry. So while entries take at most `quick_entries` between two
+// readings, `untimed_max` entries in a row skip the reading.
 constexpr Duration quick_entries = Duration::microseconds(20);
 constexpr int untimed_max = 7;
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the entries of the log cause when they are applied. Most entries only give a result. So a job keeps a list of
-// results, and a whole Outcome only for the entries that do more.
+// The outcomes of applying log entries. Most entries only produce a result. So a job of the state machine keeps a list
+// of results, and a whole Outcome only for the entries that have further effects.
 #pragma once
 
 #include <cstddef>
@@ -37,8 +37,8 @@ struct Outcome {
   std::optional<std::uint64_t> digest = {};
   OpenSession opened = {};             // the session that this entry has begun; its id is 0 if there is none
   raft::Index repeats = {};            // the earlier entry that has applied the same write, if it is known
-  LongChanges long_changes = nullptr;  // if it is set, `changes` is empty
-  Cause cause = Cause::none;           // of the refusal
+  LongChanges long_changes = nullptr;  // changes that are too large to copy; if set, `changes` is empty
+  Cause cause = Cause::none;           // the cause of `refusal`
 
   [[nodiscard]] bool has_only_result() const {
     return (ended.value | opened.session.value | repeats.value) == 0 && refusal.code == Code::ok && changes.empty() &&
@@ -59,19 +59,19 @@ struct AppliedEntries {
   std::span<Effects> effects;
 
   [[nodiscard]] raft::Index last() const { return first + (results.size() - 1); }
-  // Shows each entry as a record of its own, with a copy of its whole outcome. It is slow, and meant for checkers.
+  // Calls `show` with each entry as a record of its own, and a copy of its whole outcome. Slow, and meant for checkers.
   void show_each(const std::function<void(const raft::Record&, const Outcome&)>& show) const;
 };
 
-// Collects the outcomes of one job of the state machine, and says when the job ends.
+// Collects the outcomes of one job of the state machine, and decides when the job ends.
 class Outcomes {
  public:
   struct Limits {
     raft::Index first;
     raft::Index last;
     Instant begun;
-    Duration time;            // the job ends with the first entry after this
-    bool is_on_loop = false;  // it ends before a long entry (large_state.h)
+    Duration time;            // the job ends with the first entry that finishes after `begun + time`
+    bool is_on_loop = false;  // the job runs on the loop, so it ends before a long entry (large_state.h)
   };
 
   // Requires: the loop outlives the calls of add().
@@ -88,7 +88,8 @@ class Outcomes {
   [[nodiscard]] bool is_on_loop() const { return limits_.is_on_loop; }
   [[nodiscard]] bool is_next_long() const { return is_next_long_; }
 
-  // Takes the outcome of next(), and leaves an empty one. `is_large`: see raft::record_large.
+  // Moves `outcome` in as the outcome of the entry next(), and leaves it empty. `is_large`: the entry has at least
+  // raft::record_large bytes, so the time limit is checked at once.
   [[gnu::always_inline]] void add(Outcome& outcome, bool is_large = false) {
     Settled& settled = results.emplace_back();
     settled.index = next_;
@@ -109,7 +110,8 @@ class Outcomes {
   std::vector<Effects> effects;
 
  private:
-  // The outcomes of a job wait for its end, and a small entry may have a large one.
+  // A job ends when its outcomes reach this size, because they stay in memory until then. The size of the entries does
+  // not limit them: a short command can have a large result.
   static constexpr std::size_t bytes_max = std::size_t{4} << 20;
 
   void add_effects(Outcome& outcome);
@@ -118,8 +120,8 @@ class Outcomes {
   const Loop* clock_ = nullptr;
   Limits limits_;
   raft::Index next_;
-  Instant read_;     // from the clock
-  int untimed_ = 0;  // entries until it is read again
+  Instant read_;     // the last reading of the clock
+  int untimed_ = 0;  // how many entries may still be added before the clock is read again
   std::size_t bytes_ = 0;
   bool is_next_long_ = false;
 };

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Tells which functions for its own storage a StateMachine implements, for the session layer.
+// Lets the session layer detect whether a StateMachine with its own storage overrides durable() and commit().
 #pragma once
 
 #include <functional>
 
 namespace zraft::node {
 
-// Returns true if `call` reaches StateMachine::durable() or StateMachine::commit(), and not only an override.
+// Runs `call`. Returns true if it has reached the default implementation of StateMachine::durable() or
+// StateMachine::commit().
 [[nodiscard]] bool runs_default(const std::function<void()>& call);
 
 }  // namespace zraft::node

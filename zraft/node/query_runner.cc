@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See query_runner.h. Each answer may destroy this object.
+// See query_runner.h. Any callback for an answer may destroy the QueryRunner.
 #include "zraft/node/query_runner.h"
 
 #include <utility>
@@ -8,9 +8,9 @@
 namespace zraft::node {
 namespace {
 
-constexpr std::size_t questions_max = 64;  // in one job, because answers may be large
-// Limits for the values of queries. A query that needs more is a long one. So is one that keeps missing values because
-// the state changes.
+constexpr std::size_t questions_max = 64;  // limit for the queries in one job, because answers may be large
+// Limits for fetching values from the disk: concurrent jobs, bytes per job, and trials per query. A query that needs
+// more bytes counts as long. So does a query that keeps missing values because the state changes.
 constexpr std::size_t fetches_max = 2;
 constexpr std::uint64_t fetch_bytes_max = std::uint64_t{4} << 20;
 constexpr std::uint8_t trials_max = 3;
@@ -104,8 +104,8 @@ void QueryRunner::await_values(Question question, std::shared_ptr<Fetch> fetch) 
   unfetched_.push_back(std::move(question));
 }
 
-// One job takes all queries that wait, so that the disk gets their reads at once. Values that were fetched count for
-// the limit until their queries have run again.
+// Starts one job for the waiting queries, so that the disk gets their reads at once. No job starts while fetched values
+// wait for their queries to run again, which limits their memory.
 void QueryRunner::fetch_values() {
   const bool has_unused = !short_.empty() && short_.back().fetch != nullptr;
   if (unfetched_.empty() || fetching_.size() >= fetches_max || has_unused) return;
@@ -159,8 +159,9 @@ void QueryRunner::answer_long() {
                         });
 }
 
-// The questions remain in their queue, so that stop() can answer them. Those that do not begin in time wait for the
-// next turn of the queries, so that slow ones do not keep the commands waiting together.
+// Runs up to `count_max` queries on the worker. They remain in their queue, so that stop() can answer them. Queries
+// that do not start within batch_time_on_worker wait for the next job, so that many slow queries do not delay the
+// commands.
 void QueryRunner::answer_on_worker(Queue<Question>& questions, std::size_t count_max) {
   Asked asked;
   for (auto one = questions.begin(); one != questions.end() && asked.questions.size() < count_max; ++one) {

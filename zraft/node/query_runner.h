@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The queries of a MachineRunner. Long ones run one at a time, on a copy of the state if possible, so that entries and
-// other queries pass them. A query that needs values from the disk waits for the Worker to fetch them, and others pass
-// it too (large_state.h).
+// Runs the queries of a MachineRunner. Long queries run one at a time, on a copy of the state if possible, so that
+// entries and other queries can overtake them. A query that needs values from the disk waits for the Worker to fetch
+// them, and other queries overtake it too (large_state.h).
 //
 //   ask() --> [short] --> answer
 //               |-- is long -----------------------------> [long] --> answer
-//               '-- lacks values --> [unfetched] --> worker --> [short]
+//               '-- needs values --> [unfetched] --> worker --> [short]
 #pragma once
 
 #include <atomic>
@@ -20,7 +20,7 @@
 
 namespace zraft::node {
 
-// Becomes true, on any thread, when nobody waits for an answer any more. May be null.
+// A flag that any thread may set when nobody waits for the query's answer any more. May be null.
 using Abandoned = std::shared_ptr<const std::atomic<bool>>;
 
 class QueryRunner {
@@ -28,10 +28,10 @@ class QueryRunner {
   // `seen`: the last entry that the query has seen.
   using Answer = MoveOnlyFunction<void(Result<Queried>, raft::Index seen)>;
 
-  explicit QueryRunner(SharedMachine& machine) : machine_(machine) {}  // which outlives this object
+  explicit QueryRunner(SharedMachine& machine) : machine_(machine) {}  // Requires: the machine outlives this object
 
-  // Queries the machine, now or after more entries. An exception becomes bad_request. A query that does not run on the
-  // loop does not begin after its deadline, or when it is abandoned.
+  // Queries the state machine, now or after more entries. An exception becomes bad_request. A query for the worker is
+  // not started after its deadline, or once it is abandoned.
   void ask(Bytes query, Answer answer, Instant deadline = Instant::never(), Abandoned is_abandoned = nullptr);
 
   [[nodiscard]] std::size_t size() const;  // the number of queries without an answer
@@ -43,8 +43,8 @@ class QueryRunner {
   [[nodiscard]] bool has_short() const { return !short_.empty(); }
   [[nodiscard]] bool has_long() const { return !long_.empty() && frozen_answer_ == nullptr; }
   void answer_short();  // requires: has_short(), and the machine is free
-  void answer_long();   // the same with has_long()
-  void stop();          // after the machine
+  void answer_long();   // requires: has_long(), and the machine is free
+  void stop();          // fails all waiting queries; call it after the machine has stopped
 
  private:
   struct Question {
@@ -52,7 +52,7 @@ class QueryRunner {
     Answer answer;
     Instant deadline;
     Abandoned is_abandoned;
-    std::shared_ptr<Fetch> fetch = {};  // of its last trial
+    std::shared_ptr<Fetch> fetch = {};  // the values that the last trial of this query was missing
     std::uint8_t trials = 0;
 
     [[nodiscard]] bool is_unwanted(Instant now) const {
@@ -70,10 +70,10 @@ class QueryRunner {
   void end_fetch(Job job);
 
   SharedMachine& machine_;
-  Queue<Question> short_;  // with those that the worker is answering; the same for the next one
+  Queue<Question> short_;  // `short_` and `long_` include the queries that the worker is answering
   Queue<Question> long_;
-  Queue<Question> unfetched_;                  // need values from the disk
-  std::list<std::vector<Question>> fetching_;  // for each job on the worker
+  Queue<Question> unfetched_;                  // queries that wait for values from the disk
+  std::list<std::vector<Question>> fetching_;  // the queries of each fetch job on the worker
   Answer frozen_answer_;                       // for the query that the worker answers from a copy; null: none
   const Queue<Question>* asked_ = nullptr;     // the queue whose first questions the worker answers
   const std::shared_ptr<std::atomic<std::size_t>> asked_at_ = std::make_shared<std::atomic<std::size_t>>();

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Where the log of the copy ended from which a group was recovered. A member that was left out and has a newer log may
-// have acknowledged writes that the new group lacks. The term and the index follow the mark of the former group among
-// the removed members (raft/lineage.h), scrambled with it. Recoveries before release 0.6.0 have only the mark.
+// Records the last log position of the member from whose data a group was recovered. A member that was left out and has
+// a newer log may have acknowledged writes that the new group does not have. The term and the index are stored as two
+// ids in the list of removed members, after the mark of the former group (raft/lineage.h), and XORed with values
+// derived from that mark. Recoveries before release 0.6.0 have only the mark.
 #pragma once
 
 #include <algorithm>
@@ -20,14 +21,15 @@ namespace zraft::node {
   return {{mark}, {~mark ^ last.term.value}, {(mark >> 1U) ^ last.index.value}};
 }
 
-// Nothing: the group does not continue `former`, or does not say from where.
+// Returns the log position from which the group was recovered. Returns nullopt if the group was not recovered from
+// `former`, or if the position was not recorded.
 [[nodiscard]] inline std::optional<raft::Position> recovery_point(const raft::Membership& membership,
                                                                   raft::GroupId former) {
   const std::vector<raft::NodeId> zero = marks_of_recovery(former, {});
   const auto mark = std::ranges::find(membership.removed, zero[0]);
   if (membership.removed.end() - mark < 3) return std::nullopt;
   const raft::Position last{{mark[1].value ^ zero[1].value}, {mark[2].value ^ zero[2].value}};
-  // The ids of real members give absurd numbers.
+  // If the ids after the mark belong to real members, they decode to implausibly large numbers.
   return last.term.value >> 36U == 0 && last.index.value >> 56U == 0 ? std::optional(last) : std::nullopt;
 }
 

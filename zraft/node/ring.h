@@ -16,9 +16,9 @@
 
 namespace zraft::node {
 
-// liburing maps a ring without the C library. So ThreadSanitizer does not notice when a new ring gets the addresses of
-// one that another thread has closed, and would report a race between the users of the two, also in a user's program.
-// With this call, the uses of the old one happen before those of the new.
+// Avoids a false report of ThreadSanitizer, also in a user's program. liburing maps a ring without the C library, so
+// ThreadSanitizer does not notice when a new ring reuses the addresses of a ring that another thread has closed. This
+// call makes all uses of the old ring happen before those of the new ring.
 inline void order_rings() {
   static std::atomic<unsigned> changes;
   changes.fetch_add(1, std::memory_order_acq_rel);
@@ -37,7 +37,7 @@ inline Result<> open_ring(io_uring& ring, unsigned entries, std::initializer_lis
   order_rings();
   io_uring_probe* probe = io_uring_get_probe_ring(&ring);
   const auto is_known = [probe](int operation) { return io_uring_opcode_supported(probe, operation) != 0; };
-  // seccomp may forbid each call of io_uring.
+  // seccomp may forbid each system call of io_uring separately, so io_uring_enter is tested too.
   const bool is_enough = probe != nullptr && std::ranges::all_of(operations, is_known) &&
                          ::syscall(SYS_io_uring_enter, ring.ring_fd, 0, 0, 0, nullptr, 0L) == 0;
   io_uring_free_probe(probe);

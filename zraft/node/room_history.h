@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Follows the reports of one host's room. A limit of memory may be a mistake that an operator corrects, or that kills
-// the process. So it counts as lasting only when one process has lived with it for some time.
+// Tracks for how long one host has reported the same total memory (Room). A memory limit may be a mistake that an
+// operator corrects, or that kills the process. So a limit counts as lasting only after one process has run with it for
+// `lasts_after`.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +16,8 @@ class RoomHistory {
  public:
   static constexpr Duration lasts_after = Duration::seconds(600);
 
-  // Returns the age of this report. `run` identifies the process that has made it.
+  // Records a report of `total` bytes, and returns how long that total has held. `run` identifies the reporting
+  // process.
   Room::Age note(std::int64_t total, std::uint64_t run, Instant now) {
     if (total != total_ || run != run_) lasts_at_ = now + lasts_after;
     total_ = total;
@@ -27,7 +29,7 @@ class RoomHistory {
 
  private:
   std::int64_t total_ = -1;
-  std::int64_t former_ = 0;  // the largest total since the last one that has lasted
+  std::int64_t former_ = 0;  // the last lasting total, or the largest total reported since then
   std::uint64_t run_ = 0;
   Instant lasts_at_;
 };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See room_signal.h. A waiter marks its signals before it looks, so it misses nothing that another thread frees later.
+// See room_signal.h. A waiter sets `is_awaited_` on its signals before it checks for free capacity, so it misses
+// nothing that another thread frees later.
 #include "zraft/node/room_signal.h"
 
 namespace zraft::node {
@@ -16,7 +17,7 @@ RoomWaiter::~RoomWaiter() {
   loop_.cancel(timer_);
 }
 
-// A new signal may have been notified since the caller has looked.
+// A new signal causes one retry in any case, because it may have been notified since the caller's check.
 void RoomWaiter::wait(const std::shared_ptr<RoomSignal>& signal) {
   is_waiting_ = true;
   const auto [entry, is_new] = signals_.try_emplace(signal);
@@ -45,8 +46,9 @@ void RoomWaiter::wake() {
   });
 }
 
-// Waiters that are woken together must not stay in step: room that the first one takes and soon frees would then lie
-// idle for the rest of each pause. So each has its own phase, and the golden ratio spreads consecutive ones evenly.
+// Returns the earliest time for the next retry. Waiters that are woken together must not retry in lockstep: capacity
+// that the first waiter takes and soon frees would be unused for the rest of each pause. So each waiter has its own
+// phase, and the golden ratio spreads the phases of consecutive waiters evenly.
 Instant RoomWaiter::next_turn() const {
   const std::uint64_t number = signals_.empty() ? 0 : signals_.begin()->second;
   const Duration phase = pause_ * static_cast<std::int64_t>(number * 40'503 % 65'536) / 65'536;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Wakes what waits for room, such as memory. Whoever frees some notifies the signal, and each waiter then looks whether
-// there is enough for it. Nothing runs while nothing is freed.
+// Wakes tasks that wait for free capacity, such as memory. Code that frees capacity notifies the RoomSignal, and each
+// RoomWaiter then checks whether there is enough for it. Nothing runs while nothing is freed.
 #pragma once
 
 #include <atomic>
@@ -28,17 +28,17 @@ class RoomSignal {
   friend RoomWaiter;
   void wake_all();
 
-  std::atomic<bool> is_awaited_ = false;          // a waiter has looked since the last notification
+  std::atomic<bool> is_awaited_ = false;          // a waiter has checked for capacity since the last notification
   std::mutex mutex_;                              // guards the members below
   std::map<std::uint64_t, RoomWaiter*> waiters_;  // oldest first
   std::uint64_t last_waiter_ = 0;
 };
 
-// For one loop, which must outlive it.
+// Retries a task when a RoomSignal is notified. Runs on one loop, which must outlive this object.
 class RoomWaiter {
  public:
-  // `retry` must ask again for what it still waits for. It may destroy this object. It runs about once in `pause` at
-  // most, because a busy node frees something all the time. Requires: the pause is positive.
+  // `retry` must call wait() or wait_until() again if it still has to wait. It may destroy this object. It runs at most
+  // about once per `pause`, because a busy node frees something all the time. Requires: the pause is positive.
   RoomWaiter(Loop& loop, Duration pause, Task retry) : loop_(loop), pause_(pause), retry_(std::move(retry)) {}
   ~RoomWaiter();
   RoomWaiter(const RoomWaiter&) = delete;
@@ -46,9 +46,9 @@ class RoomWaiter {
   RoomWaiter(RoomWaiter&&) = delete;
   RoomWaiter& operator=(RoomWaiter&&) = delete;
 
-  // Asks for a retry when the signal is notified. Call it after finding too little room.
+  // Schedules a retry for when the signal is notified. Call it after finding too little free capacity.
   void wait(const std::shared_ptr<RoomSignal>& signal);
-  // Asks for a retry at this time, unless there is an earlier one.
+  // Schedules a retry at `deadline`, unless an earlier retry is scheduled.
   void wait_until(Instant deadline);
 
  private:
@@ -61,12 +61,13 @@ class RoomWaiter {
   Loop& loop_;
   const Duration pause_;
   Task retry_;
-  std::map<std::shared_ptr<RoomSignal>, std::uint64_t> signals_;  // with the number of this waiter there
+  // Each signal, with this waiter's key in its `waiters_`.
+  std::map<std::shared_ptr<RoomSignal>, std::uint64_t> signals_;
   std::atomic<bool> is_woken_ = false;
   bool is_waiting_ = false;
   Instant not_before_;
   TimerId timer_;
-  Instant due_ = Instant::never();  // of the timer
+  Instant due_ = Instant::never();  // when `timer_` fires
   Lifetime lifetime_;
 };
 

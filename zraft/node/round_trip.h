@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Measures the time in which a leader hears from a majority, with messages that wait behind no entries. The result is
-// the shortest time of the last seconds in which it has measured.
+// Measures the round-trip time from a leader to a majority, with messages that do not queue behind entries. The result
+// is the shortest time of the last few seconds of measurements.
 //
 // Runs on the loop of the node.
 #pragma once
@@ -24,10 +24,10 @@ class RoundTrip {
 
   Loop& loop_;
   Node& node_;
-  Duration time_;  // the shortest of this period and the one before
+  Duration time_;  // the shortest round trip of this period and the one before
   Instant period_began_;
   Duration shortest_in_period_;
-  Instant next_ping_;  // never: one is in flight
+  Instant next_ping_;  // the earliest time for the next ping; never() while a ping is in flight
   Lifetime lifetime_;
 };
 

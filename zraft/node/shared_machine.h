@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The state machine of a member, as the three parts of a MachineRunner share it: one function runs at a time. A machine
-// that may block runs on the Worker, so the loop never waits for it. Any other one runs on the loop, except for the
-// tasks that it calls long (large_state.h).
+// Gives the three parts of a MachineRunner access to a member's state machine, one call at a time. A machine that may
+// block runs on the Worker, so the loop never waits for it. Any other machine runs on the loop, except for the tasks
+// that it reports as long (large_state.h).
 //
 // Everything runs on the loop.
 #pragma once
@@ -21,7 +21,7 @@
 namespace zraft::node {
 
 // Maximum duration of a job, apart from its last entry or query. The loop also sends heartbeats and votes, which must
-// not wait for many large commands. On the worker, only queries and a stop wait.
+// not wait for many large commands. A job on the worker delays only queries and a stop, so it may take longer.
 constexpr Duration batch_time_on_loop = Duration::milliseconds(2);
 constexpr Duration batch_time_on_worker = Duration::milliseconds(50);
 
@@ -67,13 +67,14 @@ class SharedMachine {
   [[nodiscard]] bool is_free() const { return state_ == State::free; }
   [[nodiscard]] bool has_stopped() const { return state_ == State::stopped; }
   [[nodiscard]] std::unexpected<Error> why_stopped() const { return fail(Code::stopped, why_stopped_); }
-  [[nodiscard]] const std::optional<Call>& call() const { return call_; }  // empty also during a restore
+  // The call on the worker; nullopt if none, and during a restore.
+  [[nodiscard]] const std::optional<Call>& call() const { return call_; }
 
   // Runs `work` on the worker or the loop, and then `then` on the loop, unless the machine was stopped meanwhile.
   // Requires: called by Scheduler::pump(), which continues with the next task.
   template <class T>
   void run(const char* function, bool is_long, MoveOnlyFunction<T(Machine&)> work, MoveOnlyFunction<void(T)> then);
-  // For calls that do not go through run().
+  // hold() and release() mark the machine as busy around a call that does not go through run().
   void hold() { state_ = State::busy; }
   void release() {
     if (state_ == State::busy) state_ = State::free;
@@ -93,7 +94,7 @@ class SharedMachine {
   void break_down(const Error& why) const {
     if (!has_stopped()) scheduler_.on_broken(why);
   }
-  // The same, if the state has found damage. Returns false then.
+  // Returns true if the state has found no damage. Otherwise calls break_down(), which may destroy this object.
   [[nodiscard]] bool is_sound() const {
     const std::optional<Error> damage = large_state_ == nullptr ? std::nullopt : large_state_->damage();
     if (damage) break_down(*damage);
@@ -118,10 +119,10 @@ template <class T>
 void SharedMachine::run(const char* function, bool is_long, MoveOnlyFunction<T(Machine&)> work,
                         MoveOnlyFunction<void(T)> then) {
   hold();
-  const auto end = [this](auto& told, T result) {
+  const auto end = [this](auto& callback, T result) {
     if (has_stopped()) return;
     release();
-    told(std::move(result));
+    callback(std::move(result));
   };
   if (!may_block_ && !is_long) {
     T result = work(*seams_.machine);

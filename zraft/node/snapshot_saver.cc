@@ -11,10 +11,11 @@ namespace {
 
 constexpr std::uint64_t small_snapshot = std::uint64_t{16} << 20;
 constexpr std::uint64_t long_log = small_snapshot;
-constexpr std::uint64_t small_waste = std::uint64_t{4} << 20;  // on the disk
+constexpr std::uint64_t small_waste = std::uint64_t{4} << 20;  // less wasted disk space is not worth a snapshot
 constexpr std::uint64_t unpaced_percent = 15;
 constexpr Duration paced_time_max = Duration::seconds(4);
-constexpr Duration asker_gone_after = Duration::seconds(10);  // a member that needs a snapshot asks more often
+// A member that needs a snapshot repeats its request sooner.
+constexpr Duration asker_gone_after = Duration::seconds(10);
 constexpr Duration pause_for_snapshot_max = Duration::milliseconds(250);
 
 }  // namespace
@@ -66,7 +67,7 @@ void SnapshotSaver::stop() {
   }
 }
 
-// --- what the runner tells ---
+// --- notifications from the MachineRunner ---
 
 void SnapshotSaver::look_at_state() {
   if (machine_.large_state() == nullptr) return;
@@ -91,7 +92,7 @@ void SnapshotSaver::adopt(const raft::SnapshotMeta& meta) {
   owner_.on_saved(meta);
 }
 
-// --- when one is due ---
+// --- when a snapshot is due ---
 
 raft::Index SnapshotSaver::end_of_batch(raft::Index first, raft::Index last) const {
   if (!may_take() || no_snapshots_ || last <= snapshot_) return last;
@@ -110,7 +111,8 @@ bool SnapshotSaver::has_long_log(std::uint64_t log_bytes) const {
   return rules_.bytes > 0 && log_bytes + needs_.unlogged_bytes >= due_after;
 }
 
-// The number of entries from `index` to the next one at which all members may write a snapshot.
+// Returns the number of entries from `index` to the next index at which SnapshotRules::entries allows a snapshot. That
+// index is the same at all members.
 std::uint64_t SnapshotSaver::entries_to_mark(raft::Index index) const {
   const std::uint64_t entries = rules_.entries;
   return entries == 0 ? UINT64_MAX : (entries - (index.value + group_.value % entries) % entries) % entries;
@@ -121,13 +123,15 @@ bool SnapshotSaver::is_due(raft::Index index) const {
   const std::uint64_t log_bytes = owner_.log_bytes_between(snapshot_, index);
   if (has_long_log(log_bytes)) return true;
   if (entries_to_mark(index) != 0) return false;
-  // A snapshot passes the whole state. So the log must grow with the state, or most of the work would be snapshots.
+  // A snapshot processes the whole state. So a larger state needs a longer log first, or snapshots would be most of the
+  // work.
   const std::uint64_t state_bytes = snapshot_work();
   return state_bytes <= small_snapshot || state_bytes <= log_bytes * 2;
 }
 
-// A snapshot may be half as large again as its state. The state must have shrunk too, or each snapshot of a state that
-// needs more than it says would cause the next one.
+// True if a new snapshot would free disk space. A snapshot may be up to 1.5 times as large as its state. The state must
+// also have shrunk since the last snapshot. Otherwise a state that underestimates its size would cause one snapshot
+// after another.
 bool SnapshotSaver::wastes_disk() const {
   if (needs_.has_waste) return machine_.applied() > snapshot_;
   if (!needs_.stored_bytes || !has_rules()) return false;
@@ -136,7 +140,7 @@ bool SnapshotSaver::wastes_disk() const {
          needed + *needs_.stored_bytes / 2 <= machine_.snapshots().newest_bytes();
 }
 
-// While nobody waits for the disk, a shorter log is worth a snapshot than in is_due().
+// An idle group takes a snapshot of a shorter log than is_due() requires, because no write waits for the disk.
 void SnapshotSaver::on_idle() {
   const std::uint64_t log_bytes = owner_.log_bytes_between(snapshot_, machine_.applied());
   const bool is_long = long_log <= log_bytes && snapshot_work() <= log_bytes * 8;
@@ -150,8 +154,8 @@ void SnapshotSaver::on_log_full() {
   machine_.pump_later();
 }
 
-// The room for unsaved values opens evenly, so that it lasts for a snapshot that takes nearly twice as long as the
-// last.
+// The budget for unsaved values is released at a steady rate, so that it suffices for a snapshot that takes nearly
+// twice as long as the last one.
 bool SnapshotSaver::is_ahead_of_snapshot() const {
   if (!is_saving_routinely() || needs_.unsaved_percent <= unpaced_percent || is_outrun()) return false;
   const auto percent = static_cast<std::int64_t>(needs_.unsaved_percent - unpaced_percent);
@@ -159,7 +163,7 @@ bool SnapshotSaver::is_ahead_of_snapshot() const {
   return machine_.loop().now() < std::min(due, unsaved_grew_ + pause_for_snapshot_max);
 }
 
-// --- taking one ---
+// --- taking a snapshot ---
 
 void SnapshotSaver::take() {
   is_wanted_ = false;
@@ -191,7 +195,7 @@ void SnapshotSaver::take() {
       [this, meta](Result<SnapshotTask> task) { write(meta, std::move(task)); });
 }
 
-// Takes the place of a snapshot.
+// Syncs the state machine instead of writing a snapshot. The log can then be cut as after a snapshot.
 void SnapshotSaver::sync() {
   is_sync_wanted_ = false;
   if (machine_.applied() <= snapshot_) return;

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Decides when a MachineRunner takes a snapshot. It is captured between two commands, and the Worker writes it while
-// further ones are applied.
+// Decides when a MachineRunner takes a snapshot. The state is captured between two commands, and the Worker writes it
+// while further commands are applied.
 //
 // A snapshot is due when the log has grown by SnapshotRules::bytes, and at every multiple of SnapshotRules::entries,
 // shifted by an offset that depends on the group. All members of a group therefore write the same snapshots, and
-// different groups write at different times. A LargeState can ask for it sooner, to free memory or disk space. After an
-// error, the snapshot is retried after a pause. A machine that can sync does so instead, and writes a snapshot only if
-// somebody asks for one. Thesis 5.1.1, 5.1.2.
+// different groups write at different times. A LargeState can request a snapshot sooner, to free memory or disk space.
+// After an error, the snapshot is retried after a pause. A machine that can sync its own storage does that instead, and
+// writes a snapshot only on request. Thesis 5.1.1, 5.1.2.
 #pragma once
 
 #include <cstdint>
@@ -24,10 +24,10 @@ class SnapshotSaver {
   class Owner {
    public:
     virtual ~Owner() = default;
-    virtual void on_saved(const raft::SnapshotMeta& meta) = 0;  // in a snapshot, or by a sync
+    virtual void on_saved(const raft::SnapshotMeta& meta) = 0;  // a snapshot or a sync has made the state durable
     // A snapshot could not be written, which has no other effect. It is retried after `again`.
     virtual void on_snapshot_failed(const Error& why, Duration again) = 0;
-    // The state may have changed, and no function of the machine runs. This one must not start any.
+    // Called when the state may have changed, while no function of the machine runs. It must not start such a function.
     virtual void on_state_changed() {}
     // The description of a snapshot that ends at `index`, and the size of the log between two indexes.
     [[nodiscard]] virtual raft::SnapshotMeta meta_at(raft::Index index) const = 0;
@@ -35,7 +35,7 @@ class SnapshotSaver {
   };
   using Saved = MoveOnlyFunction<void(Result<raft::SnapshotMeta>)>;
 
-  // `snapshot`: the end of the newest one. Requires: the machine and the owner outlive this object.
+  // `snapshot`: the last index of the newest snapshot. Requires: the machine and the owner outlive this object.
   SnapshotSaver(SharedMachine& machine, Owner& owner, SnapshotRules rules, raft::GroupId group, raft::Index snapshot);
   ~SnapshotSaver() { machine_.loop().cancel(retry_timer_); }
   SnapshotSaver(const SnapshotSaver&) = delete;
@@ -43,51 +43,56 @@ class SnapshotSaver {
   SnapshotSaver(SnapshotSaver&&) = delete;
   SnapshotSaver& operator=(SnapshotSaver&&) = delete;
 
-  // Writes a snapshot, now or after more entries. ok: it is durable. Errors: those of the machine or the disk.
-  // With `tidies`, it frees as much disk space as possible (LargeState::tidy).
+  // Writes a snapshot, now or after more entries. `done` gets a success once the snapshot is durable, or the error of
+  // the machine or the disk. With `tidies`, the snapshot frees as much disk space as possible (LargeState::tidy).
   void save_now(Saved done, bool tidies = false);
   // Writes a snapshot or syncs the machine, now or after more entries, so that the log can be dropped.
   void shorten_log();
   // The group is idle. Writes a snapshot if the log is long, because this releases memory and shortens the next start.
   void on_idle();
-  // The log is full, so no further entry can make a snapshot due. Writes one, unless the rules ask for none at all.
+  // Call when the log is full, so that no further entry can make a snapshot due. Writes a snapshot, unless the rules
+  // disable snapshots.
   void on_log_full();
   // Writes a new snapshot because the newest one was lost, even if nothing was applied since. Retries until it
-  // succeeds. A machine that can sync needs it only for others, so there the retries end when the calls end.
+  // succeeds. A machine that can sync needs the snapshot only for other members, so its retries end when replace() is
+  // no longer called.
   void replace();
 
-  // After the last batch of entries. Zeros, unless the machine has a LargeState.
+  // What the LargeState has reported after the last batch of entries. All zero if the machine has no LargeState.
   [[nodiscard]] const SnapshotNeeds& needs() const { return needs_; }
   [[nodiscard]] bool can_sync() const { return can_sync_; }
-  // The end of the newest snapshot. If the machine can sync: of the newest one that this object has written.
+  // The last index of the newest snapshot. If the machine can sync, only snapshots that this object has written count.
   [[nodiscard]] raft::Index saved() const { return can_sync_ ? written_ : snapshot_; }
-  // Why the last attempt of replace() has failed. Empty: it has not.
+  // The error of the last attempt of replace(), or nullopt if that attempt has not failed.
   [[nodiscard]] const std::optional<Error>& unreplaced() const { return unreplaced_; }
   [[nodiscard]] bool is_saving() const { return is_saving_; }
-  [[nodiscard]] bool has_snapshots() const { return !no_snapshots_; }  // also true before the first attempt
-  // False while the next snapshot waits after an error, or if the machine has none.
+  // False once snapshot() has returned `unsupported`.
+  [[nodiscard]] bool has_snapshots() const { return !no_snapshots_; }
+  // False while a failed snapshot waits for its retry, or if the machine does not support snapshots.
   [[nodiscard]] bool may_save() const { return !no_snapshots_ && retry_timer_ == TimerId{}; }
   // The memory besides the log that the state frees when all entries are in a snapshot.
   [[nodiscard]] std::uint64_t copied_bytes() const {
     return needs_.copied_bytes + (is_saving_ ? saved_needs_.copied_bytes : 0);
   }
-  // Writes arrive faster than snapshots take them. Snapshots on request or for a repair take long, and do not count.
+  // True if writes arrive faster than snapshots save them. Snapshots on request or for a repair take long, and do not
+  // count.
   [[nodiscard]] bool is_outrun() const { return is_saving_routinely() && needs_.unsaved_percent >= 100; }
-  // At their rate, writes would outrun the snapshot in progress. Short pauses now spare them a long one then.
+  // True if writes at their current rate would outrun the snapshot in progress. Short pauses now avoid a long pause
+  // later.
   [[nodiscard]] bool is_ahead_of_snapshot() const;
 
   // --- for the runner ---
 
   // Returns the first index from `first` to `last` at which a snapshot is due, or else `last`.
   [[nodiscard]] raft::Index end_of_batch(raft::Index first, raft::Index last) const;
-  void look_at_state();  // requires: the machine is free
-  void on_applied();     // a batch
+  void look_at_state();  // updates needs(). Requires: the machine is free
+  void on_applied();     // call after each batch of entries
   void on_restored();
-  // The machine has applied as much as this snapshot of another member, which counts like one of its own.
+  // Counts a snapshot from another member as this member's own. The machine has already applied all entries in it.
   void adopt(const raft::SnapshotMeta& meta);
   [[nodiscard]] bool has_task() const { return must_take() || must_sync(); }
   void run_task() { must_take() ? take() : sync(); }  // requires: has_task(), and the machine is free
-  void stop();                                        // after the machine
+  void stop();  // fails the waiting callers; call it after the machine has stopped
 
  private:
   [[nodiscard]] bool has_rules() const { return rules_.entries > 0 || rules_.bytes > 0; }
@@ -115,22 +120,22 @@ class SnapshotSaver {
   const raft::GroupId group_;
   const bool can_sync_;
   SnapshotNeeds needs_;
-  SnapshotNeeds saved_needs_;  // when the newest snapshot was taken or restored
-  raft::Index snapshot_;       // the end of the newest one, or the last entry before the newest sync
-  raft::Index written_;        // the end of the newest one that this object has written
+  SnapshotNeeds saved_needs_;  // `needs_` at the time when the newest snapshot was taken or restored
+  raft::Index snapshot_;       // the last index of the newest snapshot or sync
+  raft::Index written_;        // the last index of the newest snapshot that this object has written
   bool is_saving_ = false;
   Instant saving_since_;
-  Duration saving_took_;         // the last routine snapshot
-  Instant unsaved_grew_;         // SnapshotNeeds::unsaved_percent
+  Duration saving_took_;         // the duration of the last routine snapshot
+  Instant unsaved_grew_;         // when SnapshotNeeds::unsaved_percent last rose
   bool is_wanted_ = false;       // write a snapshot as soon as possible
-  bool tidies_ = false;          // see save_now()
+  bool tidies_ = false;          // call LargeState::tidy() before the next snapshot
   bool is_sync_wanted_ = false;  // sync as soon as possible, although a failed snapshot waits for its retry
   bool is_lost_ = false;         // the newest snapshot is lost: write another one, even at the same index
   Instant replace_asked_;        // the last call of replace()
   std::optional<Error> unreplaced_;
-  std::optional<Error> no_snapshots_;  // set if the machine has no snapshots: its error
-  std::vector<Saved> waiting_;         // for the next snapshot
-  std::vector<Saved> served_;          // for the snapshot in progress
+  std::optional<Error> no_snapshots_;  // the machine's error, if it does not support snapshots
+  std::vector<Saved> waiting_;         // callers that wait for the next snapshot
+  std::vector<Saved> served_;          // callers that wait for the snapshot in progress
   Duration retry_after_;
   TimerId retry_timer_;
 };

@@ -9,7 +9,7 @@
 
 namespace zraft::node {
 
-// The name is "zraft-" and `job`, which may have 9 characters.
+// The name is "zraft-" followed by `job`, which may have at most 9 characters.
 inline void name_thread(const std::string& job) { ::pthread_setname_np(::pthread_self(), ("zraft-" + job).c_str()); }
 
 }  // namespace zraft::node

@@ -13,7 +13,7 @@ namespace zraft::node {
 namespace {
 
 constexpr std::size_t allowance_min = 4;
-constexpr std::size_t allowance_growth = 4;  // for each applied command
+constexpr std::size_t allowance_growth = 4;  // the most by which each applied command raises the allowance
 // A command's cost in the FairQueue includes its time in the state machine: 1 ms counts as much as 100 KB.
 constexpr std::int64_t nanoseconds_for_byte = 10;
 constexpr std::int64_t command_cost_min = 64;
@@ -28,12 +28,13 @@ constexpr const char* has_ended = "the leader was stopped or removed, and nothin
 constexpr const char* too_many =
     "too many writes wait for the leader (requests_max, uncommitted_bytes_max), and nothing was written: send less";
 
-// Even the smallest allowance takes too long, so a write that finds room may be too late.
+// True if even `allowance_min` commands of this cost take longer than unapplied_time_max. A write may then miss its
+// deadline although the allowance admits it.
 bool is_slow(Duration cost) { return unapplied_time_max < cost * static_cast<std::int64_t>(allowance_min); }
 
 }  // namespace
 
-// Makes one answer from those to the parts of a request. A part that is refused has results with the index 0.
+// Combines the replies to the parts of a request into one reply. The results of a refused part have the index 0.
 class WriteQueue::Parts {
  public:
   Parts(std::size_t count, Done done) : each_(count), missing_(count), done_(std::move(done)) {}
@@ -66,8 +67,8 @@ class WriteQueue::Parts {
  private:
   std::vector<Settled> each_;
   std::size_t missing_;
-  raft::Term term_;  // 0: there is no result yet
-  Done done_;        // null: the request has ended
+  raft::Term term_;  // 0 until some part has results
+  Done done_;        // null once the request has ended
 };
 
 WriteQueue::~WriteQueue() {
@@ -101,7 +102,8 @@ void WriteQueue::propose_all(const Flow& flow, raft::EntryType type, raft::Batch
   keep({.flow = flow, .type = type, .deadline = deadline, .done = std::move(done), .batch = std::move(batch)});
 }
 
-// Two batches are always allowed. Otherwise a machine with a slow commit() would never get larger ones.
+// Adjusts the allowance, but always allows twice the last batch. Otherwise a machine with a slow commit() would never
+// get larger batches.
 void WriteQueue::on_applied(std::size_t commands, Duration took) {
   forget_applied();
   if (commands > 0) {
@@ -119,7 +121,8 @@ void WriteQueue::on_applied(std::size_t commands, Duration took) {
   });
 }
 
-// If the node refuses the entries, the next ones count in their place.
+// Counts the next `count` indexes of the log as entries of this queue. If the node refuses the entries, the entries
+// that get these indexes count instead.
 void WriteQueue::note_next_entries(std::size_t count, std::size_t bytes) {
   window_.on_sent(bytes);
   const raft::Index end = node_.runner().applied() + node_.unapplied();
@@ -140,7 +143,7 @@ void WriteQueue::forget_applied() {
   }
 }
 
-// A member that does not lead refuses all writes itself.
+// There is no limit if the member does not lead, because the node then refuses all writes itself.
 std::size_t WriteQueue::room_for(std::size_t bytes) const {
   if (!node_.core().is_leader() || node_.stopped()) return SIZE_MAX;
   const bool is_large = bytes > ByteWindow::small_write_bytes;
@@ -148,15 +151,17 @@ std::size_t WriteQueue::room_for(std::size_t bytes) const {
   return allowance_ - std::min(allowance_, unapplied());
 }
 
-// For an entry that enters the log now, with a margin. One slow command must not make the leader refuse patient ones,
-// but two may. An idle machine always gets a write, because only that corrects `cost_`.
+// Estimates, with a margin, when an entry that enters the log now is answered. After a single slow command the estimate
+// is capped, so that writes with long timeouts are not refused; after two it is not. An idle machine always gets a
+// write, because only a write corrects `cost_`.
 Instant WriteQueue::earliest_answer() const {
   if (unapplied() == 0) return loop_.now();
   const auto wait = [this](Duration cost) { return cost * static_cast<std::int64_t>(unapplied() + 1) * 3 / 2; };
   return loop_.now() + std::max(std::min(wait(cost_), unapplied_time_max * 2), wait(lasting_cost_));
 }
 
-// A request is vital if one of its entries is.
+// True if the write cannot be answered by its deadline and may be refused. A request is never too late if
+// Machine::outlives_deadline() holds for one of its entries.
 bool WriteQueue::is_too_late(Waiting& write, Instant earliest) const {
   if (write.outlives_deadline || earliest < write.deadline) return false;
   const Machine& machine = node_.runner().machine();
@@ -199,8 +204,8 @@ void WriteQueue::enqueue(Waiting write) {
                     : waiting_.push(flow, bytes, std::move(write), of_machine);
 }
 
-// Refuses writes from the back of the queue, where the longest backlog ends. A write of `after_all` may be there too.
-// Its caller has no backlog, so that write stays.
+// Refuses writes from the back of the queue, where the longest backlog ends. A write of the flow `after_all` may be at
+// the back too, but its caller has no backlog, so that write stays.
 void WriteQueue::refuse_excess() {
   std::vector<Waiting> spared;
   for (; is_overfull(); count_memory()) {
@@ -226,7 +231,8 @@ void WriteQueue::refuse(Waiting write, const char* why) {
   });
 }
 
-// A request that has entered the log in part keeps its place, so other flows may come between its parts.
+// Moves waiting writes into the log while the limits allow it. A request that has entered the log in part keeps its
+// place in the queue, so other flows may come between its parts.
 void WriteQueue::release() {
   while (!waiting_.empty()) {
     Waiting& first = waiting_.front();
@@ -274,7 +280,7 @@ void WriteQueue::arm() {
   timer_ = loop_.wake_at(loop_.now() + waiting_sweep_interval, [this] {
     timer_ = {};
     sweep();
-    release();  // room also returns with time, if the node refuses writes, or if it no longer leads
+    release();  // capacity also frees up with time, if the node refuses writes, or if it no longer leads
     arm();
   });
 }

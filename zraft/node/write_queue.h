@@ -5,10 +5,10 @@
 // machine applies in `unapplied_time_max`, and only as many bytes as disks and links need (byte_window.h). Further
 // writes wait here, where they can still be refused, and where their callers take turns (base/fair_queue.h).
 //
-// The allowance follows the speed of the last batch. It falls at once, and rises with the number of commands that were
-// applied, because a few quick ones say little about the next thousand. A fast machine never reaches it.
-// Large writes also pause here while they arrive faster than a snapshot takes them.
-// Entries that do not come through this queue, such as keep-alives, do not count.
+// The limit for unapplied entries (the allowance) follows the speed of the last batch. It falls at once, but rises only
+// with the number of applied commands, because a few quick commands say little about the next thousand. A fast machine
+// never reaches the limit. Large writes also pause here while they arrive faster than a snapshot saves them. Entries
+// that do not come through this queue, such as keep-alives, do not count.
 //
 // Everything runs on the loop. No callback runs before the function that received it returns.
 #pragma once
@@ -34,8 +34,7 @@ class WriteQueue {
  public:
   static constexpr std::size_t allowance_first = 32;
 
-  // `memory`: for the waiting writes of all groups; null: there is no limit. Requires: the arguments outlive this
-  // object.
+  // `memory` limits the waiting writes of all groups; null means no limit. Requires: the arguments outlive this object.
   WriteQueue(Loop& loop, Node& node, const Allowance* memory = nullptr) : loop_(loop), node_(node), memory_(memory) {}
   ~WriteQueue();  // refuses the writes that wait
   WriteQueue(const WriteQueue&) = delete;
@@ -43,17 +42,19 @@ class WriteQueue {
   WriteQueue(WriteQueue&&) = delete;
   WriteQueue& operator=(WriteQueue&&) = delete;
 
-  // See Node. A write that has to wait gets `busy` as soon as it is too late for its deadline, unless it is vital
-  // (Machine::outlives_deadline). If too many wait, the newest write of the flow with the longest backlog gets `busy`.
+  // Like Node::propose() and propose_all(), but the write may wait here. A waiting write gets `busy` as soon as it
+  // cannot meet its deadline, unless Machine::outlives_deadline() holds for it. If too many writes wait, the newest
+  // write of the flow with the longest backlog gets `busy`.
   void propose(const Flow& flow, raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {},
                Binding binding = {});
   void propose_all(const Flow& flow, raft::EntryType type, raft::Batch batch, Instant deadline, Done done);
   // For Flow::kind.
   enum Kind : std::uint8_t { session, link, handle, barrier };
-  // The writes of this flow enter the log after all that wait now. A full queue does not refuse them.
+  // A write of this flow enters the log after all writes that are already waiting. A full queue does not refuse it.
   static constexpr Flow after_all{.kind = barrier};
 
-  // The state machine has applied a batch with so many commands. May be called inside a callback of the node.
+  // Call when the state machine has applied a batch of `commands` commands in the time `took`. May be called inside a
+  // callback of the node.
   void on_applied(std::size_t commands, Duration took);
 
   [[nodiscard]] bool is_empty() const { return waiting_.empty(); }
@@ -65,15 +66,15 @@ class WriteQueue {
     raft::EntryType type = raft::EntryType::command;
     Bytes data = {};
     Instant deadline = {};
-    Done done = nullptr;  // until the first part is proposed
+    Done done = nullptr;  // moves to `parts` when the first part is proposed
     Piece command = {};
     Binding binding = {};
-    // Of propose_all(), whose entries may enter the log in several parts.
-    raft::Batch batch = {};  // those that wait
+    // The next three fields are for propose_all(), whose entries may enter the log in several parts.
+    raft::Batch batch = {};  // the entries that still wait
     std::shared_ptr<Parts> parts = nullptr;
     std::size_t proposed = 0;
     std::size_t bytes = data.size() + command.bytes.size() + batch.bytes();
-    bool outlives_deadline = false;  // known only once it is late
+    bool outlives_deadline = false;  // caches Machine::outlives_deadline(); set only once the write is late
   };
 
   // Entries that follow each other in the log.
@@ -83,7 +84,7 @@ class WriteQueue {
   };
 
   [[nodiscard]] std::size_t unapplied() const { return std::min(in_runs_, node_.unapplied()); }
-  [[nodiscard]] std::size_t room_for(std::size_t bytes) const;  // in entries
+  [[nodiscard]] std::size_t room_for(std::size_t bytes) const;  // how many entries may enter the log now
   [[nodiscard]] bool fits(std::size_t bytes) const { return window_.has_room_for(bytes, node_.unapplied_bytes()); }
   [[nodiscard]] bool is_overfull() const;
   [[nodiscard]] Instant earliest_answer() const;
@@ -98,7 +99,7 @@ class WriteQueue {
   void count_memory();
   void refuse(Waiting write, const char* why);
   void release();
-  // Returns false if some of its entries go on waiting.
+  // Proposes up to `count_max` entries of the write to the node. Returns false if some of its entries still wait.
   [[nodiscard]] bool pass_on(Waiting& write, std::size_t count_max);
   void arm();
   void sweep();
@@ -106,12 +107,12 @@ class WriteQueue {
   Loop& loop_;
   Node& node_;
   const Allowance* const memory_;
-  std::unique_ptr<Allowance::Charge> charge_;  // null: no write waits
+  std::unique_ptr<Allowance::Charge> charge_;  // null while no write waits
   ByteWindow window_;
   RoundTrip round_trip_{loop_, node_};
-  std::size_t allowance_ = allowance_first;  // of unapplied entries
-  Duration cost_;                            // of a command of the last batch
-  Duration lasting_cost_;                    // the lower one of the last two batches
+  std::size_t allowance_ = allowance_first;  // the limit for unapplied entries
+  Duration cost_;                            // the time per command in the last batch
+  Duration lasting_cost_;                    // the lower `cost_` of the last two batches
   Queue<Run> runs_;                          // the unapplied entries that came through here
   std::size_t in_runs_ = 0;
   FairQueue<Waiting> waiting_;
