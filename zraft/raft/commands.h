@@ -47,14 +47,14 @@ class Commands {
   };
 
   Commands() = default;
-  // Requires: `packed` has exactly `count` commands. Without an owner, the caller keeps the bytes alive.
+  // Requires: `packed` has exactly `count` commands. If `packed` has no owner, the caller keeps the bytes alive.
   Commands(Piece packed, std::size_t count) : packed_(std::move(packed)), count_(count) {}
   Commands(std::initializer_list<BytesView> commands) : count_(commands.size()) {
     Bytes packed;
     for (const BytesView command : commands) Encoder(packed).bytes(command);
     packed_ = piece_of(std::move(packed));
   }
-  // Reads `count` commands from any input. The result has no owner, and is empty if the decoder fails.
+  // Reads `count` commands from untrusted input. The result points into that input, and is empty if the decoder fails.
   [[nodiscard]] static Commands read(Decoder& from, std::size_t count) {
     const BytesView all = from.rest();
     for (std::size_t left = count; left > 0 && !from.failed(); --left) from.bytes();
@@ -74,7 +74,7 @@ class Commands {
   [[nodiscard]] Iterator begin() const { return Iterator(packed_.bytes.data()); }
   [[nodiscard]] Iterator end() const { return Iterator(packed_.bytes.data() + packed_.bytes.size()); }
 
-  // Removes the first commands, and returns them. Requires: there are so many.
+  // Removes the first `count` commands, and returns them. Requires: count <= size().
   Commands take(std::size_t count) {
     if (count == count_) return std::exchange(*this, {});
     const char* const cut = std::ranges::next(begin(), static_cast<std::ptrdiff_t>(count)).place();
@@ -89,19 +89,19 @@ class Commands {
   std::size_t count_ = 0;
 };
 
-// The payloads of consecutive entries. Each is the head, followed by one command. The head may have a counter, a u64
-// that rises by one from each entry to the next, such as the sequence number of a session.
+// The payloads of consecutive entries. Each payload is `head`, followed by one command. The head may contain a counter:
+// a u64 that rises by one from each entry to the next, such as the sequence number of a session.
 struct Batch {
   static constexpr std::size_t head_bytes_max = 512;
 
-  Bytes head = {};               // of the first entry
-  std::uint16_t counter_at = 0;  // its offset in the head; 0: there is no counter
+  Bytes head = {};               // the head of the first entry
+  std::uint16_t counter_at = 0;  // the offset of the counter in `head`; 0 if there is no counter
   Commands commands = {};
   bool shares_records = true;  // false: each entry gets a record of its own, as before version 13
 
   [[nodiscard]] std::size_t size() const { return commands.size(); }
   [[nodiscard]] std::size_t bytes() const { return (head.size() * size()) + commands.bytes(); }  // of all payloads
-  // Removes the first entries, and returns them. Requires: there are so many.
+  // Removes the first `count` entries, and returns them. Requires: count <= size().
   Batch take(std::size_t count) {
     Batch taken{.head = head, .counter_at = counter_at, .commands = commands.take(count)};
     taken.shares_records = shares_records;

@@ -3,15 +3,15 @@
 // An early election does not wait for the timers. A member begins one when it has reason to think that nobody leads:
 // - its leader's process seems gone (Gone), or its leader asks for pre-votes;
 // - it has just started, and all other voters look for a leader too (LookForLeader);
-// - it has led, until a follower has told it of a later term.
-// For one election timeout, or until it hears a leader, the member then no longer protects a leader.
+// - it was the leader until a follower reported a later term.
+// For one election timeout, or until it hears a leader, the member then does not refuse candidates to protect a leader.
 //
 // Each reason may be false, and safety does not rest on them. The rules for votes stay the same, and a member that has
 // promised a lease keeps waiting. A leader that a majority still hears stays, because that majority refuses pre-votes.
 //
-// Random timeouts cannot keep the votes from splitting here, so the voters have a fixed order, with the longest log
-// first. All of them ask for pre-votes at once. A voter gives up when a better one asks, and refuses a worse one. So
-// only the best voter asks for votes. If a message is lost, the timers decide as usual.
+// Random timeouts cannot prevent split votes here, so the voters have a fixed ranking, with the most up-to-date log
+// first. All voters request pre-votes at once. A voter gives up when a better voter requests one, and refuses a worse
+// voter. So only the best voter requests votes. If a message is lost, the timers decide as usual.
 #include <algorithm>
 #include <tuple>
 #include <vector>
@@ -30,7 +30,7 @@ bool Core::is_in_early_election() const { return early_election_ && now_ < early
 
 bool Core::competes_early() const { return is_in_early_election() && early_election_->competes && can_campaign(); }
 
-// Returns false if this member has promised to wait (thesis 6.4.1).
+// Returns false, and begins no election, if this member's promise for a leader's lease still holds (thesis 6.4.1).
 bool Core::begin_early_election(NodeId gone) {
   if (now_ < config_.promised_until || (config_.lease_reads && is_protecting_leader())) return false;
   early_election_ = {.gone = gone, .end = now_ + config_.election_timeout};
@@ -61,8 +61,8 @@ void Core::note_leaderless(NodeId voter) {
   if (std::ranges::none_of(membership().members, may_lead) && begin_early_election({})) leaderless_voters_.reset();
 }
 
-// Two members with the same last entry have the same membership, so they agree on the order. Among equals, each group
-// prefers another member, which spreads the leaders of many groups.
+// True if this member ranks above `rival`. Two members with the same last entry have the same membership, so they agree
+// on the ranking. Ties are broken differently in each group, which spreads the leaders of many groups over the nodes.
 bool Core::is_better_than(NodeId rival, const RequestPreVote& request) const {
   const auto rank = [this](NodeId id, Position last) {
     const Member* const member = membership().find(id);
@@ -72,7 +72,7 @@ bool Core::is_better_than(NodeId rival, const RequestPreVote& request) const {
   return request.proposed == Term{} || rank(rival, request.last) < rank(config_.self, log_.last());
 }
 
-// Called with each request for a pre-vote or for a leader. Returns true if this member takes the place of the rival.
+// Called with each request for a pre-vote or for a leader. Returns true if this member campaigns instead of `rival`.
 bool Core::compete_with(NodeId rival, const RequestPreVote& request) {
   if (!competes_early()) return false;
   const auto* const role = std::get_if<Candidate>(&role_);
@@ -92,7 +92,7 @@ void Core::ask_again_early() {
   if (competes_early()) change_ = BecomeCandidate{.phase = Candidate::Phase::pre_vote};
 }
 
-// Called when this member leads or follows.
+// Called when this member becomes the leader or follows a leader.
 void Core::end_early_election() {
   early_election_.reset();
   leaderless_voters_.reset();

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Handover (thesis 3.10): the leader takes no more proposals, brings the target up to date, and asks it to campaign.
-// It does so on request, for a member with a higher priority, and when it cannot serve itself. The target must be able
-// to serve: a long log is of no use to clients while the state machine replays it, or hangs.
+// Handover (thesis 3.10): the leader accepts no more proposals, brings the target up to date, and asks it to campaign.
+// A leader hands over on request, to a member with a higher priority, and when it cannot serve clients. The target must
+// be able to serve them: a complete log is of no use to clients while the state machine replays it, or hangs.
 #include <algorithm>
 #include <tuple>
 
@@ -11,21 +11,23 @@
 namespace zraft::raft {
 namespace {
 
-constexpr std::int64_t timeouts_without_service = 4;  // after which a leader gives way
+constexpr std::int64_t timeouts_without_service = 4;  // election timeouts after which a stuck leader hands over
 
 }  // namespace
 
 bool Core::can_serve(const Progress& progress) const { return can_vote(progress) && progress.pace().keeps_up(); }
 
-// True if the state machine of this leader is far behind that of another voter. It hangs, or replays a long log. The
-// node refuses writes to keep the backlog of a slow machine short, so two rounds of half the time count too.
+// True if this leader's state machine is far behind that of another voter, because it hangs or replays a long log. The
+// node refuses writes to keep the backlog of a slow machine short, so two consecutive rounds (pace.h) that each take
+// half the time limit count too.
 bool Core::is_late(const Leader& role) const {
-  const Duration patience = config_.election_timeout * timeouts_without_service;
-  return (role.pace.was_slow() ? patience / 2 : patience) <= role.pace.lag(now_);
+  const Duration time_limit = config_.election_timeout * timeouts_without_service;
+  return (role.pace.was_slow() ? time_limit / 2 : time_limit) <= role.pace.lag(now_);
 }
 
-// Prefers one that can serve, then room in the log, then a high priority, then a long log. After quiescence, none has
-// answered yet; drive_handover() waits for that. Priority 0 is better only than a leader that cannot serve.
+// Chooses the target of a handover. Prefers a voter that can serve, then a log that is not full, then a high priority,
+// then a long log. After quiescence no voter has answered yet; drive_handover() waits for the answers. A voter with
+// priority 0 is chosen only if this leader's state machine is late.
 std::optional<NodeId> Core::successor(const std::function<bool(NodeId)>& is_allowed) const {
   const auto* role = std::get_if<Leader>(&role_);
   if (role == nullptr) return std::nullopt;
@@ -58,7 +60,8 @@ void Core::hand_over(Leader& role, Handover handover) {
   handover.end = now_ + config_.election_timeout;
   role.handover = handover;
   tell(Event::Kind::hands_over, handover.target);
-  // The leader is new, or was idle. It need not wait for the next regular answers.
+  // The target may only seem unable to serve because the leader is new or was idle. A heartbeat gets a fresh answer
+  // now.
   if (!can_serve(*role.progresses.find(handover.target))) role.heartbeat_wanted = true;
   drive_handover(role);
 }
@@ -92,27 +95,28 @@ void Core::drive_handover(Leader& role) {
 
 // Hands over without a request:
 // - if the log has been full for four election timeouts. A leader that cannot write snapshots cannot drop its log.
-// - if the state machine is that much later than that of another voter.
+// - if the state machine lags that long behind the state machine of another voter.
 // - to a member with a higher priority, when it is up to date.
 void Core::give_way(Leader& role, const Tick& tick) {
-  if (tick.runs_long_query) role.pace = {};  // its round begins again, so it has time to catch up afterwards
+  if (tick.runs_long_query) role.pace = {};  // restarts the round, so the machine can catch up after the query
   role.pace.note(applied_, role.front, now_, config_.election_timeout);
   if (role.handover || now_ < role.handover_pause || !membership().is_voter(config_.self)) return;
   const auto best = successor();
   if (!best) return;
   const Progress& progress = *role.progresses.find(*best);
   if (!can_serve(progress) || progress.is_full()) return;
-  const Duration patience = config_.election_timeout * timeouts_without_service;
-  const bool is_full = role.full_since && patience <= now_ - *role.full_since;
+  const Duration time_limit = config_.election_timeout * timeouts_without_service;
+  const bool is_full = role.full_since && time_limit <= now_ - *role.full_since;
   const bool is_preferred = membership().find(config_.self)->priority < membership().find(*best)->priority &&
                             log_.membership_index() <= commit_ && !membership().is_joint() &&
                             progress.state() == Progress::State::replicate && commit_ <= progress.match();
   if (is_full || is_late(role) || is_preferred) hand_over(role, {.target = *best, .is_named = is_preferred});
 }
 
-// A leader answers a write only when its own copy is durable. If the others have committed entries that its disk has
-// not taken for an election timeout, their disks work, and one of them leads at once, without a timeout of its own.
-// They must have been ahead for a while, or disks that are all slow would pass the leadership round.
+// Hands over if the leader's disk stalls, because a leader answers a write only when the entry is durable in its own
+// log. If the others have committed entries that this disk has not stored for an election timeout, their disks work,
+// and one of them can lead without waiting for its own timeout. They must have been ahead for a while, or a group whose
+// disks are all slow would pass the leadership around.
 void Core::leave_stalled_disk(Leader& role) {
   if (role.handover || disk_answers() || commit_ <= promises_.durable()) return;
   if (role.pace.lag(now_) < config_.election_timeout / 2) return;

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A group that was recovered from one copy gets a new id (directories/recover.h). Its membership remembers the former
-// group, so that every later member can tell the members that were left out to stop. The mark of the former group
-// stands among the removed members. So it is replicated and stored in every version of a group, and lasts for
-// `removed_max` further removals. Another mark there names the founder of a group.
+// A group that was recovered from the data of one member gets a new id (directories/recover.h). Its membership
+// remembers the former group, so that every later member can tell the members that were left out to stop. For that, a
+// *mark*, an id derived from the former group's id, is added to the list of removed members. So the mark is replicated
+// and stored in every version of a group, and lasts for `removed_max` further removals. Another mark in that list names
+// the founder of a group.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +15,8 @@
 
 namespace zraft::raft {
 
-// The id is scrambled, because programs may give both groups and members small ids.
+// Returns the id that stands for the group `former` in the list of removed members. It is scrambled, because programs
+// may give both groups and members small ids.
 [[nodiscard]] inline NodeId mark_of(GroupId former) { return {Random(former.value).next() | 1}; }
 
 [[nodiscard]] inline bool was_removed(const Membership& membership, NodeId id) {
@@ -26,14 +28,15 @@ namespace zraft::raft {
   return was_removed(membership, mark_of(former));
 }
 
-// Says that `founder` has begun the group alone, in this term, while the other members were empty (replacement.cc).
+// Returns the id, for the list of removed members, that records that `founder` has started the group alone in this
+// term, while the other members were empty (replacement.cc).
 [[nodiscard]] inline NodeId founder_mark(NodeId founder, Term term) {
   constexpr std::uint64_t tag = 0xf0'04'de;
   return {(tag << 40U) | (Random(Random(founder.value).next() ^ term.value).next() >> 24U)};
 }
 [[nodiscard]] inline bool is_founder_mark(NodeId id) { return id.value >> 40U == founder_mark({}, {}).value >> 40U; }
 
-// The member that has begun the group alone in this term. 0: none.
+// Returns the member that has started the group alone in this term, or 0 if there is none.
 [[nodiscard]] inline NodeId founder_in(const Membership& membership, Term term) {
   if (membership.removed.empty() || !is_founder_mark(membership.removed.front())) return {};
   const auto is_marked = [&](NodeId id) { return membership.removed.front() == founder_mark(id, term); };
@@ -41,7 +44,8 @@ namespace zraft::raft {
   return founder == membership.voters.end() ? NodeId{} : *founder;
 }
 
-// True if a member whose log ends in `last_term` may lack a change by the founder, so that it must not campaign.
+// True if a member whose log ends in `last_term` may be missing a membership change by the founder, and so must not
+// campaign.
 [[nodiscard]] inline bool waits_for_founder(const Membership& membership, NodeId self, Term last_term) {
   const NodeId founder = founder_in(membership, last_term);
   return founder != NodeId{} && founder != self;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The limits of the log (P35), for leaders and followers. No limit may block what frees it:
+// The limits of the log (P35), for leaders and followers. A limit must never block the work that would free capacity:
 //
 //   uncommitted entries   a commit frees them. The leader's own entries, which a commit may need, have no limit
 //   the log in memory     a snapshot frees it, but only its committed part. So a full member asks for a snapshot
 //                         (Output::needs_snapshot), and takes the entries without which its leader cannot commit
-//   the retained tail     it gives way to new entries
+//   the retained tail     it is dropped when new entries need the memory
 //
 // An entry that is larger than a limit is accepted when nothing else counts for that limit.
 #include <algorithm>
@@ -14,7 +14,7 @@
 
 namespace zraft::raft {
 
-// True if the log has at most `bytes_max`, perhaps after dropping the entries that a snapshot covers.
+// Drops the entries that a snapshot covers, if necessary. Returns true if the log then has at most `bytes_max` bytes.
 bool Core::shrink_log_to(std::size_t bytes_max) {
   if (log_.bytes() <= bytes_max) return true;
   free_to_ = std::max(free_to_, snapshot_.last.index);
@@ -29,7 +29,8 @@ static std::size_t nearly_full(const Config& config) { return config.log_bytes_m
 
 bool Core::has_room() const { return log_.bytes() <= nearly_full(config_); }
 
-// No leader hands over to a member without room. A leader that is stuck sends no entries that would make it ask.
+// Shrinks a nearly full log, or requests a snapshot, because no leader hands over to a member whose log is full. This
+// cannot wait for new entries to trigger it: a leader that is stuck sends none.
 void Core::make_room_to_lead() { static_cast<void>(shrink_log_to(nearly_full(config_))); }
 
 // `taken`: the size of the entries that are about to be appended before this one.
@@ -50,9 +51,10 @@ Code Core::may_append(Leader& role, std::size_t payload_size, std::size_t taken)
   return Code::ok;
 }
 
+// Returns how many of the first entries of `append` a full follower accepts anyway.
 // Thesis 3.6.2: a new leader commits nothing until a majority has its first entry, and so all entries before it. After
-// a restart, nobody knows what is committed, so no snapshot can make room for them. The log stays bounded: these
-// entries are in the leader's memory, and a member whose log is mostly committed takes none of them.
+// a restart, nobody knows what is committed, so no snapshot can free memory for these entries. The log stays bounded:
+// they are in the leader's memory, and a member whose log is mostly committed accepts none of them.
 std::size_t Core::count_exempt(Term term, const Append& append) const {
   const Index commit = std::max(commit_, std::min({append.commit, append.previous.index, log_.last().index}));
   const bool is_mostly_uncommitted = log_.bytes_after(commit) * 2 >= log_.bytes_after(snapshot_.last.index);

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A member that needs entries from before the base gets them from the leader's disk, as long as the caller finds that
-// cheaper than a snapshot (thesis 5.1 leaves this choice to the leader). They travel in ordinary appends, within the
-// usual window, so the member knows no difference.
+// A member that needs entries from before the base of the log in memory gets them from the leader's disk, as long as
+// the core's caller considers that cheaper than a snapshot (thesis 5.1 leaves this choice to the leader). The entries
+// travel in ordinary appends, within the usual window, so the member notices no difference.
 //
-// These entries are committed, so an answer of the disk is true whenever it comes, also in a later term. The core does
-// not know their terms. So the disk finds where two logs may agree, and Progress remembers the last position.
+// These entries are committed, so the result of a disk read is valid whenever it arrives, also in a later term. The
+// core does not know their terms. So the reader of the disk finds where the two logs may agree, and Progress remembers
+// the last position.
 #include <utility>
 
 #include "zraft/raft/core.h"
@@ -19,7 +20,7 @@ void Core::catch_up(Progress& progress) {
   out_.old_reads.push_back({.member = progress.id(), .bound = progress.bound()});
 }
 
-// If the answer is of no use any more, the next output asks again.
+// Sends the entries that were read from the disk. If they are outdated, the next output requests a new read.
 void Core::on(const OldEntries& input) {
   auto* const role = std::get_if<Leader>(&role_);
   Progress* const progress = role == nullptr ? nullptr : role->progresses.find(input.member);
@@ -38,8 +39,8 @@ void Core::on(const OldEntries& input) {
   send(input.member, Append{.previous = *input.previous, .commit = commit_, .entries = input.entries});
 }
 
-// P32: the member rejects an empty append if it lacks the entries before. If those in flight came from the memory, and
-// were dropped since, their term is unknown, so the leader begins anew.
+// P32: detects a lost append by sending an empty one, which the member rejects if earlier entries are missing. If the
+// entries in flight came from memory and were dropped since, their term is unknown, so the leader probes again.
 void Core::look_for_lost_message(Progress& progress) {
   if (!reads_old_log_ || progress.can_send(config_.replication)) return;
   const std::optional<Position> previous = progress.old_previous();

@@ -16,8 +16,8 @@ namespace zraft::raft {
 
 class Pace {
  public:
-  // The member has applied the log up to `applied`, and the fastest one up to `front`. A round may take less than
-  // `limit`.
+  // Records that the member has applied the log up to `applied`, and the fastest member up to `front`. A round is short
+  // if it takes less than `limit`.
   void note(Index applied, Index front, Instant now, Duration limit) {
     // The index falls if the member has restarted.
     const bool is_in_time = began_ && now - *began_ < limit && applied_ <= applied;
@@ -35,7 +35,7 @@ class Pace {
 
   [[nodiscard]] Index applied() const { return applied_; }
   [[nodiscard]] bool keeps_up() const { return keeps_up_; }
-  [[nodiscard]] bool was_slow() const { return was_slow_; }  // the last round took twice its limit
+  [[nodiscard]] bool was_slow() const { return was_slow_; }  // the last round took at least twice its limit
   // For how long the member has been working on this round.
   [[nodiscard]] Duration lag(Instant now) const { return began_ && applied_ < target_ ? now - *began_ : Duration{}; }
 

@@ -13,16 +13,18 @@
 //    are all among the first entries of the group. Another member campaigns only with an entry of a later term, so
 //    every candidate has all of these changes.
 //
-// One limit remains, because a member cannot tell a lost disk from one that it does not hear: two voters split if each
-// is told that the other is lost, and the second one has run without a break since it last heard a leader.
+// One limitation remains, because a member cannot tell a lost disk from a member that it cannot reach. A group of two
+// voters splits if each voter is told that the other is lost, and the second voter to be told has not restarted since
+// it last heard a leader.
 //
-// This file also recognises the opposite case: an old copy of a member that was the only voter.
+// This file also detects the opposite case: a member that runs on an old copy of its disk, from when it was the only
+// voter.
 #include "zraft/raft/core.h"
 #include "zraft/raft/lineage.h"
 
 namespace zraft::raft {
 
-// True if the change only takes the vote of the lost member, and removes it.
+// True if the change removes the lost member, and leaves all other voters as they are.
 bool Core::drops_only_lost(const Reconfigure& input) const {
   std::vector<NodeId> others = membership().voters;
   std::erase(others, input.lost);
@@ -30,8 +32,8 @@ bool Core::drops_only_lost(const Reconfigure& input) const {
          input.wanted.find(input.lost) == nullptr && input.wanted.voters == others;
 }
 
-// True while a single step from three voters to two may be uncommitted. The other two may then go on under the
-// membership before it. So this member is not in every majority, as the rules for two voters require.
+// True while a single-step change from three voters to two may be uncommitted. The other two voters may then continue
+// under the previous membership. So this member is not in every majority, which the rules for two voters require.
 bool Core::may_have_third_voter() const {
   if (log_.membership_index() <= commit_ || membership().is_joint() || membership().voters.size() != 2) return false;
   return log_.membership_at(log_.membership_index() - 1).membership.voters.size() > 2;
@@ -45,8 +47,9 @@ bool Core::succeeds_voter(NodeId learner) const {
   return membership().voters.size() < before.voters.size() && before.find(learner) == nullptr;
 }
 
-// A member that has restarted may be the one whose disk was missing. The other voter may then have gone on alone, so
-// only a member that has had a leader since its start can be sure that it is the survivor.
+// True if this member and `lost` are the only two voters, and this member may continue alone. A member that has
+// restarted may itself be the one whose disk was missing, and the other voter may have continued alone. So only a
+// member that has had a leader since its start can be sure that it is the survivor.
 bool Core::is_survivor_of(NodeId lost) const {
   const Membership& now = membership();
   if (!is_one_of_two(now, config_.self, lost)) return false;
@@ -80,7 +83,8 @@ void Core::replace_without_leader(const Reconfigure& input) {
   adopt(role, single_step(membership(), std::move(wanted)));
 }
 
-// The entry belongs to the first entries of the group, which no leader has sent. So it has their term.
+// Appends a membership without being the leader. The entry counts among the first entries of the group, which no leader
+// has sent, so it has their term.
 void Core::append_as_founder(const Membership& wanted) {
   Bytes payload;
   encode(wanted, payload);
@@ -109,8 +113,9 @@ void Core::show_membership(NodeId to) {
   if (index != Index{}) send(to, RequestPreVote{.proposed = hard_.term, .last = log_.last(), .membership = index});
 }
 
-// The only voter takes part in every election and in every commit. So it cannot have missed either, unless its disk is
-// an old copy. Such a copy commits entries of its own as soon as it starts, so no leader can repair it.
+// True if the message proves that this member, the only voter, runs on an old copy of its disk. The only voter takes
+// part in every election and every commit, so it cannot otherwise have missed either. Such a member commits entries of
+// its own as soon as it starts, so no leader can repair it.
 bool Core::is_old_copy(const Message& message) const {
   if (!is_only_voter() || hard_.is_incomplete) return false;
   if (is_of_leader(message)) {
