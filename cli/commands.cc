@@ -138,7 +138,7 @@ class Conversation {
     return done(members_table(leader->status, rows), members_json(leader->status, rows));
   }
   Outcome operator()(const Change& change) {
-    const std::string strangers = strangers_among(change.change.gone, meet_members());
+    const std::string strangers = non_member_warnings(change.change.gone, meet_members());
     if (const auto changed = change_members(change.change); !changed) return failed(changed.error());
     Outcome members = (*this)(Members{});
     // A leader that has removed itself leaves a short time without one. An empty change waits for the next.

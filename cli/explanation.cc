@@ -57,7 +57,7 @@ std::string no_leader(const std::vector<client::MemberStatus>& rows) {
   return "no leader: a majority does not run. These members answer: " + there + "; these do not: " + silent;
 }
 
-std::string strangers_among(const std::vector<std::string>& peers, const std::vector<client::MemberStatus>& rows) {
+std::string non_member_warnings(const std::vector<std::string>& peers, const std::vector<client::MemberStatus>& rows) {
   const client::MemberStatus* const leader = client::leader_of(rows);
   std::string text;
   for (const std::string& peer : peers) {

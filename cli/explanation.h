@@ -21,7 +21,7 @@ namespace zraft::cli {
 [[nodiscard]] std::string no_leader(const std::vector<client::MemberStatus>& rows);
 
 // Returns a warning line for each of `peers` that is not in the leader's membership, because it may be a typing error.
-[[nodiscard]] std::string strangers_among(const std::vector<std::string>& peers,
-                                          const std::vector<client::MemberStatus>& rows);
+[[nodiscard]] std::string non_member_warnings(const std::vector<std::string>& peers,
+                                              const std::vector<client::MemberStatus>& rows);
 
 }  // namespace zraft::cli

@@ -190,7 +190,7 @@ void say_ready(const net::PeerStatus& member, const LogSink& log) {
 
 // Stops a node whose disk works.
 void stop_gently(FrontEnds& ends, host::EmbeddedHost& host, const LogSink& log) {
-  if (ends.etcd != nullptr) ends.etcd->send_away();
+  if (ends.etcd != nullptr) ends.etcd->drain_clients();
   log(LogLevel::info, "zraftd hands its leadership to other nodes");
   host.hand_over();
   // The last requests still need this host.

@@ -100,7 +100,7 @@ Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory, std::v
   }
   const Fitting fit(memory, notes);
   const Settings usual;
-  const Settings configured = with_room_for_etcd(settings);
+  const Settings configured = with_limits_for_etcd(settings);
   const std::uint64_t request = host::request_bytes_for(memory);
   fit.limit("etcd_request_bytes_max", settings.etcd.request_bytes, usual.etcd.request_bytes, request);
   fit.limit("etcd_operations_max", settings.etcd.operations, usual.etcd.operations, etcd::operations_for(memory));
@@ -110,7 +110,7 @@ Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory, std::v
   fit.limit(
       "max_segment_size", given.max_segment_size, usual.host.host.max_segment_size,
       std::max<std::uint64_t>(std::max(memory, small_memory / 2) / 8 / settings.host.shards / mebibyte, 1) * mebibyte);
-  settings = with_room_for_etcd(std::move(settings));
+  settings = with_limits_for_etcd(std::move(settings));
 
   settings.kv.operations_max = memory / 8 / native_operation_bytes;
   host::Options& host = settings.host.host;

@@ -271,7 +271,7 @@ Settings in_force(Settings settings) {
   return settings;
 }
 
-Settings with_room_for_etcd(Settings settings) {
+Settings with_limits_for_etcd(Settings settings) {
   constexpr std::size_t operation_overhead = 256;  // in a command, for both branches and a comparison
   const std::size_t request = settings.etcd.request_bytes;
   const etcd::PortLimits usual;

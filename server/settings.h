@@ -73,7 +73,7 @@ struct Setting {
 
 // Raises the limits of values and commands, so that the group takes each request that the etcd port allows. The result
 // is for running: it may have problems_of().
-[[nodiscard]] Settings with_room_for_etcd(Settings settings);
+[[nodiscard]] Settings with_limits_for_etcd(Settings settings);
 
 // A settings file with these settings and their descriptions.
 [[nodiscard]] std::string to_toml(const Settings& settings);

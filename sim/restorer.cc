@@ -38,11 +38,11 @@ void Restorer::take(const std::string& group, std::function<void(Result<backup::
       backup::BackupOptions{.hosts = hosts_, .group = group, .file = file}, random_.fork(), std::move(done));
 }
 
-void Restorer::restore(const std::string& group, std::vector<std::string> peers, Duration patience, std::uint64_t now,
+void Restorer::restore(const std::string& group, std::vector<std::string> peers, Duration time_limit, std::uint64_t now,
                        std::function<void(Result<backup::Restoration>)> done) {
   auto opened = backup::open_backup(files_, file);
   CHECK(opened.has_value(), "the backup cannot be read");
-  const backup::RestoreOptions options{.file = file, .group = group, .peers = std::move(peers), .timeout = patience};
+  const backup::RestoreOptions options{.file = file, .group = group, .peers = std::move(peers), .timeout = time_limit};
   restoration_ = std::make_unique<backup::RestoreJob>(loop_, network_, options, std::move(*opened), now, random_.fork(),
                                                       std::move(done));
 }

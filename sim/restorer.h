@@ -31,7 +31,7 @@ class Restorer {
   void take(const std::string& group, std::function<void(Result<backup::Backup>)> done);
   // Restores the backup from take() to a new group. `now` is the time on the administrator's clock, in microseconds
   // since 1970. Requires: the backup was taken, and the previous restore has ended.
-  void restore(const std::string& group, std::vector<std::string> peers, Duration patience, std::uint64_t now,
+  void restore(const std::string& group, std::vector<std::string> peers, Duration time_limit, std::uint64_t now,
                std::function<void(Result<backup::Restoration>)> done);
 
  private:

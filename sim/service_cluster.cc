@@ -67,7 +67,7 @@ ServiceCluster::ServiceCluster(const Options& options, World::Narrator narrator)
   if (!options_.is_idle) {
     for (const auto& host : hosts_) {
       residents_.push_back(std::make_unique<LocalCaller>(world_, ledger_, *host, group_name, /*mixes=*/true));
-      residents_.back()->keep_writing(timeout() * std::ssize(hosts_) * 2, patience(), 4);
+      residents_.back()->keep_writing(timeout() * std::ssize(hosts_) * 2, recovery_timeout(), 4);
     }
   }
   demand_service();
@@ -87,7 +87,7 @@ ServiceCluster::~ServiceCluster() {
 
 void ServiceCluster::start(SimHost& host) {
   if (const Result<> started = host.start(); !started) return expect(false, "I42: " + started.error().text);
-  await(patience(), "I42: a host does not load", [&host] { return host.is_loaded(); });
+  await(recovery_timeout(), "I42: a host does not load", [&host] { return host.is_loaded(); });
 }
 
 void ServiceCluster::create_group(const Hosts& voters) {
@@ -95,8 +95,8 @@ void ServiceCluster::create_group(const Hosts& voters) {
   for (const SimHost* host : voters) peers.push_back(peer_at(host->address()));
   ledger_.begin_life();
   const auto done = [this](const Result<>& result) { answer_ = result; };
-  operator_->create(group_name, peers, patience(), done, Ledger::backend);
-  if (const Result<> created = await_answer(patience()); !created) {
+  operator_->create(group_name, peers, recovery_timeout(), done, Ledger::backend);
+  if (const Result<> created = await_answer(recovery_timeout()); !created) {
     return expect(false, "creation: " + created.error().text);
   }
   group_ = voters.front()->host()->peers().begin()->first.first;
@@ -119,8 +119,8 @@ void ServiceCluster::raise_program_version() {
 // Tries twice: a link to a host that has lost power fails at its first use, and the error advises a second attempt.
 void ServiceCluster::destroy_group() {
   const auto attempt = [this] {
-    operator_->destroy(group_name, "", patience(), [this](const Result<>& result) { answer_ = result; });
-    return await_answer(patience());
+    operator_->destroy(group_name, "", recovery_timeout(), [this](const Result<>& result) { answer_ = result; });
+    return await_answer(recovery_timeout());
   };
   if (attempt()) return;
   pass(Duration::seconds(1));
@@ -167,17 +167,17 @@ void ServiceCluster::wipe(SimHost& host) {
   cure(host);
 }
 
-Result<> ServiceCluster::change(client::MemberChange change, Duration patience) {
+Result<> ServiceCluster::change(client::MemberChange change, Duration time_limit) {
   change.group = group_name;
-  operator_->change(std::move(change), patience, [this](const Result<>& result) { answer_ = result; });
-  return await_answer(patience);
+  operator_->change(std::move(change), time_limit, [this](const Result<>& result) { answer_ = result; });
+  return await_answer(time_limit);
 }
 
 void ServiceCluster::transfer(const SimHost* to) {
-  const Duration patience = timeout() * 2 + Duration::seconds(2);
-  operator_->transfer(group_name, to == nullptr ? "" : peer_at(to->address()), patience,
+  const Duration time_limit = timeout() * 2 + Duration::seconds(2);
+  operator_->transfer(group_name, to == nullptr ? "" : peer_at(to->address()), time_limit,
                       [this](const Result<std::string>& result) { answer_ = result ? Result<>() : fail(result); });
-  if (!await_answer(patience)) pass(timeout() * 2);  // the leader may still be trying to hand over
+  if (!await_answer(time_limit)) pass(timeout() * 2);  // the leader may still be trying to hand over
 }
 
 void ServiceCluster::hand_over(SimHost& host) {
@@ -186,9 +186,9 @@ void ServiceCluster::hand_over(SimHost& host) {
   static_cast<void>(await_answer(timeout() * 2));
 }
 
-Result<> ServiceCluster::await_answer(Duration patience) {
+Result<> ServiceCluster::await_answer(Duration time_limit) {
   const auto is_answered = [this] { return answer_.has_value(); };
-  if (!await(patience + Duration::seconds(3), "I50: a request of the operator does not end", is_answered)) {
+  if (!await(time_limit + Duration::seconds(3), "I50: a request of the operator does not end", is_answered)) {
     return fail(Code::stopped, "the run has failed");
   }
   world_.narrate({}, "the operator's request ends: " + (*answer_ ? "done" : answer_->error().text));
@@ -253,7 +253,7 @@ bool ServiceCluster::settle() {
   const auto checker = checkers_.find(group_);
   const raft::Index index{checker == checkers_.end() ? 0 : checker->second.commit()};
   const auto is_over = [this, index] { return has_settled(index); };
-  if (!await(patience(), "I68: there is no leader, or a member without a fault does not catch up", is_over))
+  if (!await(recovery_timeout(), "I68: there is no leader, or a member without a fault does not catch up", is_over))
     return false;
   const host::Group& leader = *leader_of(hosts_, group_);
   const raft::Membership& now = leader.node().core().membership();
@@ -285,7 +285,7 @@ bool ServiceCluster::demand_service(Caller& caller, Duration limit, const std::s
 
 bool ServiceCluster::demand_service() {
   return std::ranges::all_of(callers_, [this](const auto& caller) {
-    return demand_service(*caller, patience(), "I68: a client is not served, although a quorum has no fault");
+    return demand_service(*caller, recovery_timeout(), "I68: a client is not served, although a quorum has no fault");
   });
 }
 

@@ -61,7 +61,7 @@ class ServiceCluster {
   // Gives a host without a member an empty disk.
   void wipe(SimHost& host);
   // change() and transfer() send a request of the operator, and wait for its end.
-  Result<> change(client::MemberChange change, Duration patience);
+  Result<> change(client::MemberChange change, Duration time_limit);
   void transfer(const SimHost* to);  // if `to` is null, the leader chooses the target
   // Makes the host hand over its leadership, as it does before a stop. Requires: the host is up.
   void hand_over(SimHost& host);
@@ -79,7 +79,7 @@ class ServiceCluster {
   bool settle();
   // Makes `caller` write and read until both succeed. If that takes longer than `limit`, reports `law` as violated.
   bool demand_service(Caller& caller, Duration limit, const std::string& law);
-  bool demand_service();  // requires service for each of callers(), within patience()
+  bool demand_service();  // requires service for each of callers(), within recovery_timeout()
   void expect(bool is_met, const std::string& law);
 
   // --- the state ---
@@ -88,7 +88,7 @@ class ServiceCluster {
   [[nodiscard]] const Ledger& ledger() const { return ledger_; }
   [[nodiscard]] Duration timeout() const { return options_.host.longest_timeout(); }  // the longest election timeout
   // A time limit that is long enough to detect a fault, and to hold a few elections and handovers of which one fails.
-  [[nodiscard]] Duration patience() const { return timeout() * 25 + Duration::seconds(5); }
+  [[nodiscard]] Duration recovery_timeout() const { return timeout() * 25 + Duration::seconds(5); }
   [[nodiscard]] Harm harm_of(const SimHost& host) const { return harms_[host.id().value - 1]; }
   [[nodiscard]] bool is_old(const SimHost& host) const;
   // The hosts as of the last settle(): the leader's, those of the voters, and those without a member.
@@ -105,7 +105,7 @@ class ServiceCluster {
   void set_harm(const SimHost& host, Harm harm);
   void raise_program_version();
   // Waits for the answer to a request of the operator.
-  Result<> await_answer(Duration patience);
+  Result<> await_answer(Duration time_limit);
   bool run_until(Duration limit, const std::function<bool()>& is_over);
   void on_event(HostId id);
   void on_sent(SimHost& sender, const raft::Message& message);

@@ -163,7 +163,7 @@ class Steps {
     }
     cluster_.demand_service();
     for (const auto& caller : newcomers) {
-      cluster_.demand_service(*caller, cluster_.patience(), "I73: a client of the new group is not served");
+      cluster_.demand_service(*caller, cluster_.recovery_timeout(), "I73: a client of the new group is not served");
     }
     return true;
   }
@@ -176,7 +176,7 @@ class Steps {
     const std::unique_ptr<Caller> caller = begin_load();
     const std::unique_ptr<Caller> light = cluster_.make_caller();
     if (caller == nullptr) return false;
-    if (!cluster_.demand_service(*light, cluster_.patience(), "I68: a new client is not served")) return false;
+    if (!cluster_.demand_service(*light, cluster_.recovery_timeout(), "I68: a new client is not served")) return false;
     const Duration timeout = draw_between(random_, Duration::seconds(1), Duration::seconds(4));
     caller->write(static_cast<std::uint64_t>(timeout.ns * 2 / command_time_.ns), timeout, answer_limit);
     cluster_.pass(answer_limit / 2);
@@ -280,7 +280,7 @@ class Steps {
 
   bool demand(client::MemberChange change, const std::string& what) {
     cluster_.world().narrate({}, what);
-    const Result<> changed = cluster_.change(std::move(change), cluster_.patience() * 2);
+    const Result<> changed = cluster_.change(std::move(change), cluster_.recovery_timeout() * 2);
     if (!changed) cluster_.expect(false, "I21: the operator cannot " + what + ": " + changed.error().text);
     return !cluster_.has_failed();
   }
@@ -292,7 +292,8 @@ class Steps {
   }
 
   bool await_idle(const Caller& caller) {
-    return cluster_.await(cluster_.patience(), "I50: a write does not end", [&caller] { return caller.is_idle(); });
+    return cluster_.await(cluster_.recovery_timeout(), "I50: a write does not end",
+                          [&caller] { return caller.is_idle(); });
   }
 
   // Cures all hosts except dead and isolated ones, and waits until the reachable voter with the highest priority leads.
@@ -312,7 +313,8 @@ class Steps {
     };
     cluster_.pass(cluster_.timeout() * 2);
     return cluster_.demand_service() &&
-           cluster_.await(cluster_.patience(), "I68: the member with the highest priority does not get the lead",
+           cluster_.await(cluster_.recovery_timeout(),
+                          "I68: the member with the highest priority does not get the lead",
                           [&] { return std::ranges::any_of(cluster_.voters(), is_preferred); }) &&
            cluster_.settle();
   }
@@ -323,7 +325,8 @@ class Steps {
     if (!cluster_.options().has_blocking_machines || !calm_down()) return nullptr;
     set_command_time(draw_between(random_, Duration::milliseconds(10), Duration::milliseconds(20)));
     std::unique_ptr<Caller> caller = draw_caller();
-    const bool is_served = cluster_.demand_service(*caller, cluster_.patience(), "I68: a new client is not served");
+    const bool is_served =
+        cluster_.demand_service(*caller, cluster_.recovery_timeout(), "I68: a new client is not served");
     return is_served ? std::move(caller) : nullptr;
   }
 

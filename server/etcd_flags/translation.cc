@@ -116,7 +116,7 @@ void translate_limits(Translator& to) {
   constexpr std::int64_t calls_max = 1'000'000'000;
   set_within(to, "snapshot-count", "max_log_count", {1, 1'000'000'000'000});
   set_within(to, "max-request-bytes", "etcd_request_bytes_max", {1 << 10, 32 << 20});
-  to.set("key_bytes_max", std::to_string(etcd::PortLimits().request_bytes));  // with_room_for_etcd() may raise it
+  to.set("key_bytes_max", std::to_string(etcd::PortLimits().request_bytes));  // with_limits_for_etcd() may raise it
   set_within(to, "max-txn-ops", "etcd_operations_max", {1, 100'000});
   set_within(to, "watch-progress-notify-interval", "etcd_progress_interval", {100, hour_ms});
   set_within(to, "warning-unary-request-duration", "slow_request", {1, hour_ms});

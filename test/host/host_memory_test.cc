@@ -243,7 +243,7 @@ TEST_F(MemoryOfAHost, TheQuotaLeavesRoomForTheSessionsAndForADeletion) {
   int keys = 0;
   for (; keys < 100'000 && put(keys, 200, 8, 0); keys += 200) world_.run(Duration::milliseconds(20));
   EXPECT_GT(keys, 10'000);
-  EXPECT_GE(account_->free_for_good(), 0);
+  EXPECT_GE(account_->free_for_long_lived(), 0);
   const std::int64_t reserved = account_->held(Kind::stores) + account_->held(Kind::reserve);
   delete_all();
   EXPECT_LE(account_->held(Kind::stores), reserved + 8'192);

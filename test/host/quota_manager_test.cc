@@ -377,10 +377,10 @@ TEST_F(StoresOfHosts, QuotasThatExceedAHostAreReportedAndLeaveItsOtherGroupsSome
   EXPECT_NEAR(fill(), 12, 4);
 }
 
-// With a chosen quota, SharedRoom counts only half of the memory that the account has free.
+// With a chosen quota, StoreMemoryPool counts only half of the memory that the account has free.
 TEST(RoomOfStores, AReservationLeavesAnEighthToTheOthersAlsoIfTheAccountIsTheLimit) {
   constexpr std::int64_t mebibyte = std::int64_t{1} << 20;
-  SharedRoom room(64 * mebibyte, std::make_shared<node::MemoryAccount>(128 * mebibyte));
+  StoreMemoryPool room(64 * mebibyte, std::make_shared<node::MemoryAccount>(128 * mebibyte));
   room.used = room.doubled = 1;
   room.claimed = room.reservable();
   room.unfilled = room.reservable() - 1;

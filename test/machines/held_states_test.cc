@@ -83,11 +83,11 @@ TEST_F(HeldState, EndsIfNobodyReadsIt) {
   step(7, Hold::Step::freeze);
   for (int round = 0; round < 3; ++round) {
     wait(Duration::seconds(1'000));
-    wait(HeldStates::patience - Duration::seconds(1));
+    wait(HeldStates::idle_timeout - Duration::seconds(1));
     EXPECT_EQ(read(7, first_), ones_);
   }
   wait({});
-  wait(HeldStates::patience);
+  wait(HeldStates::idle_timeout);
   EXPECT_EQ(read(7, first_), "refused");
 }
 

@@ -357,7 +357,7 @@ class Turn {
     return true;
   }
 
-  bool restart(Kind kind, bool is_hasty) {
+  bool restart(Kind kind, bool needs_delay) {
     raft::Config config = core().config();
     raft::Recovered& disk = member_.disk;
     if (kind == Kind::shorten) {
@@ -378,8 +378,8 @@ class Turn {
       disk.hard_state.is_incomplete = !bounds_.is_loss_unnoticed;
     } else if (kind == Kind::wipe) {
       const raft::Membership others = without(core().membership(), config.self);
-      if (others.voters.empty() || (is_hasty && config.election_timeout == base_timeout)) return false;
-      if (is_hasty) config.election_timeout = base_timeout;
+      if (others.voters.empty() || (needs_delay && config.election_timeout == base_timeout)) return false;
+      if (needs_delay) config.election_timeout = base_timeout;
       disk = {};
       disk.base.membership = others;
       disk.hard_state.is_incomplete = true;

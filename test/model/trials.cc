@@ -13,10 +13,10 @@ std::string_view Liveness::try_service(const Run& run, std::size_t leader) {
   const raft::Core& leading = core_of(run, leader);
   const raft::Membership& membership = leading.membership();
   // Skip the checks if a member's election timeout is within the heartbeat interval: it keeps losing its leader.
-  const auto is_hasty = [&](const raft::Member& one) {
+  const auto needs_delay = [&](const raft::Member& one) {
     return core_of(run, one.id.value - 1).config().election_timeout <= leading.config().heartbeat_interval;
   };
-  if (std::ranges::any_of(membership.members, is_hasty)) return {};
+  if (std::ranges::any_of(membership.members, needs_delay)) return {};
   std::uint32_t priority = 0;
   bool are_all_healthy = true;
   for (const raft::Member& one : membership.members) {

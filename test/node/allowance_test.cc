@@ -67,13 +67,13 @@ TEST_F(Allowances, WhatLastsGivesWayToMemoryThatStaysUsedAndNotToAPeak) {
   const auto measure = [this](std::initializer_list<std::size_t> sizes) {
     for (const std::size_t size : sizes) account_->note_measured(size * mebibyte);
     account_->end_period();
-    return static_cast<std::size_t>(account_->free_for_good()) / mebibyte;
+    return static_cast<std::size_t>(account_->free_for_long_lived()) / mebibyte;
   };
   EXPECT_EQ(measure({10}), 208U);
   EXPECT_EQ(measure({150, 10, 100}), 208U);
   EXPECT_EQ(measure({120, 150}), 124U);
   account_->note_measured(24 * mebibyte);
-  EXPECT_EQ(account_->free_for_good(), 200 * mebibyte);
+  EXPECT_EQ(account_->free_for_long_lived(), 200 * mebibyte);
 }
 
 TEST_F(Allowances, TheGapsOfADeletionLastAtOnce) {
@@ -81,9 +81,9 @@ TEST_F(Allowances, TheGapsOfADeletionLastAtOnce) {
   account_->note_measured(100 * mebibyte);
   store.set(10 * mebibyte);
   account_->note_measured(70 * mebibyte);
-  EXPECT_EQ(account_->free_for_good(), 154 * mebibyte);
+  EXPECT_EQ(account_->free_for_long_lived(), 154 * mebibyte);
   account_->end_period();
-  EXPECT_EQ(account_->free_for_good(), 154 * mebibyte);
+  EXPECT_EQ(account_->free_for_long_lived(), 154 * mebibyte);
 }
 
 TEST_F(Allowances, OneClientLeavesSomeForOthers) {

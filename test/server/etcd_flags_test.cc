@@ -159,7 +159,7 @@ TEST_F(EtcdFlags, RetentionsAndLimitsAreConverted) {
   EXPECT_EQ(shown(start("--auto-compaction-retention 1000 --auto-compaction-mode revision"), "retention"), "1000");
   EXPECT_EQ(shown(start("--auto-compaction-retention 0 --quota-backend-bytes -1"), "retention quota"), "off off");
   EXPECT_EQ(shown(start(""), "retention quota"), "off off");
-  EXPECT_EQ(with_room_for_etcd(start("--max-request-bytes 9000000").settings).kv.key_bytes_max, 9'000'000U);
+  EXPECT_EQ(with_limits_for_etcd(start("--max-request-bytes 9000000").settings).kv.key_bytes_max, 9'000'000U);
   EXPECT_EQ(shown(start("--max-concurrent-streams 3 --quota-backend-bytes 8589934592"), "etcd_streams_max quota"),
             "3 8G");
   const CommandLine large = start("--max-request-bytes 100000000");

@@ -52,12 +52,12 @@ std::string problem_of(std::vector<std::string> more) {
 }
 
 TEST(SettingsOfEtcd, ALargerRequestRaisesTheLimitsOfTheGroup) {
-  EXPECT_EQ(to_toml(with_room_for_etcd(sample_settings())), to_toml(sample_settings()));
-  const Settings raised = with_room_for_etcd(parse({"--etcd_request_bytes_max", "10M"}).settings);
+  EXPECT_EQ(to_toml(with_limits_for_etcd(sample_settings())), to_toml(sample_settings()));
+  const Settings raised = with_limits_for_etcd(parse({"--etcd_request_bytes_max", "10M"}).settings);
   EXPECT_EQ(raised.kv.value_bytes_max, std::size_t{10} << 20);
   EXPECT_GT(raised.host.host.command_bytes_max, std::size_t{10} << 20);
   const Settings small = parse({"--etcd_request_bytes_max", "10M", "--value_bytes_max", "1K"}).settings;
-  EXPECT_EQ(with_room_for_etcd(small).kv.value_bytes_max, 1024U);
+  EXPECT_EQ(with_limits_for_etcd(small).kv.value_bytes_max, 1024U);
   EXPECT_EQ(problem_of({"--etcd_request_bytes_max", "33M"}), "etcd_request_bytes_max is 34603008; set it to 1K to 32M");
 }
 

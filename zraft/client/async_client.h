@@ -86,12 +86,12 @@ class EventSink {
 
 // How long a part of a node waits for another node that should answer at once. The operator has chosen the election
 // timeout to suit the network and the disks. A shorter one does not make the node less patient.
-[[nodiscard]] inline Duration patience_for(Duration election_timeout) {
+[[nodiscard]] inline Duration step_timeout_for(Duration election_timeout) {
   return std::max(election_timeout, Duration::seconds(1));
 }
 // How long a request of a node's own clients may take: as in etcd, it outlasts an election.
 [[nodiscard]] inline Duration request_time_for(Duration election_timeout) {
-  return Duration::seconds(5) + patience_for(election_timeout) * 2;
+  return Duration::seconds(5) + step_timeout_for(election_timeout) * 2;
 }
 
 class AsyncClient {

@@ -154,7 +154,7 @@ Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHo
   PortMemory(options.memory).set_in(wanted);
   if (!options.directory.empty()) keep_client_urls_in(options.directory + "/etcd_addresses", wanted);
   group = std::make_unique<ServedGroup>(*loop, *network, std::move(wanted), Random(net::seed_of_the_system()));
-  access->listen([this](const roles::HasLost& has_lost) { group->client.callers().followers().tell(has_lost); });
+  access->listen([this](const roles::HasLost& has_lost) { group->client.callers().role_subscribers().tell(has_lost); });
   route->set_own([&status = group->client.status()](const std::string& address) {
     return status.has_member() && status.member().peer.ends_with("@" + address);
   });
@@ -168,7 +168,7 @@ void FrontEnd::World::add_monitor(http::NodeMonitor::Options wanted, const Optio
   const client::Settings settings{
       .hosts = {host.address()},
       .group = "",
-      .attempt_timeout = client::patience_for(options.election_timeout),
+      .attempt_timeout = client::step_timeout_for(options.election_timeout),
       .loaded_tls = host.tls(),
       .origin = net::Origin::node,
       .local_node = std::make_shared<host::LocalRoute>(host.port(), *loop, net::Origin::node)};
@@ -218,11 +218,11 @@ void FrontEnd::await_ready(MoveOnlyFunction<void()> then) {
   });
 }
 
-void FrontEnd::send_away() {
+void FrontEnd::drain_clients() {
   std::promise<void> done;
   world_->loop->post([this, &done] {
     world_->group->watches.say_farewell();
-    world_->port->send_away([&done] { done.set_value(); });
+    world_->port->drain_clients([&done] { done.set_value(); });
   });
   done.get_future().wait();
 }
@@ -268,7 +268,7 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
                          .has_json = options.has_json,
                          .header_log = options.header_log,
                          .streams = memory.streams()};
-  service.limits.time_without_leader = group.client.options().patience() * 2;
+  service.limits.time_without_leader = group.client.options().step_timeout() * 2;
   world->metrics = std::make_unique<NodeMetrics>(*world->access, group.client, group.health, methods);
   world->metrics->serve_in(service, host.tls(), options.tls);
   if (options.monitor) world->add_monitor(*options.monitor, options, host, service);

@@ -53,9 +53,9 @@ class FrontEnd {
   // If ClusterSettings::initial_cluster is set, gRPC clients wait until then.
   void await_ready(MoveOnlyFunction<void()> then);
 
-  // Starts a graceful shutdown (http::Port::send_away()), which asks the clients to use other nodes. Call it before the
-  // node stops. Blocks until the requests in flight are answered, for at most two seconds.
-  void send_away();
+  // Starts a graceful shutdown (http::Port::drain_clients()), which asks the clients to use other nodes. Call it before
+  // the node stops. Blocks until the requests in flight are answered, for at most two seconds.
+  void drain_clients();
 
   // The addresses on which the front end listens, with the port numbers that were actually bound.
   [[nodiscard]] const std::string& address() const;  // the first "HOST:PORT"; empty: there are only Unix sockets

@@ -43,9 +43,9 @@ Options with_defaults(Options options) {
   return options;
 }
 
-std::shared_ptr<SharedRoom> room_of(const Options& options) {
+std::shared_ptr<StoreMemoryPool> room_of(const Options& options) {
   if (options.quota_bytes == 0) return nullptr;
-  return std::make_shared<SharedRoom>(options.quota_bytes,
+  return std::make_shared<StoreMemoryPool>(options.quota_bytes,
                                       options.memory == nullptr ? nullptr : options.memory->account);
 }
 
@@ -223,7 +223,7 @@ net::Hello Host::hello() const {
 std::unique_ptr<client::AsyncClient> Host::new_client() {
   const client::Settings settings{.hosts = {address()},
                                   .name = options_.name,
-                                  .attempt_timeout = client::patience_for(options_.election_timeout),
+                                  .attempt_timeout = client::step_timeout_for(options_.election_timeout),
                                   .origin = net::Origin::node};
   return std::make_unique<client::AsyncClient>(loop(), context_.seams.front().network, settings,
                                                context_.random.fork());

@@ -27,7 +27,7 @@ class AsyncClient;
 namespace zraft::host {
 
 class Watcher;
-struct SharedRoom;
+struct StoreMemoryPool;
 
 struct ShardSeams {
   node::Loop& loop;
@@ -51,8 +51,8 @@ struct HostContext {
   const Options options;
   const Backends backends;
   const LogSink log_sink;
-  Watcher* const watcher = nullptr;                  // may be null
-  const std::shared_ptr<SharedRoom> room = nullptr;  // memory shared by all stores; null if the host has no quota
+  Watcher* const watcher = nullptr;                       // may be null
+  const std::shared_ptr<StoreMemoryPool> room = nullptr;  // memory shared by all stores; null if the host has no quota
   const std::shared_ptr<roles::Guard> guard =
       std::make_shared<roles::Guard>(roles::Guard::Settings{.node = options.name,
                                                             .serves_only_peers = options.serves_only_peers,

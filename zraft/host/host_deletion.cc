@@ -39,13 +39,14 @@ void Host::destroy(net::Request request, const roles::Caller& caller, Answer ans
       answer(reply_of(verdict.error()));
       return formations_->release(allowed.group);
     }
-    Answer told = [this, life = lifetime_.watch(), allowed, answer = std::move(answer)](net::Reply reply) mutable {
+    Answer reply_to = [this, life = lifetime_.watch(), allowed, answer = std::move(answer)](net::Reply reply) mutable {
       if (!life.is_over()) mark_as_being_destroyed({allowed.group_id, allowed.self}, false);
       answer(std::move(reply));
     };
     formations_->on(allowed, [this, group = allowed.group, own = std::move(own),
-                              told = std::move(told)](Result<> saved) mutable {
-      saved ? shards_.serve(group, std::move(own), roles::Caller::this_node(), std::move(told)) : told(reply_of(saved));
+                              reply_to = std::move(reply_to)](Result<> saved) mutable {
+      saved ? shards_.serve(group, std::move(own), roles::Caller::this_node(), std::move(reply_to))
+            : reply_to(reply_of(saved));
       formations_->release(group);
     });
   };
@@ -64,16 +65,17 @@ void Host::check_user(net::Request request, const roles::Caller& caller, MoveOnl
   body.only_at = raft::Index{UINT64_MAX};
   const directories::PeerKey key{body.group_id, body.self};
   const std::size_t number = shards_.shard_of(key.first);
-  Answer told = shards_.answer_at_host(number, [then = std::move(then)](const net::Reply& reply) mutable {
+  Answer reply_to = shards_.answer_at_host(number, [then = std::move(then)](const net::Reply& reply) mutable {
     then(reply.error.code == Code::conflict ? Result<>() : std::unexpected(reply.error));
   });
   const bool was_root = access_->role_tracker().was_root(key.first, caller.sender().get());
-  shards_.at(
-      number, [was_root, key, request = std::move(request), caller, told = std::move(told)](Shard& shard) mutable {
-        const MemberRow* const member = shard.members().find(key);
-        const bool is_at_rest = member != nullptr && member->is<members::Removed, members::Damaged>();
-        is_at_rest && !was_root ? told(reply_of(needs_root)) : shard.serve(std::move(request), caller, std::move(told));
-      });
+  shards_.at(number, [was_root, key, request = std::move(request), caller,
+                      reply_to = std::move(reply_to)](Shard& shard) mutable {
+    const MemberRow* const member = shard.members().find(key);
+    const bool is_at_rest = member != nullptr && member->is<members::Removed, members::Damaged>();
+    is_at_rest && !was_root ? reply_to(reply_of(needs_root))
+                            : shard.serve(std::move(request), caller, std::move(reply_to));
+  });
 }
 
 void Host::mark_as_being_destroyed(directories::PeerKey key, bool is_marked) {

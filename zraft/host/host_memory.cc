@@ -43,7 +43,7 @@ std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAcc
 // memory for data and clients.
 bool HostMemory::has_room_for_member() const {
   return account == nullptr || members < members_least || vacancies > 0 ||
-         account->free_for_good() > account->limit() / 8;
+         account->free_for_long_lived() > account->limit() / 8;
 }
 
 std::size_t HostMemory::command_bytes_max() const {

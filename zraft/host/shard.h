@@ -111,7 +111,7 @@ class Shard {
 
   // --- shard_forwarding.cc ---
   [[nodiscard]] bool may_forward(const net::Request& request, const node::Principal* sender) const;
-  [[nodiscard]] Result<> check_carriage(std::size_t command_bytes) const;
+  [[nodiscard]] Result<> check_forwarded_size(std::size_t command_bytes) const;
   void forward(Group& group, Admitted&& call, const net::Requesters& clients);
   using Forwarded = std::function<void(net::Reply&&)>;
   [[nodiscard]] Forwarded with_own_results(Group& group, net::RequestBody& request, Instant deadline, Forwarded then);

@@ -52,7 +52,7 @@ Result<> admit_here(const Group& group, net::SessionWrite& write) {
 }  // namespace
 
 // Checks that a command which another node has admitted also fits into this node's memory and link queues.
-Result<> Shard::check_carriage(std::size_t command_bytes) const {
+Result<> Shard::check_forwarded_size(std::size_t command_bytes) const {
   if (command_bytes < options_.command_bytes_max && command_bytes + link_reserve_bytes <= net::frame_body_max)
     return {};
   const std::string leader = "the leader " + options_.name + " cannot take a write of " + std::to_string(command_bytes);

@@ -486,7 +486,7 @@ void Shard::on(Group& group, net::OpenSession&& body, Instant deadline, Answer a
 
 void Shard::write(Group& group, net::SessionWrite&& body, const Flow& flow, Instant deadline, Answer answer) {
   const bool is_admitted = body.is_admitted && group.rules().admits_before_forwarding();
-  if (const Result<> fits = is_admitted ? check_carriage(body.data.bytes.size()) : Result<>(); !fits) {
+  if (const Result<> fits = is_admitted ? check_forwarded_size(body.data.bytes.size()) : Result<>(); !fits) {
     return answer(reply_of(fits.error()));
   }
   if (body.omits_results) answer = without_large_results(std::move(answer));

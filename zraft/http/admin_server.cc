@@ -42,7 +42,7 @@ constexpr std::size_t much_work = std::size_t{1} << 30;  // for a thread of its 
 client::Settings settings_of(host::EmbeddedHost& host, node::Loop& loop, Duration election_timeout) {
   return {.hosts = {host.address()},
           .group = "",
-          .attempt_timeout = client::patience_for(election_timeout),
+          .attempt_timeout = client::step_timeout_for(election_timeout),
           .loaded_tls = host.tls(),
           .origin = net::Origin::front_end,
           .local_node = std::make_shared<host::LocalRoute>(host.port(), loop, net::Origin::front_end)};

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::size_t tiny_request_bytes = 512;                  // the memory of a call covers a body up to this size
 constexpr Duration admission_pause = Duration::milliseconds(1);  // the shortest time between two retries
-constexpr Duration patience = Duration::seconds(4);              // how long a silent request may keep others waiting
+constexpr Duration silence_max = Duration::seconds(4);           // how long a silent request may keep others waiting
 constexpr std::size_t socket_bytes = std::size_t{128} << 10;     // Linux's default receive buffer
 
 std::size_t running_max_of(const node::MemoryAccount* account) {
@@ -31,7 +31,7 @@ Admission::Admission(node::Loop& loop, const node::Allowance& bytes, const node:
 bool Admission::Ticket::may_go_on(Duration interval) {
   running_.set(0);
   silent_ = silent_ + interval;
-  return silent_ <= patience || !from_.has_waiting();
+  return silent_ <= silence_max || !from_.has_waiting();
 }
 
 bool Admission::admit(std::size_t request_bytes, std::shared_ptr<Ticket>& ticket) const {
@@ -63,7 +63,7 @@ void Admission::await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry) 
 // Retries when memory is freed, and also on a timer: the first waiting request may end without getting memory, and must
 // not block the others then.
 void Admission::wait_for_room() {
-  waiter_.wait_until(loop_.now() + patience / 8);
+  waiter_.wait_until(loop_.now() + silence_max / 8);
   waiter_.wait(bytes_.room());
   waiter_.wait(running_.room());
 }

@@ -157,8 +157,8 @@ void Connection::check(Instant now) {
   if (waited_ > limits.request_time) close({Code::timeout, remote() + " was silent for too long"});
 }
 
-void Connection::send_away() {
-  if (protocol_ != nullptr) protocol_->send_away();
+void Connection::drain_clients() {
+  if (protocol_ != nullptr) protocol_->drain_clients();
 }
 
 void Connection::stop() {

@@ -22,8 +22,8 @@ class Connection final : public net::TcpConnection, public ConnectionControl {
              std::size_t own_bytes);
 
   void check(Instant now);
-  void send_away();  // asks the client to use another connection, because the server will stop soon
-  void stop();       // tells the client that the server stops, if that is possible without waiting
+  void drain_clients();  // asks the client to use another connection, because the server will stop soon
+  void stop();           // tells the client that the server stops, if that is possible without waiting
 
   void want_flush() override;
   void pause(bool is_paused) override;

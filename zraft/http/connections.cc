@@ -89,8 +89,8 @@ std::size_t Connections::write_size() const {
   return shared_->inbound_bytes < shared_->bytes_max / 4 ? large_write_bytes : small_write_bytes;
 }
 
-void Connections::send_away(MoveOnlyFunction<void()> done) {
-  for (const auto& connection : connections_) connection->send_away();
+void Connections::drain_clients(MoveOnlyFunction<void()> done) {
+  for (const auto& connection : connections_) connection->drain_clients();
   const Instant now = loop_.now();
   loop_.wake_at(now + time_to_leave, [weak = weak_from_this(), deadline = now + application_->limits().farewell_time,
                                       done = std::move(done)]() mutable {

@@ -24,8 +24,8 @@ class Connections : public std::enable_shared_from_this<Connections> {
   Connections& operator=(const Connections&) = delete;
 
   void accept(int socket, std::string remote, Connection::Encryption encryption);
-  void send_away(MoveOnlyFunction<void()> done);  // starts a graceful shutdown: see Port::send_away()
-  void stop();                                    // closes all connections
+  void drain_clients(MoveOnlyFunction<void()> done);  // starts a graceful shutdown: see Port::drain_clients()
+  void stop();                                        // closes all connections
 
   // The connections call the following functions.
   [[nodiscard]] Application& application() { return *application_; }

@@ -146,7 +146,7 @@ void Groups::open_to_write(const CallPtr& call, const kv::Command& wanted, Then 
 
 void Groups::follow_roles(const CallPtr& call, net::RequestBody wanted, std::function<void(Call&, const Error&)> end) {
   if (call->requesters().empty()) return;
-  call->keep(followers_.add(
+  call->keep(role_subscribers_.add(
       [this, weak = std::weak_ptr(call), wanted = std::move(wanted), end = std::move(end)](const auto& has_lost) {
         const CallPtr here = weak.lock();
         if (here == nullptr || !has_lost(here->requesters().front()->certificate)) return;

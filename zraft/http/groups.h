@@ -86,7 +86,7 @@ class Groups {
   // Watches the roles for a waiting call. Calls `end` as soon as the call's client is no longer allowed to send
   // `wanted`.
   void follow_roles(const CallPtr& call, net::RequestBody wanted, std::function<void(Call&, const Error&)> end);
-  void on_roles_changed(const roles::HasLost& has_lost) const { followers_.tell(has_lost); }
+  void on_roles_changed(const roles::HasLost& has_lost) const { role_subscribers_.tell(has_lost); }
 
  private:
   struct Open {
@@ -102,7 +102,7 @@ class Groups {
   roles::Guard& guard_;
   std::map<std::string, Open> groups_;
   std::uint64_t uses_ = 0;
-  roles::RoleFollowers followers_;
+  roles::RoleSubscribers role_subscribers_;
 };
 
 }  // namespace zraft::http

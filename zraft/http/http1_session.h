@@ -38,7 +38,7 @@ class Http1Session final : public Protocol, public HttpAnswer {
   [[nodiscard]] std::size_t unread_bytes() const override { return output_.size(); }
   [[nodiscard]] std::optional<Duration> silence() const override;
   [[nodiscard]] bool check(Instant now) override;
-  void send_away() override { is_leaving_ = true; }
+  void drain_clients() override { is_leaving_ = true; }
   void stop() override;
 
  private:

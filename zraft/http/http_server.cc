@@ -134,7 +134,7 @@ void HttpServer::stop() {
   if (!thread_) return;
   std::promise<void> done;
   loop_->post([this, &done] {
-    port_->send_away([this, &done] {
+    port_->drain_clients([this, &done] {
       port_.reset();  // so requests that wait end
       done.set_value();
     });

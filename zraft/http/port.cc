@@ -26,9 +26,9 @@ Port::Port(std::shared_ptr<Connections> connections) : connections_(std::move(co
 
 Port::~Port() { connections_->stop(); }
 
-void Port::send_away(MoveOnlyFunction<void()> done) {
+void Port::drain_clients(MoveOnlyFunction<void()> done) {
   acceptors_.clear();
-  connections_->send_away(std::move(done));
+  connections_->drain_clients(std::move(done));
 }
 
 Result<> Port::listen(net::EventLoop& loop, const std::string& name, net::Url url, bool has_both_forms) {

@@ -48,7 +48,7 @@ class Port {
 
   // Starts a graceful shutdown: stops accepting, asks the clients to use other nodes, and calls `done` when the
   // requests in flight are answered, or after Limits::farewell_time. Streams continue until the port is destroyed.
-  void send_away(MoveOnlyFunction<void()> done);
+  void drain_clients(MoveOnlyFunction<void()> done);
 
   // The URLs on which the port listens, with the port numbers that were actually bound.
   [[nodiscard]] const std::vector<net::Url>& urls() const { return urls_; }
@@ -59,7 +59,7 @@ class Port {
   [[nodiscard]] Result<> listen(net::EventLoop& loop, const std::string& name, net::Url url, bool has_both_forms);
 
   const std::shared_ptr<Connections> connections_;
-  std::vector<std::unique_ptr<net::TcpAcceptor>> acceptors_;  // empty after send_away()
+  std::vector<std::unique_ptr<net::TcpAcceptor>> acceptors_;  // empty after drain_clients()
   std::vector<net::Url> urls_;
   std::string address_;
 };

@@ -66,7 +66,7 @@ class Protocol {
   // Called once in each check interval to end calls that time out. Returns false if the whole connection must close.
   [[nodiscard]] virtual bool check(Instant now) = 0;
   // Called when the server will stop soon. Asks the client to use another connection for its next requests.
-  virtual void send_away() = 0;
+  virtual void drain_clients() = 0;
   // Called when the server stops. Ends all calls, and tells the client.
   virtual void stop() = 0;
 };

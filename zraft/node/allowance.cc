@@ -32,7 +32,7 @@ std::size_t Allowance::size() const {
   std::int64_t free = account->free();
   if (terms.kind <= MemoryKind::watches) {
     const std::int64_t promised = terms.kind >= MemoryKind::connections ? account->promised() : 0;
-    free = std::min(free + account->held(MemoryKind::reserve), account->free_for_good() - promised);
+    free = std::min(free + account->held(MemoryKind::reserve), account->free_for_long_lived() - promised);
   }
   const std::int64_t part = (free + static_cast<std::int64_t>(used())) / 8 * terms.eighths;
   const auto size = static_cast<std::size_t>(std::max(part, account->limit() / terms.least_part));
@@ -50,7 +50,7 @@ Allowance::Share Allowance::take(std::size_t amount, std::size_t own) const {
 }
 
 std::size_t Allowance::surplus() const {
-  const std::int64_t missing = account() == nullptr ? 0 : -account()->free_for_good();
+  const std::int64_t missing = account() == nullptr ? 0 : -account()->free_for_long_lived();
   if (missing <= 0) return 0;
   const std::size_t held = used();
   return std::min(static_cast<std::size_t>(missing), held - std::min(held, size()));

@@ -15,7 +15,7 @@ void Node::write_rest() {
   if (rest.write) seams_.log.write(std::move(*rest.write), Durability::durable, [](const Result<>&) {});
 }
 
-void Node::hand_on(MoveOnlyFunction<void(Result<raft::Recovered>)> done) {
+void Node::release_log(MoveOnlyFunction<void(Result<raft::Recovered>)> done) {
   CHECK(stopped_, "a running node changes its state");
   raft::Output rest = core_.take_output();
   raft::Write last = rest.write ? std::move(*rest.write) : raft::Write{};

@@ -198,7 +198,7 @@ void MachineRunner::end_batch(Job job) {
   last_batch_.ended = machine_.loop().now();
   is_next_long_ = job.outcomes.is_next_long();
   if (!job.failure) {
-    saver_.look_at_state();
+    saver_.refresh_needs();
     owner_.on_answering(next(applied()));
   }
   std::span<Settled> results = job.outcomes.results;

@@ -64,7 +64,7 @@ void MemoryAccount::end_period() { lasting_other_ = std::exchange(least_other_, 
 
 std::int64_t MemoryAccount::free() const { return limit() - headroom_of(limit()) / 2 - held_up_to(MemoryKind::other); }
 
-std::int64_t MemoryAccount::free_for_good() const {
+std::int64_t MemoryAccount::free_for_long_lived() const {
   return free_for_stores() - held(MemoryKind::connections) - held(MemoryKind::watches);
 }
 

@@ -64,8 +64,9 @@ class MemoryAccount {
   [[nodiscard]] std::int64_t free() const;
   // Like free(), but for the long-lived kinds, if the short-lived kinds release their memory. It does not change with
   // the load.
-  [[nodiscard]] std::int64_t free_for_good() const;
-  // Like free_for_good(), but for the stores, if connections and watches release their memory too (Allowance::surplus).
+  [[nodiscard]] std::int64_t free_for_long_lived() const;
+  // Like free_for_long_lived(), but for the stores, if connections and watches release their memory too
+  // (Allowance::surplus).
   [[nodiscard]] std::int64_t free_for_stores() const;
   // Returns the unused part of the memory that is set aside for the stores. Connections and watches may not use it,
   // because a snapshot fills it faster than they could give it back.

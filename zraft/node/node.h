@@ -210,7 +210,7 @@ class Node final : private MachineRunner::Owner {
   [[nodiscard]] const std::optional<Error>& stopped() const { return stopped_; }
   // Returns the state from which another node can continue, as after a restart of the process. First makes everything
   // durable that this node has received or promised. Requires: stopped(). Errors: the log has failed.
-  void hand_on(MoveOnlyFunction<void(Result<raft::Recovered>)> done);
+  void release_log(MoveOnlyFunction<void(Result<raft::Recovered>)> done);
   // Passes the last changes of the log on to the disk, which then has what core().log() has. Requires: the node has
   // stopped, or is about to be destroyed.
   void write_rest();

@@ -69,7 +69,7 @@ void SnapshotSaver::stop() {
 
 // --- notifications from the MachineRunner ---
 
-void SnapshotSaver::look_at_state() {
+void SnapshotSaver::refresh_needs() {
   if (machine_.large_state() == nullptr) return;
   const std::uint64_t unsaved_before = needs_.unsaved_percent;
   needs_ = machine_.large_state()->needs();
@@ -83,7 +83,7 @@ void SnapshotSaver::on_restored() {
   snapshot_ = machine_.applied();
   is_lost_ = false;
   unreplaced_.reset();
-  look_at_state();
+  refresh_needs();
   saved_needs_ = needs_;
 }
 
@@ -237,7 +237,7 @@ void SnapshotSaver::end_save(const raft::SnapshotMeta& meta, Result<> written) {
     unreplaced_.reset();
     written_ = meta.last.index;
     snapshot_ = std::max(snapshot_, meta.last.index);
-    if (machine_.is_free()) look_at_state();
+    if (machine_.is_free()) refresh_needs();
     is_wanted_ |= wastes_disk();
     owner_.on_saved(meta);
   } else if (!no_snapshots_) {

@@ -85,7 +85,7 @@ class SnapshotSaver {
 
   // Returns the first index from `first` to `last` at which a snapshot is due, or else `last`.
   [[nodiscard]] raft::Index end_of_batch(raft::Index first, raft::Index last) const;
-  void look_at_state();  // updates needs(). Requires: the machine is free
+  void refresh_needs();  // updates needs(). Requires: the machine is free
   void on_applied();     // call after each batch of entries
   void on_restored();
   // Counts a snapshot from another member as this member's own. The machine has already applied all entries in it.

@@ -17,7 +17,7 @@ namespace zraft::roles {
 // Returns true if the client of a front end has lost a right in one change of the roles. Any thread may call it.
 using HasLost = std::function<bool(const node::Principal& client)>;
 
-class RoleFollowers {
+class RoleSubscribers {
  public:
   using Follower = std::function<void(const HasLost&)>;
 

@@ -129,7 +129,8 @@ TEST_F(RightsTest, AStreamEndsAsSoonAsItsClientLosesARight) {
   const auto told = call("/etcdserverpb.Watch/Watch", request);
   for (const std::string loser : {"bob", "alice"}) {
     EXPECT_FALSE(told->end.has_value());
-    group_->client.callers().followers().tell([&loser](const node::Principal& client) { return client.has(loser); });
+    group_->client.callers().role_subscribers().tell(
+        [&loser](const node::Principal& client) { return client.has(loser); });
   }
   EXPECT_EQ(told->end.value().code, Status::Code::unavailable);
 }
@@ -147,7 +148,7 @@ TEST_F(RightsTest, AWaitForALockEndsAsSoonAsItsClientLosesTheRightToIt) {
   for (const char* fewer : {"alice write:kv/app/lock/\n", "alice read\n"}) {
     ASSERT_FALSE(told->end.has_value());
     set_roles(fewer);
-    group_->client.callers().followers().tell([](const node::Principal& /*client*/) { return true; });
+    group_->client.callers().role_subscribers().tell([](const node::Principal& /*client*/) { return true; });
     serve_for(10);
   }
   EXPECT_EQ(told->end.value().code, Status::Code::permission_denied);

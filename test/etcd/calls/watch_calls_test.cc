@@ -669,14 +669,14 @@ TEST_F(WatchCalls, TheLargestStreamEndsWhenTheStoresNeedItsMemory) {
   add_watch_calls(methods_, *group_, {.watches = {account, {.kind = node::MemoryKind::watches}}});
   const Running small = watch({.key = "a"});
   const Running large = watch({.key = Bytes(20'000, 'b')});
-  account->add(node::MemoryKind::stores, account->free_for_good());
+  account->add(node::MemoryKind::stores, account->free_for_long_lived());
   serve_for(1'000);
   EXPECT_FALSE(large.heard->end);
   account->add(node::MemoryKind::stores, 1);
   serve_for(2'000);
   EXPECT_EQ(large.heard->end.value_or(Status()).code, Status::Code::unavailable);
   EXPECT_FALSE(small.heard->end);
-  EXPECT_GT(account->free_for_good(), 0);
+  EXPECT_GT(account->free_for_long_lived(), 0);
   EXPECT_TRUE(methods_.begin()->second.own_memory);
 }
 

@@ -96,7 +96,7 @@ TEST(InitialCluster, MustAgreeWithTheOwnNameAndUrls) {
 
 TEST(Forming, TheLowestIdOfAMajorityFounds) {
   EXPECT_TRUE(why_it_waits(next_step(empty_node(0), {})).contains("a majority"));
-  EXPECT_TRUE(std::get<Found>(next_step(empty_node(1), {waiting(empty_node(2))})).is_hasty);
+  EXPECT_TRUE(std::get<Found>(next_step(empty_node(1), {waiting(empty_node(2))})).needs_delay);
   EXPECT_TRUE(why_it_waits(next_step(empty_node(2), {waiting(empty_node(1))})).contains("is to found"));
   EXPECT_TRUE(why_it_waits(next_step(empty_node(0), {waiting(empty_node(1), true)})).contains("founds"));
 }
@@ -266,7 +266,7 @@ TEST(Forming, AForcedNodeFoundsAloneUnlessTheOthersWereFirst) {
   forced.is_forced = true;
   const Step alone = next_step(forced, {waiting(node_with_data(0, 5, 800))});
   EXPECT_EQ(std::get<Found>(alone).start.membership.members.size(), 1U);
-  EXPECT_TRUE(std::get<Found>(alone).is_hasty) << "it first listens for a member that still runs etcd";
+  EXPECT_TRUE(std::get<Found>(alone).needs_delay) << "it first listens for a member that still runs etcd";
   const net::PeerStatus first = elected(founder(node_with_data(0, 5, 800), node_with_data(1, 5, 700)));
   EXPECT_TRUE(std::holds_alternative<Replace>(next_step(forced, {first})));
 }

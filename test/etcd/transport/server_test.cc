@@ -156,7 +156,7 @@ TEST_F(ServerTest, AnswersTheLastRequestsBeforeItsEnd) {
   socket.send(client.take_output());
   Watched<bool> has_ended;
   while (loop_.on_loop([&] { return fake_.waiting.empty(); })) std::this_thread::yield();
-  loop_.on_loop([&] { server_->send_away([&] { has_ended.change([](bool& it) { it = true; }); }); });
+  loop_.on_loop([&] { server_->drain_clients([&] { has_ended.change([](bool& it) { it = true; }); }); });
   // The client makes a second call before it receives the GOAWAY.
   const std::int32_t second = client.call("/etcdserverpb.KV/Range", test::framed(request));
   const Bytes on_its_way = client.take_output();
@@ -432,7 +432,7 @@ TEST_F(ServerTest, ClosesAConnectionWhenTheStoresNeedItsMemory) {
   test::Http2Client client;
   RawSocket socket(address_);
   finish(client, socket, client.call("/etcdserverpb.KV/Range", test::framed(etcdserverpb::RangeRequest())));
-  account->add(node::MemoryKind::stores, account->free_for_good() + 1);
+  account->add(node::MemoryKind::stores, account->free_for_long_lived() + 1);
   log_.wait([](const std::string& text) { return text.contains("the stores need its memory"); });
   EXPECT_EQ(account->held(node::MemoryKind::connections), 0);
 }

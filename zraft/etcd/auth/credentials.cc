@@ -116,7 +116,7 @@ void Credentials::check_password_of_jwt(const Answers& call, Judge who, Then<voi
     const auto ask = who == Judge::leader ? &MemberReads::ask_newest : &MemberReads::ask_local;
     return group_.read_by(ask, nullptr, query, std::move(judge));
   }
-  group_.callers().ask_as(Sender::this_node(), encode(query), group_.loop().now() + group_.options().patience(),
+  group_.callers().ask_as(Sender::this_node(), encode(query), group_.loop().now() + group_.options().step_timeout(),
                           &MemberReads::ask_newest,
                           [&group = group_, query, judge = std::move(judge)](const StoreAnswer& read) mutable {
                             read ? judge(read) : group.read_here(nullptr, query, std::move(judge));

@@ -138,7 +138,7 @@ void read_accounts(GroupClient& group, const Answers* caller, const kv::ReadAcco
   group.read(caller, query, [&group, then = std::move(then)](auto answer) mutable {
     if (auto* read = answer ? std::get_if<kv::AccountsRead>(&*answer) : nullptr) return then(std::move(*read));
     if (answer || group.callers().lacks_accounts(answer.error()))
-      return then(kv::AccountsRead{.revision = group.reads().told()});
+      return then(kv::AccountsRead{.revision = group.reads().highest_revision()});
     then(std::unexpected(std::move(answer.error())));
   });
 }
@@ -203,7 +203,7 @@ void auth_status(const AuthContext& auth, const pb::AuthStatusRequest& /*request
   group.read_as(without_role, kv::Needs{}, [&group, reply](const auto& read) {
     if (!read && !group.callers().lacks_accounts(read.error())) return reply.refuse(read.error());
     const auto* found = read ? std::get_if<kv::Admitted>(&*read) : nullptr;
-    const kv::Admitted state = found == nullptr ? kv::Admitted{.revision = group.reads().told()} : *found;
+    const kv::Admitted state = found == nullptr ? kv::Admitted{.revision = group.reads().highest_revision()} : *found;
     auto answer = answer_at<pb::AuthStatusResponse>(group, state.revision);
     answer.set_enabled(state.is_on);
     answer.set_authrevision(state.rights_revision);

@@ -70,7 +70,7 @@ void ClientUrls::refresh(MoveOnlyFunction<void()> then) {
   for (const raft::Member& member : members) {
     const auto peer = net::parse_peer(member.peer);
     group_.client().ask(peer ? peer->address : member.peer, net::GetStatus{group_.options().name},
-                        group_.loop().now() + group_.options().patience() / 2,
+                        group_.loop().now() + group_.options().step_timeout() / 2,
                         [this, life = lifetime_.watch(), id = member.id, round](const net::Reply& reply) {
                           if (life.is_over()) return;
                           take(id, reply);

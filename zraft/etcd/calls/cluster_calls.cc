@@ -155,7 +155,7 @@ void move_leader(GroupClient& group, const pb::MoveLeaderRequest& request, const
     if (audited) audited(moved ? Error() : moved.error());
     moved ? reply({}) : reply.refuse(status_of(moved.error()));
   };
-  const Instant deadline = group.loop().now() + group.options().patience() * timeouts_for_transfer;
+  const Instant deadline = group.loop().now() + group.options().step_timeout() * timeouts_for_transfer;
   client::transfer_leadership(group.loop(), group.client(), name, target->peer, deadline, std::move(tell),
                               sender.requesters);
 }

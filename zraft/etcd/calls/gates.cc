@@ -91,7 +91,7 @@ class LastingCall final : public Call {
  public:
   LastingCall(Callers& callers, const std::shared_ptr<Answers>& answers, std::unique_ptr<Call> behind)
       : behind_(std::move(behind)),
-        subscription_(callers.followers().add([this, answers](const roles::HasLost& has_lost) {
+        subscription_(callers.role_subscribers().add([this, answers](const roles::HasLost& has_lost) {
           if (answers->client() != nullptr && has_lost(*answers->client())) behind_->abort(*answers, roles_changed);
         })) {}
 

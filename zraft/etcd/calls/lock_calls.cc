@@ -77,7 +77,7 @@ class QueueCall final : public Call {
   }
   void queue(const Request& request) {
     prefix_ = keys_of_candidates(request.name()).key;
-    subscription_ = group_.callers().followers().add([this](const roles::HasLost& has_lost) {
+    subscription_ = group_.callers().role_subscribers().add([this](const roles::HasLost& has_lost) {
       if (answers_->client() != nullptr && has_lost(*answers_->client())) check_right();
     });
     candidate_.emplace(

@@ -110,7 +110,7 @@ void SnapshotCall::on_message(const google::protobuf::Message& /*request*/) {
 // revision is used, because a snapshot is needed most when the majority is lost.
 void SnapshotCall::ask_leader() {
   waits_for_leader_ = true;
-  group_.loop().wake_at(group_.loop().now() + group_.options().patience() * 2, [this, life = lifetime_.watch()] {
+  group_.loop().wake_at(group_.loop().now() + group_.options().step_timeout() * 2, [this, life = lifetime_.watch()] {
     if (!life.is_over() && std::exchange(waits_for_leader_, false)) ask_member();
   });
   group_.read(nullptr, kv::ReadOverview{}, [this, life = lifetime_.watch()](auto overview) {
@@ -171,7 +171,7 @@ void SnapshotCall::plan() {
 
 // on_drained() resumes the sending. The timeout keeps a stalled client from holding a snapshot slot for ever.
 void SnapshotCall::wait_for_client() {
-  group_.loop().wake_at(group_.loop().now() + HeldState::patience, [this, life = lifetime_.watch(), left = left_] {
+  group_.loop().wake_at(group_.loop().now() + HeldState::idle_timeout, [this, life = lifetime_.watch(), left = left_] {
     if (life.is_over() || left != left_ || is_reading_) return;
     answers_->finish({Status::Code::deadline_exceeded, "the client did not read the snapshot"});
   });

@@ -262,7 +262,7 @@ bool WatchCall::only_cancels() const {
 void WatchCall::serve_batch() {
   if (only_cancels() && !group_.status().problem().empty()) {
     return group_.loop().post([this, life = lifetime_.watch()] {
-      if (!life.is_over()) serve_batch_at(group_.reads().told());
+      if (!life.is_over()) serve_batch_at(group_.reads().highest_revision());
     });
   }
   // Refreshes the member's status first. If the group was replaced, the hub then ends all old watches before the new
@@ -275,7 +275,8 @@ void WatchCall::serve_batch() {
 void WatchCall::read_revision() {
   group_.read_start_of_watch([this, life = lifetime_.watch()](auto answer) {
     if (life.is_over()) return;
-    if (!answer) return only_cancels() ? serve_batch_at(group_.reads().told()) : answers_->finish(answer.error());
+    if (!answer)
+      return only_cancels() ? serve_batch_at(group_.reads().highest_revision()) : answers_->finish(answer.error());
     const auto* overview = std::get_if<kv::Overview>(&*answer);
     if (overview == nullptr) return answers_->finish({Status::Code::internal, "unexpected answer"});
     compacted_ = overview->compacted;

@@ -206,7 +206,7 @@ class EtcdFormingRules final : public host::FormingRules {
 
   [[nodiscard]] Step amend_founding(Step step, const host::Survey& survey) const {
     auto* const found = std::get_if<host::Found>(&step);
-    if (found != nullptr && own_.is_forced) found->is_hasty = own_.members.size() > 1;
+    if (found != nullptr && own_.is_forced) found->needs_delay = own_.members.size() > 1;
     if (found != nullptr && !survey.calling_etcd.empty() && !own_.has_data) {
       return Wait{For::answer, "this node has no data, but etcd at " + survey.calling_etcd +
                                    " takes it for a member. Swap the members that have data, or stop that etcd to "

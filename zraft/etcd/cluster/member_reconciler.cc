@@ -32,7 +32,7 @@ MemberReconciler::MemberReconciler(node::Loop& loop, node::Network& network, Opt
       client_(loop, network,
               {.hosts = {options_.own_address},
                .group = group_,
-               .attempt_timeout = client::patience_for(options_.election_timeout),
+               .attempt_timeout = client::step_timeout_for(options_.election_timeout),
                .origin = net::Origin::node,
                .local_node = options_.local_node},
               random.fork()) {

@@ -41,7 +41,7 @@ class Callers {
   // Asks the guard about a request that the port serves itself, such as a watch.
   [[nodiscard]] Result<> decide(const Answers& caller, net::RequestBody request) const;
   void permit(const Answers& caller, const roles::Right& right, Then<void> then) const;
-  [[nodiscard]] roles::RoleFollowers& followers() { return followers_; }
+  [[nodiscard]] roles::RoleSubscribers& role_subscribers() { return role_subscribers_; }
 
   // --- etcd's users ---
 
@@ -77,7 +77,7 @@ class Callers {
   const GroupOptions& options_;
   const MemberStatus& status_;
   MemberReads& reads_;
-  roles::RoleFollowers followers_;
+  roles::RoleSubscribers role_subscribers_;
   node::Lifetime lifetime_;
 };
 

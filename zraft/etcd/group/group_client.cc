@@ -41,7 +41,7 @@ GroupClient::GroupClient(node::Loop& loop, node::Network& network, GroupOptions 
       client_(loop, network,
               {.hosts = {options_.own_address},
                .group = options_.name,
-               .attempt_timeout = options_.patience(),
+               .attempt_timeout = options_.step_timeout(),
                .loaded_tls = options_.tls,
                .learns_hosts = !options_.needs_own_member,
                .origin = net::Origin::node,
@@ -84,14 +84,14 @@ void GroupClient::begin_history(Instant deadline, Then<void> then) {
   const bool is_old = version != 0 && version < versions::v5;
   // An old version may be stale: the member may lag while the leader has answered, or the group may just have been
   // upgraded. So the write is still tried, with a short deadline.
-  const Instant until = is_old ? std::min(deadline, loop_.now() + options_.patience()) : deadline;
+  const Instant until = is_old ? std::min(deadline, loop_.now() + options_.step_timeout()) : deadline;
   auto done = [this, version, is_old, then = std::move(then)](const client::Outcome& outcome) mutable {
     if (outcome.error.code != Code::ok) {
       const bool is_sure = is_old && (status_.is_current() || !status_.has_member());
       return then(std::unexpected(status_of(is_sure ? too_old(options_.name, version) : outcome.error)));
     }
     const auto applied = kv::decode_revision_outcome(outcome.data);
-    if (applied) reads_.note_told(revision_in(*applied));
+    if (applied) reads_.note_revision(revision_in(*applied));
     history_ = History::begun;
     then({});
   };
@@ -112,7 +112,7 @@ void GroupClient::probe(MoveOnlyFunction<void(bool)> then) {
   // If the store denies this query, this node learns that authentication is on.
   Bytes query = encode(query_of_alarms());
   if (reads_.may_have_authentication()) query = kv::signed_by(Sender::this_node().user, query);
-  reads_.ask_member({std::move(query), {}}, net::Consistency::bounded, loop_.now() + options_.patience(),
+  reads_.ask_member({std::move(query), {}}, net::Consistency::bounded, loop_.now() + options_.step_timeout(),
                     [this, then = std::move(then)](const std::optional<StoreAnswer>& answer) mutable {
                       if (answer && !*answer && answer->error().denial)
                         status_.suspect();  // the alarms are still unread
@@ -182,7 +182,7 @@ void GroupClient::write_at_least_once(const Sender& sender, const kv::RevisionCo
     auto take = [this, done = std::move(done)](const client::Repeated& told) mutable {
       const auto* data = std::get_if<net::Data>(&told.reply.body);
       auto result = decode({.error = told.reply.error, .data = data == nullptr ? Bytes() : data->data});
-      if (result) std::visit([this](auto& any) { any.revision = reads_.told(); }, *result);
+      if (result) std::visit([this](auto& any) { any.revision = reads_.highest_revision(); }, *result);
       done(std::move(result));
     };
     client_.repeat({.body = net::Propose{options_.name, std::move(message)},
@@ -289,7 +289,7 @@ std::expected<kv::RevisionOutcome, Status> GroupClient::decode(const client::Out
 void GroupClient::take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome>& then) {
   auto result = decode(outcome);
   if (!result) return then(std::move(result));
-  reads_.note_told(revision_in(*result));
+  reads_.note_revision(revision_in(*result));
   const auto* refusal = std::get_if<kv::Refusal>(&*result);
   const bool needs_alarm = options_.raises_alarm && refusal != nullptr && refusal->why == kv::Refusal::Why::no_space;
   if (!needs_alarm) return then(std::move(*result));
@@ -329,7 +329,7 @@ void GroupClient::read_start_of_watch(Then<kv::RevisionAnswer> then) {
   begin(loop_.now() + options_.request_time(), [this, then = std::move(then)](auto begun) mutable {
     if (!begun) return then(std::unexpected(std::move(begun.error())));
     read_here(nullptr, kv::ReadOverview{},
-              [this, told = reads_.told(), then = std::move(then)](StoreAnswer answer) mutable {
+              [this, told = reads_.highest_revision(), then = std::move(then)](StoreAnswer answer) mutable {
                 auto* const overview = answer ? std::get_if<kv::Overview>(&*answer) : nullptr;
                 if (overview != nullptr && status_.is_cut_off())
                   overview->revision = std::max(overview->revision, told);
@@ -339,7 +339,7 @@ void GroupClient::read_start_of_watch(Then<kv::RevisionAnswer> then) {
 }
 
 void GroupClient::ask_hold(const kv::Hold& hold, Then<kv::RevisionAnswer> then) {
-  const Instant deadline = loop_.now() + (status_.is_current() ? options_.request_time() : options_.patience());
+  const Instant deadline = loop_.now() + (status_.is_current() ? options_.request_time() : options_.step_timeout());
   callers_.ask_as(Sender::this_node(), encode(kv::RevisionQuery(hold)), deadline, &MemberReads::ask_stale,
                   std::move(then));
 }
@@ -349,7 +349,8 @@ void GroupClient::ask_hold(const kv::Hold& hold, Then<kv::RevisionAnswer> then) 
 void GroupClient::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
   auto pace = [this, from = query.from, then = std::move(then)](StoreAnswer answer) mutable {
     const kv::Revision known = answer ? revision_in(*answer) : 0;
-    if (known == 0 || from <= known || reads_.told() <= known || !status_.is_cut_off()) return then(std::move(answer));
+    if (known == 0 || from <= known || reads_.highest_revision() <= known || !status_.is_cut_off())
+      return then(std::move(answer));
     loop_.wake_at(loop_.now() + pause_until_ready,
                   [life = lifetime_.watch(), answer = std::move(answer), then = std::move(then)]() mutable {
                     if (!life.is_over()) then(std::move(answer));

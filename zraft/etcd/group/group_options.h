@@ -47,7 +47,7 @@ struct GroupOptions {
   node::Allowance patient_bytes = {};                       // memory for writes that may outlive their calls
 
   // The timeout for a step that needs neither an election nor the disk.
-  [[nodiscard]] Duration patience() const { return client::patience_for(election_timeout); }
+  [[nodiscard]] Duration step_timeout() const { return client::step_timeout_for(election_timeout); }
   // The timeout of a request. The request then ends with `Unavailable`, so its client tries another node.
   [[nodiscard]] Duration request_time() const { return client::request_time_for(election_timeout); }
   // Returns the deadline for a request of this call. `caller` is null for a request of the node itself.

@@ -67,11 +67,11 @@ void HeldState::read(kv::Txn ranges, Then<kv::RevisionAnswer> then) {
 }
 
 void HeldState::watch_progress() {
-  timer_ = group_.loop().wake_at(used_ + patience, [weak = weak_from_this()] {
+  timer_ = group_.loop().wake_at(used_ + idle_timeout, [weak = weak_from_this()] {
     const std::shared_ptr<HeldState> self = weak.lock();
     if (self == nullptr || self->group_life_.is_over()) return;
     self->timer_ = {};
-    self->group_.loop().now() < self->used_ + patience ? self->watch_progress() : self->release();
+    self->group_.loop().now() < self->used_ + idle_timeout ? self->watch_progress() : self->release();
   });
 }
 

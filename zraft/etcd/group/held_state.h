@@ -7,7 +7,7 @@
 //   4. read() for each page. A request is authorised once, so the node reads the pages in its own name.
 //
 // Without a hold, the pages come from the history, and a compaction can end the read. There is no hold if this node has
-// no member that keeps up, if the member is over its limits (machines/rules/held_states.h), or after `patience` has
+// no member that keeps up, if the member is over its limits (machines/rules/held_states.h), or after `idle_timeout` has
 // passed without a read.
 #pragma once
 
@@ -22,7 +22,7 @@ namespace zraft::etcd {
 // The destructor releases the state. No callback runs after the GroupClient is destroyed.
 class HeldState : public std::enable_shared_from_this<HeldState> {
  public:
-  static constexpr Duration patience = Duration::seconds(120);
+  static constexpr Duration idle_timeout = Duration::seconds(120);
 
   // Requires: a std::shared_ptr owns this object.
   explicit HeldState(GroupClient& group) : group_(group), id_(static_cast<std::uint64_t>(group.draw_lease())) {}
@@ -38,7 +38,7 @@ class HeldState : public std::enable_shared_from_this<HeldState> {
   [[nodiscard]] bool is_too_late_for(kv::Revision revision) const { return is_frozen_ && revision < oldest_; }
   // Requires: each range names its revision.
   void read(kv::Txn ranges, Then<kv::RevisionAnswer> then);
-  // Restarts the idle timeout `patience`, as read() does.
+  // Restarts the idle timeout `idle_timeout`, as read() does.
   void note_progress() { used_ = group_.loop().now(); }
 
  private:

@@ -36,7 +36,8 @@ MemberReads::MemberReads(node::Loop& loop, client::AsyncClient& client, const Gr
 // Returns the deadline for this node's member. It is early enough that the leader still has time to answer instead.
 Instant MemberReads::end_of_try(Instant deadline) const {
   const Instant now = loop_.now();
-  const Duration time = status_.is_current() ? options_.patience() : options_.patience() / share_of_lagging_member;
+  const Duration time =
+      status_.is_current() ? options_.step_timeout() : options_.step_timeout() / share_of_lagging_member;
   return now + std::min(time, (deadline - now) / 2);
 }
 
@@ -83,17 +84,17 @@ void MemberReads::ask_leader_keyless(Question&& query, Instant deadline, Then<kv
   auto take = [this, then = std::move(then)](const client::Outcome& outcome) mutable {
     if (outcome.error.code != Code::ok) status_.suspect();
     StoreAnswer answer = decode(outcome.error, outcome.data);
-    if (!answer || revision_in(*answer) <= told()) return then(std::move(answer));
-    const Instant until = loop_.now() + options_.patience() / share_of_keyless_answer;
+    if (!answer || revision_in(*answer) <= highest_revision()) return then(std::move(answer));
+    const Instant until = loop_.now() + options_.step_timeout() / share_of_keyless_answer;
     const Bytes overview = encode(kv::RevisionQuery(kv::ReadOverview{}));
     const kv::Revision wanted = revision_in(*answer);
     auto tell = [this, answer = std::move(answer), then = std::move(then)](const auto& /*overview*/) mutable {
-      std::visit([this](auto& any) { any.revision = told(); }, *answer);
+      std::visit([this](auto& any) { any.revision = highest_revision(); }, *answer);
       then(std::move(answer));
     };
     ask_member({overview, {}}, net::Consistency::bounded, until,
                [this, until, overview, wanted, tell = std::move(tell)](const auto& here) mutable {
-                 if (!here || wanted <= told()) return tell(here);
+                 if (!here || wanted <= highest_revision()) return tell(here);
                  ask_member({overview, {}}, net::Consistency::follower, until, std::move(tell));
                });
   };
@@ -126,7 +127,7 @@ void MemberReads::take_back(std::uint64_t number, Forwarded& read) {
     client_.cancel(ended.mapped().request);
     ended.mapped().then(std::move(*answer));
   };
-  ask_member(std::move(read.query), net::Consistency::bounded, loop_.now() + options_.patience(), take,
+  ask_member(std::move(read.query), net::Consistency::bounded, loop_.now() + options_.step_timeout(), take,
              /*may_lag=*/true);
 }
 
@@ -170,7 +171,7 @@ void MemberReads::ask_member(Question&& query, net::Consistency consistency, Ins
                      .staleness_max_ms = consistency == net::Consistency::bounded ? UINT32_MAX : 0};
   client_.ask(
       options_.own_address, std::move(request), deadline,
-      [this, may_lag, least = shown_.told, then = std::move(then)](const net::Reply& reply) mutable {
+      [this, may_lag, least = shown_.highest, then = std::move(then)](const net::Reply& reply) mutable {
         if (reply.error.code == Code::denied) return then(take_answer(reply));
         // An error of the state machine has Data too, and counts as an answer: every member would agree.
         std::optional<StoreAnswer> answer;
@@ -208,7 +209,7 @@ StoreAnswer MemberReads::decode(const Error& error, BytesView data) {
 
 StoreAnswer MemberReads::take_answer(const Error& error, BytesView data) {
   StoreAnswer answer = decode(error, data);
-  if (answer) shown_.told = std::max(shown_.told, revision_in(*answer));
+  if (answer) shown_.highest = std::max(shown_.highest, revision_in(*answer));
   if (const auto* alarms = answer ? std::get_if<kv::Alarms>(&*answer) : nullptr) shown_.alarms = alarms->members;
   return answer;
 }

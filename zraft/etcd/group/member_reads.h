@@ -47,31 +47,31 @@ class MemberReads {
   using Ask = void (MemberReads::*)(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   void ask_newest(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);  // linearizable
   void ask_leader(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  // Reads from this node's member. The answer has at least the revision told(). If this node has no member, or its
-  // member lags, the leader answers.
+  // Reads from this node's member. The answer has at least the revision highest_revision(). If this node has no member,
+  // or its member lags, the leader answers.
   void ask_here(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Like ask_here(), but a member that is cut off answers even if it lags.
   void ask_local(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Like ask_leader(), for an answer without keys. The reported revision is lowered to one that clients have already
   // seen or that this node's member has applied (rule 4 above).
   void ask_leader_keyless(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  // Asks only this node's member, however stale it is. The revision of the answer does not raise told().
+  // Asks only this node's member, however stale it is. The revision of the answer does not raise highest_revision().
   void ask_stale(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Waits until halfway to the deadline for a change after answered(). If this node's member lags, waits at the leader.
   void ask_after_change(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  // Asks this node's member. `then` gets nullopt if the member times out, or if its revision is below told() and
-  // `may_lag` is false.
+  // Asks this node's member. `then` gets nullopt if the member times out, or if its revision is below
+  // highest_revision() and `may_lag` is false.
   void ask_member(Question&& query, net::Consistency consistency, Instant deadline,
                   MoveOnlyFunction<void(std::optional<StoreAnswer>)> then, bool may_lag = false);
 
   // --- what the answers have shown ---
 
-  // told(): the highest revision in any answer, which clients may have seen. applied_here(): the highest revision in an
-  // answer of this node's member. answered(): the revision of the last answer.
-  [[nodiscard]] kv::Revision told() const { return shown_.told; }
+  // highest_revision(): the highest revision in any answer, which clients may have seen. applied_here(): the highest
+  // revision in an answer of this node's member. answered(): the revision of the last answer.
+  [[nodiscard]] kv::Revision highest_revision() const { return shown_.highest; }
   [[nodiscard]] kv::Revision applied_here() const { return shown_.applied_here; }
   [[nodiscard]] kv::Revision answered() const { return shown_.answered; }
-  void note_told(kv::Revision revision) { shown_.told = std::max(shown_.told, revision); }
+  void note_revision(kv::Revision revision) { shown_.highest = std::max(shown_.highest, revision); }
   // The members for which the alarm NOSPACE is raised.
   [[nodiscard]] const std::vector<std::uint64_t>& alarms() const { return shown_.alarms; }
   void note_alarm(std::uint64_t member);
@@ -84,7 +84,7 @@ class MemberReads {
 
  private:
   struct Shown {
-    kv::Revision told = 0;
+    kv::Revision highest = 0;
     kv::Revision applied_here = 0;
     kv::Revision answered = 0;
     raft::Index answered_index = {};  // the last log entry that `answered` includes

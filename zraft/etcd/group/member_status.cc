@@ -25,7 +25,7 @@ MemberStatus::MemberStatus(node::Loop& loop, client::AsyncClient& client, const 
 }
 
 std::string MemberStatus::leader_problem() const {
-  const bool is_silent = silent_since_ && loop_.now() - *silent_since_ > options_.patience() * silent_requests_max;
+  const bool is_silent = silent_since_ && loop_.now() - *silent_since_ > options_.step_timeout() * silent_requests_max;
   if (member_.membership.members.empty() || is_silent) {
     return "no member of the group " + options_.name + " answers";
   }
@@ -42,7 +42,7 @@ bool MemberStatus::is_cut_off() const {
   const auto is_reached = [this](raft::NodeId id) {
     return id == member_.self || std::ranges::count(member_.contacts, id, &net::Contact::id) != 0;
   };
-  return loop_.now() - *leaderless_since_ >= options_.patience() * timeouts_of_election ||
+  return loop_.now() - *leaderless_since_ >= options_.step_timeout() * timeouts_of_election ||
          !raft::is_quorum(member_.membership, is_reached);
 }
 
@@ -59,7 +59,7 @@ void MemberStatus::tell_listeners() {
 
 void MemberStatus::learn(MoveOnlyFunction<void()> then) {
   const Instant asked = loop_.now();
-  client_.ask(options_.own_address, net::GetStatus{options_.name}, asked + options_.patience(),
+  client_.ask(options_.own_address, net::GetStatus{options_.name}, asked + options_.step_timeout(),
               [this, asked, then = std::move(then)](const net::Reply& reply) mutable {
                 const auto* own = std::get_if<net::Status>(&reply.body);
                 absence_ = own == nullptr || own->peers.empty() ? "" : own->peers.front().problem;
@@ -70,7 +70,7 @@ void MemberStatus::learn(MoveOnlyFunction<void()> then) {
                   end_learning(asked, has_member());
                   return then();
                 }
-                client_.ask(node, net::GetStatus{options_.name}, asked + options_.patience(),
+                client_.ask(node, net::GetStatus{options_.name}, asked + options_.step_timeout(),
                             [this, asked, then = std::move(then)](const net::Reply& other) mutable {
                               const bool has_answer = take(other);
                               others_failed_ = has_answer ? 0 : others_failed_ + 1;

@@ -194,7 +194,7 @@ void WatchHub::end_watches_of_former_group() {
   if (std::exchange(generation_, group_.status().generation()) == group_.status().generation()) return;
   Numbers all;
   for (const auto& [number, watch] : watches_) all.insert(number);
-  end_compacted(all, std::max<kv::Revision>(group_.reads().told(), 1));
+  end_compacted(all, std::max<kv::Revision>(group_.reads().highest_revision(), 1));
   feed_.reset();
   open_.clear();
 }
@@ -217,7 +217,7 @@ bool WatchHub::gives_up(Cursor& cursor, const Answer& answer) {
     warn("watches cannot read the changes from revision " + std::to_string(cursor.next.value) +
          " on, and end if this lasts: " + failure_of(answer).text);
   }
-  return now - *cursor.failing_since >= patience;
+  return now - *cursor.failing_since >= failure_timeout;
 }
 
 void WatchHub::end_failed(const Numbers& watches, const Answer& answer) {
@@ -311,7 +311,7 @@ bool WatchHub::can_join_feed(const Watch& watch) const {
 void WatchHub::go_on(std::uint64_t number, Watch& watch) {
   if (can_join_feed(watch)) return join_feed(number, watch);
   const Subscription& wanted = watch.wanted;
-  const std::int64_t behind = std::max(group_.reads().told().value - wanted.next.value, few_revisions);
+  const std::int64_t behind = std::max(group_.reads().highest_revision().value - wanted.next.value, few_revisions);
   std::shared_ptr<Reader>& reader = open_[{std::bit_width(static_cast<std::uint64_t>(behind)), wanted.wants_previous}];
   if (reader == nullptr || reader->cover_bytes >= Reader::cover_bytes_max) {
     reader = new_reader({.next = wanted.next}, wanted.wants_previous);

@@ -75,7 +75,7 @@ class WatchHub {
     virtual bool on_changes(const Part& part) = 0;
     // Called when the watch has ended because of a compaction. Revisions before `compacted` can no longer be read.
     virtual void on_compacted(kv::Revision compacted) = 0;
-    // Called when the watch has ended because reading its changes has failed for the time `patience`.
+    // Called when the watch has ended because reading its changes has failed for the time `failure_timeout`.
     virtual void on_failed(const Status& why) = 0;
     // Called when this node stops. All changes up to `reached` were reported, and the history begins at `compacted`.
     virtual void on_farewell(kv::Revision /*reached*/, kv::Revision /*compacted*/) {}
@@ -92,7 +92,7 @@ class WatchHub {
     void clear() { set(0); }
   };
 
-  static constexpr Duration patience = Duration::seconds(30);
+  static constexpr Duration failure_timeout = Duration::seconds(30);
 
   explicit WatchHub(GroupClient& group, WatchHubOptions options = {});
 

@@ -271,7 +271,7 @@ bool Http2Session::is_over() const {
 // requests, and get the answers.
 void Http2Session::end_hold() {
   hold_ = nghttp2_session_get_last_proc_stream_id(session_) == 0 ? Hold::dismisses : Hold::serves;
-  send_away();
+  drain_clients();
 }
 
 bool Http2Session::check(Instant now) {
@@ -302,7 +302,7 @@ void Http2Session::answer_probe() {
 
 // Sends a GOAWAY frame that names no last stream, so requests in flight are still served. If the frame named the last
 // served stream, a client would retry later requests, and a write could be applied twice.
-void Http2Session::send_away() {
+void Http2Session::drain_clients() {
   nghttp2_submit_shutdown_notice(session_);
   connection_.want_flush();
 }

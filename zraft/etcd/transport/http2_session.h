@@ -32,7 +32,7 @@ class Http2Session final : public http::Protocol {
   [[nodiscard]] std::size_t memory() const override { return received_bytes_ + unsent_bytes_; }
   [[nodiscard]] std::size_t unread_bytes() const override { return unsent_bytes_; }
   [[nodiscard]] bool check(Instant now) override;
-  void send_away() override;
+  void drain_clients() override;
   void stop() override;
 
   // The streams of this session call the following functions.

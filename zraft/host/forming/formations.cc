@@ -51,8 +51,8 @@ std::string peer_as_reached(const Survey& survey, const net::PeerStatus& member)
   return member.peer;
 }
 
-bool is_hasty(const auto& step) {
-  if constexpr (requires { step.is_hasty; }) return step.is_hasty;
+bool needs_delay(const auto& step) {
+  if constexpr (requires { step.needs_delay; }) return step.needs_delay;
   return false;
 }
 
@@ -332,7 +332,7 @@ void Formations::decide(const Shared& formation, const Survey& survey) {
     formation->step_since = loop_.now();
     formation->logged_at.reset();
   }
-  const bool is_early = std::visit([](const auto& any) { return is_hasty(any); }, step);
+  const bool is_early = std::visit([](const auto& any) { return needs_delay(any); }, step);
   if (is_early && loop_.now() - formation->step_since < forming_delay) return take(formation, Wait{});
   if (found != nullptr) announced_[desired.group] = candidate_of(desired, /*is_founding=*/true);
   if (const auto* why = std::get_if<Error>(&step)) return take(formation, *why);

@@ -114,7 +114,7 @@ Step step_over(const DesiredGroup& desired, const Survey& survey, const net::Pee
     voters.insert(std::ranges::lower_bound(voters, own.id), own.id);
     std::erase(change.wanted.promoting, own.id);
   }
-  return Replace{std::move(change), row, lost.peer, own.id, /*is_hasty=*/is_restored};
+  return Replace{std::move(change), row, lost.peer, own.id, /*needs_delay=*/is_restored};
 }
 
 Step step_into(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& row) {
@@ -203,7 +203,7 @@ Step found_with(const DesiredGroup& desired, const Survey& survey, const Statuse
     start.self = client::founder_id_of(start.group_id, desired.node, first_entries.term);
   }
   start.membership.removed = {raft::founder_mark(start.self, has_data ? desired.last.term : first_entries.term)};
-  return Found{.start = std::move(start), .is_hasty = !has_all};
+  return Found{.start = std::move(start), .needs_delay = !has_all};
 }
 
 // Decides which node founds the group. `candidates`: the other candidates of the same cluster.
@@ -308,7 +308,7 @@ Step step_of_member(const DesiredGroup& desired, const Survey& survey, const net
                         member.leader.empty() && is_blank(member) && !has_seen_election(*desired.rules, member);
   if (is_fresh && any([&](const auto& row) { return is_superseded(desired, survey, member, row); }))
     return GiveWay{member};
-  if (is_fresh && is_half_created(desired, survey, member)) return GiveWay{.member = member, .is_hasty = true};
+  if (is_fresh && is_half_created(desired, survey, member)) return GiveWay{.member = member, .needs_delay = true};
   if (member.is(MemberRole::removed) || any([&](const auto& row) { return is_left_out(member, row); })) {
     if (client::is_beyond_recovery(member, survey.others)) {
       return Wait{For::removed, "the group " + desired.group + " was recovered from an older copy than " + member.peer,

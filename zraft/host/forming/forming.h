@@ -71,14 +71,14 @@ struct Survey {
 
 struct Found {
   net::StartPeer start = {};
-  bool is_hasty = false;  // a slow node may still answer, so act only if the step stays the same for forming_delay
+  bool needs_delay = false;  // a slow node may still answer, so act only if the step stays the same for forming_delay
 };
 struct Replace {
   net::ChangeMembers change = {};
   net::PeerStatus through = {};  // the member that decides on the change
   std::string lost_peer = {};    // the peer under which the group lists this node
   raft::NodeId id = {};          // the id of this node's new member, once the change has succeeded
-  bool is_hasty = false;         // wait for forming_delay: the group's creator may yet start the listed member
+  bool needs_delay = false;      // wait for forming_delay: the group's creator may yet start the listed member
 };
 struct Join {
   net::StartPeer start = {};
@@ -87,7 +87,7 @@ struct Join {
 struct GiveWay {
   net::PeerStatus member = {};
   std::string address = {};  // of a member of the competing group; empty if there is none
-  bool is_hasty = false;     // wait for forming_delay: the group's creator may yet start the other members
+  bool needs_delay = false;  // wait for forming_delay: the group's creator may yet start the other members
 };
 struct Wait {
   enum class For : std::uint8_t {

@@ -58,12 +58,12 @@ void LinkWatches::end_all() {
   for (auto& [request, place] : std::exchange(places_, {})) unwatch_later(links_, std::move(place), id_of(request));
 }
 
-void LinkWatches::tell(const WatchNotification& told) {
-  const auto found = places_.find(told.watch.request);
+void LinkWatches::tell(const WatchNotification& notification) {
+  const auto found = places_.find(notification.watch.request);
   if (found == places_.end()) return;  // the watch has ended, and the client knows
   if (connection_.queued_bytes() > links_.parts().host.options.watch_queue_bytes_max) return cut_off();
-  if (told.is_last) places_.erase(found);
-  send_event(told);
+  if (notification.is_last) places_.erase(found);
+  send_event(notification);
 }
 
 void LinkWatches::cut_off() {
@@ -80,14 +80,15 @@ void LinkWatches::cut_off() {
   end_all();
 }
 
-void LinkWatches::send_event(const WatchNotification& told) {
-  net::WatchEvent event{.watch = told.watch.request,
-                        .what = told.what,
-                        .is_last = told.is_last,
-                        .index = told.index,
-                        .error = told.error};
-  Pieces body = told.changes == nullptr ? Pieces{piece_of(net::encode(event))}
-                                        : net::encode(event, links_.encoded(connection_.owning_shard(), told.changes));
+void LinkWatches::send_event(const WatchNotification& notification) {
+  net::WatchEvent event{.watch = notification.watch.request,
+                        .what = notification.what,
+                        .is_last = notification.is_last,
+                        .index = notification.index,
+                        .error = notification.error};
+  Pieces body = notification.changes == nullptr
+                    ? Pieces{piece_of(net::encode(event))}
+                    : net::encode(event, links_.encoded(connection_.owning_shard(), notification.changes));
   if (size_of(body) > net::frame_body_max) {
     event.what = net::WatchEvent::What::closed;
     event.is_last = true;
@@ -95,7 +96,8 @@ void LinkWatches::send_event(const WatchNotification& told) {
                                         " bytes that are watched, more than a message can have; read them, and watch "
                                         "again"};
     body = {piece_of(net::encode(event))};
-    if (const auto found = places_.extract(told.watch.request)) unwatch_later(links_, found.mapped(), told.watch);
+    if (const auto found = places_.extract(notification.watch.request))
+      unwatch_later(links_, found.mapped(), notification.watch);
   }
   connection_.send(node::FrameKind::watch_event, std::move(body));
 }

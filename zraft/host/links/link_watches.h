@@ -33,7 +33,7 @@ class LinkWatches {
   // Closes the connection if it has watches. The client sets them again, and each is admitted anew.
   void close_if_any(const std::string& why);
   void end_all();
-  void tell(const WatchNotification& told);
+  void tell(const WatchNotification& notification);
 
  private:
   struct Place {
@@ -46,7 +46,7 @@ class LinkWatches {
   [[nodiscard]] session::WatchId id_of(std::uint64_t request) const;
   void at(std::size_t shard, Shards::Task task);
   void cut_off();
-  void send_event(const WatchNotification& told);
+  void send_event(const WatchNotification& notification);
 
   Links& links_;
   ServedLink& connection_;

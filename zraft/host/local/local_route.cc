@@ -133,15 +133,15 @@ void LocalRoute::serve(net::Request&& request, net::Requesters requesters, Answe
   if (front_end_ && !is_for_member(request.body)) {
     auto share = at_host_.take(bytes);
     if (share == nullptr)
-      return run_at(shard, bytes, [](Host&, Answer told) { told(too_many_waiting()); }, std::move(back));
+      return run_at(shard, bytes, [](Host&, Answer reply_to) { reply_to(too_many_waiting()); }, std::move(back));
     back = [share = std::move(share), back = std::move(back)](net::Reply reply) mutable { back(std::move(reply)); };
   }
   if (auto* open = std::get_if<net::OpenSession>(&request.body); open && front_end_ && node.names_nodes) {
     if (open->client.empty()) open->client = node.hello.name;  // as roles::sign() would
   }
   roles::Caller caller = front_end_ ? roles::Caller(sender_, std::move(requesters)) : roles::Caller::this_node(handle_);
-  auto serve = [shard, request = std::move(request), caller = std::move(caller)](Host& host, Answer told) mutable {
-    LocalPort::serve(host, shard, std::move(request), caller, std::move(told));
+  auto serve = [shard, request = std::move(request), caller = std::move(caller)](Host& host, Answer reply_to) mutable {
+    LocalPort::serve(host, shard, std::move(request), caller, std::move(reply_to));
   };
   run_at(shard, bytes, std::move(serve), std::move(back));
 }

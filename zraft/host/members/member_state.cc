@@ -27,9 +27,9 @@ Transition on(const Loading&, const Failed& event) { return {Damaged{event.why},
 // The log still works when a state machine fails, for example because the disk of its database is full. So the member
 // starts again when the failure has passed, as after a restart of the process.
 Transition on(const Running& state, const Failed& event) {
-  return {state, {report_failure, is_transient(event.why.code) ? hand_on : drop_fetch}};
+  return {state, {report_failure, is_transient(event.why.code) ? release_log : drop_fetch}};
 }
-Transition on(const Running&, const HandedOn& event) { return {Damaged{event.why}, {stop, repair, tell_view}}; }
+Transition on(const Running&, const LogReleased& event) { return {Damaged{event.why}, {stop, repair, tell_view}}; }
 
 Transition on(const Damaged& state, const RetryIsDue&) {
   return state.is_restarting ? Transition{state} : Transition{Damaged{state.why, true}, {prepare}};

@@ -37,7 +37,7 @@ struct Ready {};  // the member's state machine is prepared, and the catalogue o
 struct Failed {   // the member's creation, its preparation or its node::Node has failed
   Error why;
 };
-struct HandedOn {  // the failed node::Node has made its log durable, and has returned it
+struct LogReleased {  // the failed node::Node has made its log durable, and has returned it
   Error why;
 };
 struct RetryIsDue {};
@@ -47,14 +47,14 @@ struct Unlisted {};  // the catalogue was saved without the member
 struct SaveFailed {
   Error why;
 };
-using Event = std::variant<Ready, Failed, HandedOn, RetryIsDue, Remove, Destroy, Unlisted, SaveFailed>;
+using Event = std::variant<Ready, Failed, LogReleased, RetryIsDue, Remove, Destroy, Unlisted, SaveFailed>;
 
 enum class Effect : std::uint8_t {
   log_creation,
   run,             // starts the node::Node, and ends any repair
   report_failure,  // notifies the program, and logs the failure if the member was not running
   drop_fetch,      // cancels the download of a snapshot
-  hand_on,         // takes the log back from the failed node::Node; HandedOn follows
+  release_log,     // takes the log back from the failed node::Node; LogReleased follows
   repair,          // begins or continues the repair; RetryIsDue follows
   prepare,         // creates the state machine again; Ready or Failed follows
   keep_log,        // keeps a removed member's entries, because the shared log may have to rewrite them

@@ -214,7 +214,7 @@ void MemberTable::perform(MemberRow& member, members::Effect effect, const Error
     case Effect::run: return run(member, std::exchange(prepared, {}));
     case Effect::report_failure: return report_failure(member, why, prepared.lacks_snapshot);
     case Effect::drop_fetch: return member.group->snapshots().drop_fetch();
-    case Effect::hand_on: return hand_on(member, why);
+    case Effect::release_log: return release_log(member, why);
     case Effect::repair: return repair(member, std::exchange(prepared, {}));
     case Effect::prepare:
       member.repair->suspend();
@@ -271,10 +271,10 @@ void MemberTable::report_failure(MemberRow& member, const Error& why, bool lacks
   if (!before || before->why != why) tell_program(shard_, event);
 }
 
-void MemberTable::hand_on(MemberRow& member, const Error& why) {
-  member.group->node().hand_on(with_member(member, [this, why](MemberRow& it, Result<raft::Recovered> log) {
+void MemberTable::release_log(MemberRow& member, const Error& why) {
+  member.group->node().release_log(with_member(member, [this, why](MemberRow& it, Result<raft::Recovered> log) {
     // An error means that the log has failed. The host then stops.
-    if (log) post(it, members::HandedOn{why}, {.recovered = std::move(*log), .problem = why});
+    if (log) post(it, members::LogReleased{why}, {.recovered = std::move(*log), .problem = why});
   }));
 }
 

@@ -67,7 +67,7 @@ class MemberTable {
   void close();
 
   // Applies the event to the member, and performs the effects. For Ready, `prepared` holds the member's state machine
-  // and log. For Failed and HandedOn, it holds the log and the problem.
+  // and log. For Failed and LogReleased, it holds the log and the problem.
   void step(MemberRow& member, const members::Event& event, PreparedPeer prepared = {});
   // Marks a running or damaged member as removed, in a later task. It stops, and keeps its data.
   void remove(directories::PeerKey key);
@@ -108,7 +108,7 @@ class MemberTable {
   void perform(MemberRow& member, members::Effect effect, const Error& why, PreparedPeer& prepared);
   void run(MemberRow& member, PreparedPeer prepared);
   void report_failure(MemberRow& member, const Error& why, bool lacks_snapshot);
-  void hand_on(MemberRow& member, const Error& why);
+  void release_log(MemberRow& member, const Error& why);
   void repair(MemberRow& member, PreparedPeer prepared);
   void keep_log(MemberRow& member);
   void stop(MemberRow& member);

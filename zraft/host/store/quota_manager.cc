@@ -29,19 +29,19 @@ Bytes from_node(const kv::StoreUsage& store, Bytes command) {
   return kv::signed_by({kv::Caller::Kind::node}, command);
 }
 
-SharedRoom::SharedRoom(std::uint64_t quota_bytes, std::shared_ptr<const node::MemoryAccount> its_account)
+StoreMemoryPool::StoreMemoryPool(std::uint64_t quota_bytes, std::shared_ptr<const node::MemoryAccount> its_account)
     : account(std::move(its_account)),
       first_limit(account == nullptr ? 0 : account->limit()),
       first_total(static_cast<std::int64_t>(std::min<std::uint64_t>(quota_bytes, room_max)) / share * (share + 1)) {}
 
-std::int64_t SharedRoom::total() const {
+std::int64_t StoreMemoryPool::total() const {
   if (account == nullptr) return first_total;
   const double growth = static_cast<double>(account->limit()) / static_cast<double>(first_limit);
   return static_cast<std::int64_t>(static_cast<double>(first_total) * growth);
 }
 
 // If a store has a chosen quota, `left` is reduced to match: such a store may use twice the sum of its size and `left`.
-node::Room SharedRoom::now() const {
+node::Room StoreMemoryPool::now() const {
   const std::int64_t taken = used.load(std::memory_order_relaxed);
   const std::int64_t total = this->total();
   const auto with_reserve = [&](node::Room room) {
@@ -65,7 +65,7 @@ node::Room SharedRoom::now() const {
                        .lost = static_cast<std::uint64_t>(left_of(free + unaccounted) - left_of(free))});
 }
 
-std::uint64_t SharedRoom::memory_needed() const {
+std::uint64_t StoreMemoryPool::memory_needed() const {
   if (account == nullptr || first_total == 0) return 0;
   const std::int64_t total = quota_with_margin(std::max<std::int64_t>(used - (doubled / 2), 0)) / share * (share + 1);
   const double factor = static_cast<double>(first_limit) / static_cast<double>(first_total);

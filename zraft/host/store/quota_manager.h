@@ -32,9 +32,9 @@
 namespace zraft::host {
 
 // The memory for the stores of a host, shared by its shards.
-struct SharedRoom {
+struct StoreMemoryPool {
   // With an account, the total scales with the account's limit, and less is free while its reserve needs the memory.
-  explicit SharedRoom(std::uint64_t quota_bytes, std::shared_ptr<const node::MemoryAccount> its_account = nullptr);
+  explicit StoreMemoryPool(std::uint64_t quota_bytes, std::shared_ptr<const node::MemoryAccount> its_account = nullptr);
   [[nodiscard]] node::Room now() const;
   // The memory limit that a node needs to hold all these stores with a safe margin. 0 without an account.
   [[nodiscard]] std::uint64_t memory_needed() const;
@@ -94,10 +94,10 @@ class QuotaManager {
   const kv::StoreUsage& usage_;
   node::Loop& loop_ = member_.shard.loop;
   node::Node& node_ = member_.node;
-  SharedRoom* const room_ = member_.shard.host.room.get();
+  StoreMemoryPool* const room_ = member_.shard.host.room.get();
   std::uint64_t bytes_ = 0;    // the bytes that this store has taken from `room_`
   std::uint64_t doubled_ = 0;  // equals `bytes_` if the store has a chosen quota, and otherwise 0
-  std::uint64_t claimed_ = 0;  // this store's parts of SharedRoom::claimed and SharedRoom::unfilled
+  std::uint64_t claimed_ = 0;  // this store's parts of StoreMemoryPool::claimed and StoreMemoryPool::unfilled
   std::uint64_t unfilled_ = 0;
   std::uint64_t peak_bytes_ = 0;  // the size before the store shrank; counts until `peak_until_`
   Instant peak_until_;

@@ -121,7 +121,7 @@ void HeldStates::on_command(ClusterTime time) {
       if (std::exchange(held.was_used, false)) held.used = time;
     }
     std::erase_if(holds_, [time](const Held& held) {
-      return time.ns - held.used.ns >= (held.state == nullptr ? keeping_time : patience).ns;
+      return time.ns - held.used.ns >= (held.state == nullptr ? keeping_time : idle_timeout).ns;
     });
     while (costs_too_much()) holds_.pop_front();
     // Ends the holds that are not frozen yet if they keep too much history. Kept changes cost extra memory only once

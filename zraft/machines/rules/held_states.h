@@ -6,7 +6,7 @@
 //
 // No command, digest or snapshot depends on a hold. The store ends a hold in any of these cases, and its reader then
 // gets the refusal `compacted`:
-//   - The hold was not read for the time `patience`, or was not frozen within `keeping_time`.
+//   - The hold was not read for the time `idle_timeout`, or was not frozen within `keeping_time`.
 //   - It is the oldest hold, and all holds together cost more than half the default quota plus the memory that the
 //     store leaves free. Without a default quota, or before group version 11, the limit is the larger of
 //     Quota::memory_quota() and the size of the largest held state.
@@ -30,7 +30,7 @@ class HeldStates {
  public:
   static constexpr std::size_t holds_max = 256;
   // Idle timeout of a frozen hold, in case its reader has died.
-  static constexpr Duration patience = Duration::seconds(150);
+  static constexpr Duration idle_timeout = Duration::seconds(150);
   static constexpr Duration keeping_time = Duration::seconds(15);
 
   // Requires: the store outlives this object.
