@@ -39,7 +39,7 @@ std::unique_ptr<client::AsyncClient> client_of_handle(node::Loop& loop, node::Ne
   const LocalPort::Facts& node = route->port().facts();
   client::Settings settings{.hosts = {node.address},
                             .group = group,
-                            .attempt_timeout = client::patience_for(node.election_timeout),
+                            .attempt_timeout = client::step_timeout_for(node.election_timeout),
                             .origin = net::Origin::node,
                             .local_node = std::move(route)};
   return std::make_unique<client::AsyncClient>(loop, network, std::move(settings), random,
@@ -148,6 +148,7 @@ void MemberRequests::metrics(Done<std::string> done) {
       answer({.body = net::Data{monitoring::page_of({member}, host.load())}});
     };
     route_->call(0, std::move(read), [done = tracked(std::move(done))](net::Reply reply) mutable {
+      if (reply.error.code != Code::ok) return done(std::unexpected(std::move(reply.error)));
       done(std::move(std::get<net::Data>(reply.body).data));
     });
   });
