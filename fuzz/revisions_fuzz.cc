@@ -136,7 +136,7 @@ void run(BytesView input) {
   CHECK(kv::is_revision_command(input) || !kv::decode_revision_command(input), "a command can be told from others");
   CHECK(kv::is_revision_query(input) || !kv::decode_revision_query(input), "a query can be told from others");
   run_stores(input, machines::Revisions::index, versions::v10);
-  run_stores(input, machines::Revisions::index, versions::v10);
+  run_stores(input, machines::Revisions::index, versions::v11);
   run_stores(input, machines::Revisions::counted, versions::v10);
   run_stores(input, machines::Revisions::counted, versions::v11);
   run_with_users(input);
