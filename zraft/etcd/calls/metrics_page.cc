@@ -44,7 +44,7 @@ void add_node_metrics(Metrics& metrics, const MetricValues& values) {
   const std::string& version = values.version;
   add_gauge(metrics, "etcd_server_version", "The version of etcd whose API this node of zraft serves.", 1,
             {{"server_version", version}});
-  add_gauge(metrics, "etcd_cluster_version", "The same without its last number.", 1,
+  add_gauge(metrics, "etcd_cluster_version", "The major and minor version of etcd whose API this node serves.", 1,
             {{"cluster_version", version.substr(0, version.rfind('.'))}});
   add_gauge(metrics, "etcd_server_has_leader", "1 if the member on this node knows a leader.",
             values.member && !values.member->leader.empty() ? 1 : 0);
@@ -70,7 +70,7 @@ void add_member_metrics(Metrics& metrics, const net::PeerStatus& member) {
             member.applied.value);
   add_gauge(metrics, "etcd_mvcc_db_total_size_in_bytes", "Size of the store, as its quota counts it.",
             member.data_bytes);
-  add_gauge(metrics, "etcd_mvcc_db_total_size_in_use_in_bytes", "The same, because the store needs no defragmentation.",
+  add_gauge(metrics, "etcd_mvcc_db_total_size_in_use_in_bytes", "Size of the store. Always equal to the total size.",
             member.data_bytes);
   if (member.quota_bytes == 0) return;
   add_gauge(metrics, "etcd_server_quota_backend_bytes", "Quota of the store.", member.quota_bytes);
