@@ -29,7 +29,7 @@ endif()
 
 # The examples, built with the tree, and a C program. test/install_test.sh builds the examples against the installed
 # package.
-foreach(example accounts lock election)
+foreach(example counter accounts lock election)
   add_executable(example_${example} ${PROJECT_SOURCE_DIR}/examples/${example}/main.cc)
   target_link_libraries(example_${example} PRIVATE zraft::host zraft::client)
 endforeach()

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Calls user code, and turns an exception into an error (W-29). No other code in zraft catches exceptions.
+// Calls user code, and turns an exception into an error (W-29). Exceptions of libraries, such as that of a thread that
+// cannot start, are caught where these libraries are called.
 #pragma once
 
 #include <exception>
