@@ -17,10 +17,9 @@ function(zraft_layer name)
     set(scope PUBLIC)
     target_link_libraries(zraft_${name} PUBLIC ${ARG_DEPENDS} PRIVATE ${ARG_PRIVATE})
     set_target_properties(zraft_${name} PROPERTIES POSITION_INDEPENDENT_CODE ON)
-    # In such code, GCC otherwise inlines no function that another shared library could replace. A profile of the load
-    # (PGO) adds up to 4 % more writes, but needs two builds.
+    # In such code, GCC otherwise inlines no function that another shared library could replace.
     target_compile_options(zraft_${name} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
-    # With its default of 40 %, GCC stops inlining before it has reached the moves of strings and the decoders.
+    # GCC's default of 40 % is too little to inline the moves of strings and the decoders.
     target_compile_options(zraft_${name} PRIVATE $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=150>
       -fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
   endif()
@@ -50,9 +49,8 @@ function(zraft_compile_quickly)
   endforeach()
 endfunction()
 
-# zraft_use_tcmalloc(target) links the allocator of gperftools. With it, a cluster handles about a fifth more writes. It
-# needs 36 MB of memory from the start, so it is not for short commands. Sanitizers need their own allocator.
-# jemalloc and mimalloc are slower.
+# zraft_use_tcmalloc(target) links the allocator of gperftools. It is faster than that of glibc, but needs
+# 36 MB of memory from the start, so it is not for short commands. Sanitizers need their own allocator.
 function(zraft_use_tcmalloc target)
   if(zraft_has_server AND NOT ZRAFT_SANITIZE)
     target_compile_definitions(${target} PRIVATE ZRAFT_TCMALLOC)

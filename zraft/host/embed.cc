@@ -314,7 +314,7 @@ Result<> HostInside::World::listen_also(const std::vector<std::string>& addresse
   return {};
 }
 
-// The threads keep the policy and priority of the process. SCHED_BATCH would slow them beside other busy programs.
+// The threads keep the scheduling policy and priority of the process.
 Result<> HostInside::World::run_loops() {
   const std::lock_guard lock(mutex);
   for (std::size_t number = 0; number < shards.size(); ++number) {

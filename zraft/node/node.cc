@@ -287,8 +287,7 @@ void Node::keep(Place place, Request&& request) {
 
 // --- the turn ---
 
-// The turn follows at once. A short wait for more requests makes writes 4 % faster with 64 clients, but 16 % slower
-// with 256. Holding requests back until the earlier ones are committed saves a quarter of the disk writes, and no time.
+// The turn follows at once, and does not wait for more requests. Those of one iteration of the loop still share it.
 void Node::want_turn() {
   if (turn_is_wanted_ || stopped_) return;
   turn_is_wanted_ = true;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The implementation with io_uring, which the loop alone uses. The kernel reports completions through the descriptor of
-// the ring. A thread of its own for the log makes puts 11 to 18 % slower, and so does a separate step for the sync.
+// the ring, so a write needs no other thread. Each durable write includes its sync.
 #include <liburing.h>
 
 #include <algorithm>
