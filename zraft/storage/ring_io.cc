@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The implementation with io_uring, which the loop alone uses. The kernel reports completions through the descriptor of
-// the ring, so a write needs no other thread. Each durable write includes its sync.
+// the ring, so a write needs no other thread.
 #include <liburing.h>
 
 #include <algorithm>
