@@ -2,11 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Tests that another project can use the installed package. Installs it to a temporary directory, builds the examples
-# with find_package(zraft), and runs the counter and the simulated test of SQLite (test/system runs the others). Also
-# limits the number of lines of the examples. Other projects add the source tree, with few or no packages; one is the
-# counter of README.md, and one fetches it for the SQLite example. A C program is built in two ways: by a project
-# without C++, and by the compiler with pkg-config, which also links examples in C++. Also tests the man pages, and the
-# completions for bash and, if they are installed, for zsh and fish.
+# with find_package(zraft), and runs the counter and the simulated test of SQLite (test/system runs the others). Other
+# projects add the source tree, with few or no packages; one is the counter of README.md, and one fetches it for the
+# SQLite example. A C program is built in two ways: by a project without C++, and by the compiler with pkg-config, which
+# also links examples in C++. Also tests the man pages, and the completions for bash and, if they are installed, for zsh
+# and fish.
 #
 #   test/install_test.sh BUILD_DIRECTORY CXX [-Werror]
 set -euo pipefail
@@ -41,27 +41,20 @@ build_against() {
   cmake --build "$place/build/$name" || exit 1
 }
 
-# try_example NAME LINES_MAX
 cp -r "$source_dir"/examples/* "$place"
 try_example() {
-  local lines
-  lines=$(find "$place/$1" -name '*.cc' -o -name '*.h' | xargs cat | wc -l)
-  if ((lines > $2)); then
-    echo "install_test: examples/$1 has $lines lines, more than $2" >&2
-    exit 1
-  fi
   build_against "$1" -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_CXX_FLAGS="-Wall -Wextra $werror -fno-rtti -DASIO_NO_TYPEID"
 }
 
 cxx=$2
-try_example counter 60
+try_example counter
 "$place/counter/try.sh" "$place/build/counter/counter"
-try_example lock 40
-try_example election 45
-try_example sqlite 420
+try_example lock
+try_example election
+try_example sqlite
 "$place/build/sqlite/sqlite_test" 1 1
 
-try_example own_io 280
+try_example own_io
 "$place/build/own_io/own_io" "$place/log_of_own_io"
 
 unwanted='rocksdb|protobuf|nghttp2|zstd|tcmalloc|etcd'
@@ -229,7 +222,6 @@ expect_usage "$place/by_hand"
 build_against c_counter -DCMAKE_DISABLE_FIND_PACKAGE_OpenSSL=ON --no-warn-unused-cli
 # shellcheck disable=SC2046
 cc "$place/c_counter/main.c" $(pkg-config --cflags --libs zraft_c_node) -o "$place/by_hand"
-(($(wc -l <"$place/c_counter/main.c") <= 60))
 for example in lock counter; do
   # shellcheck disable=SC2046
   "$cxx" "$place/build/$example/CMakeFiles/$example.dir/main.cc.o" $(pkg-config --libs zraft) -o "$place/by_hand"

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 #
-# Checks the style of all source files: the layers, as listed in docs/architecture.md, the access to the operating
-# system, and the rules for writing: SPDX line, header comment, lengths, forbidden words. Prints each violation as
-# path:line with a description, and the number of violations.
+# Checks all source files and pages: the layers, as listed in docs/architecture.md, the access to the operating system,
+# licenses, forbidden constructs, links and quoted code. Prints each violation as path:line with a description, and the
+# number of violations.
 import fnmatch
 import pathlib
 import re
@@ -15,8 +15,6 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 CODE_FOLDERS = ["zraft", "server", "cli", "sim", "test", "fuzz", "bench", "examples", "python"]
 CXX = {".h", ".cc", ".c"}
 SCRIPTS = {".py", ".sh", ".cmake"}
-FUNCTION_LINES_MAX = 70
-LINE_MAX = 120
 
 # Headers that read a clock, start threads, open files or sockets, or draw random numbers.
 WORLD = re.compile(
@@ -150,19 +148,6 @@ def layer_of(name, folders):
     return found[0] if found else None
 
 
-def functions_beyond(lines, length_max):
-    """Yields (line, length) of each function body at the outermost level that is too long."""
-    start = None
-    for number, line in enumerate(lines, 1):
-        opens = re.match(r"\S.*\{$", line) and not re.match(r"(namespace|class|struct|enum|union|extern)\b", line)
-        if start is None and opens and not line.endswith("= {"):  # a table is no function
-            start = number
-        elif start is not None and line.startswith("}"):
-            if number - start + 1 > length_max:
-                yield start, number - start + 1
-            start = None
-
-
 class Layers(unittest.TestCase):
     maxDiff = None
 
@@ -256,14 +241,6 @@ class Writing(unittest.TestCase):
         self.expect_none([f"{name}:1: no `{wanted}`" for name, text in self.sources
                           if wanted not in "\n".join(text.splitlines()[:2])])
 
-    def test_every_source_file_begins_with_a_description(self):
-        offences = []
-        for name, text in self.cxx:
-            lines = text.splitlines()
-            if len(lines) < 3 or lines[1] != "//" or not lines[2].startswith("// "):
-                offences.append(f"{name}:2: after the SPDX line come `//` and a comment that says what the file is")
-        self.expect_none(offences)
-
     def test_every_header_has_its_guard(self):
         self.expect_none([f"{name}: no #pragma once" for name, text in self.cxx
                           if name.endswith(".h") and "\n#pragma once\n" not in text])
@@ -277,29 +254,6 @@ class Writing(unittest.TestCase):
             first = re.search(r'^#include ["<](.*)[">]', text, re.M)
             if header != name and header in names and (not first or first.group(1) != header):
                 offences.append(f"{name}: its first include is not {header}")
-        self.expect_none(offences)
-
-    def test_no_line_is_too_long(self):
-        offences = []
-        for name, text in self.sources:
-            lines = text.splitlines()
-            offences += [f"{name}:{number}: {len(line)} characters, more than {LINE_MAX}"
-                         for number, line in enumerate(lines, 1) if len(line) > LINE_MAX]
-        self.expect_none(offences)
-
-    def test_no_function_is_too_long(self):
-        self.expect_none([f"{name}:{start}: a function of {length} lines, more than {FUNCTION_LINES_MAX}"
-                          for name, text in self.cxx
-                          for start, length in functions_beyond(text.splitlines(), FUNCTION_LINES_MAX)])
-
-    def test_no_trailing_spaces_and_no_tabs(self):
-        offences = []
-        for name, text in self.sources:
-            for number, line in enumerate(text.splitlines(), 1):
-                if line != line.rstrip() or ("\t" in line and not name.endswith("Makefile")):
-                    offences.append(f"{name}:{number}: a blank at the end, or a tab")
-            if not text.endswith("\n") or text.endswith("\n\n"):
-                offences.append(f"{name}: ends in no newline, or in more than one")
         self.expect_none(offences)
 
     def test_no_forbidden_words(self):

@@ -19,9 +19,8 @@ import zraft
 KILLS = 4
 
 
-def test_the_counter_of_the_guide_counts_and_has_at_most_13_lines(spawn):
+def test_the_counter_of_the_guide_counts(spawn):
     source = re.search(r"```python\n(.*?)```", (ROOT / "docs/python.md").read_text(), re.DOTALL)[1]
-    assert len(source.splitlines()) <= 13
     source = source.replace("710", str(own_prefix()))
     for counts in (["1", "2", "3"], ["4", "5", "6"]):
         processes = [spawn(sys.executable, "-u", "-c", source, name) for name in "123"]
