@@ -28,10 +28,12 @@ groups:
         annotations:
           summary: "no node of group {{ $labels.group }} answers"
           description: "Start the nodes, or mend their network."
+      # The leader's report counts. A scrape during a handover finds no leader, so the other members' reports count then.
       - alert: ZraftWritesRefused
         expr: >-
           max by (job, group, cause) (zraft_obstacle and on (job, instance, group) zraft_can_write == 0
-          and on (job, instance, group) zraft_is_leader == 1)
+          and on (job, instance, group)
+          (zraft_is_leader == 1 or zraft_has_leader == 1 unless on (job, group) zraft_is_leader == 1))
         for: 10s
         labels: {severity: critical}
         annotations:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# For `promtool test rules`: ZraftGroupDown of deploy/alerts.yml, with histories that take too long on real nodes.
+# For `promtool test rules`: alerts of deploy/alerts.yml, with histories that are too long or too rare on real nodes.
 rule_files: [../deploy/alerts.yml]
 evaluation_interval: 1m
 tests:
@@ -33,3 +33,17 @@ tests:
       - {series: 'zraft_has_leader{job="z", instance="a", group="kv"}', values: 1x5 stale}
       - {series: 'zraft_has_leader{job="z", instance="b", group="old"}', values: 1x5 stale}
     promql_expr_test: *only_kv_is_down
+  - name: all disks are nearly full, and the last scrape falls into a handover
+    interval: 1m
+    input_series:
+      - {series: 'zraft_is_leader{job="z", instance="a", group="kv"}', values: 1x4 0}
+      - {series: 'zraft_can_write{job="z", instance="a", group="kv"}', values: 0x4 1}
+      - {series: 'zraft_is_leader{job="z", instance="b", group="kv"}', values: 0x5}
+      - {series: 'zraft_can_write{job="z", instance="b", group="kv"}', values: 0x5}
+      - {series: 'zraft_has_leader{job="z", instance="b", group="kv"}', values: 1x5}
+      - {series: 'zraft_obstacle{job="z", instance="a", group="kv", cause="disk_nearly_full"}', values: 1x5}
+      - {series: 'zraft_obstacle{job="z", instance="b", group="kv", cause="disk_nearly_full"}', values: 1x5}
+    promql_expr_test:
+      - expr: group by (group) (ALERTS{alertname="ZraftWritesRefused", alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{group="kv"}', value: 1}]
