@@ -16,8 +16,8 @@ SPHINX = sphinx==9.2.0 myst-parser==5.2.1 furo==2025.12.19
 
 .DEFAULT_GOAL := help
 .PHONY: help demo build test docs packages test-packages test-upgrade test-etcd sim chaos mutants fuzz clean
-.PHONY: bench-build bench-all bench-peers bench-micro profile test-aarch64 test-library test-systems check-model
-.PHONY: test-package-upgrade
+.PHONY: bench-build bench-all bench-peers bench-micro profile test-aarch64 test-library test-platforms check-model
+.PHONY: test-package-upgrade test-systems
 
 help:
 	@echo "make demo          run three nodes on this machine and kill the leader, until Ctrl-C (ONCE=1: end by itself)"
@@ -27,7 +27,7 @@ help:
 	@echo "make packages      build Debian packages, an archive for other systems, and a wheel: build/packages/"
 	@echo "make test-packages install and use them in a new Debian; needs root"
 	@echo "make test-library  build the counter of README.md in a new Debian with few packages; needs root"
-	@echo "make test-systems  build and test on each system of docs/versions.md, or on SYSTEMS=NAMES; needs root"
+	@echo "make test-platforms build and test on each system of docs/versions.md, or on SYSTEMS=NAMES; needs root"
 	@echo "make test-upgrade  run the examples of earlier builds, and upgrade nodes from another commit: FROM=COMMIT"
 	@echo "make test-package-upgrade  the same, and the packages in etcd's place under a real systemd; needs root"
 	@echo "make test-etcd     run the tests of etcd and its clients; LEADER_KILLS=10: kill the leader every 10 s"
@@ -95,8 +95,8 @@ test-library:
 	@tools/install_deps.sh package_test
 	@test/library_test.sh
 
-test-systems:
-	@test/systems/run.sh $(SYSTEMS)
+test-platforms test-systems:
+	@test/platforms/run.sh $(SYSTEMS)
 
 # The other commit is built in a clone, build/upgrade, with little optimisation. Releases before 0.7.0 are built as
 # they were published, with Debian's compiler.
@@ -144,7 +144,7 @@ endif
 		$(if $(value RUN),--run "$$TEST_PATTERN") $(SUITE)
 
 test-aarch64:
-	@test/systems/run.sh aarch64
+	@test/platforms/run.sh aarch64
 
 sim: build
 	@build/release/bin/zraft-sim --minutes $(MINUTES)

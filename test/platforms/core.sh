@@ -4,7 +4,7 @@
 # Builds zraft::core as a user does, without exceptions and RTTI, installs it, and runs a program in C++17 and the tests
 # of test/core against it. Prints how long the library took to build. Windows programs run under Wine.
 #
-#   test/systems/core.sh [libstdc++] [libc++] [mingw]
+#   test/platforms/core.sh [libstdc++] [libc++] [mingw]
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 (($#)) || set -- libstdc++ libc++ mingw

@@ -5,15 +5,15 @@
 # Debian, in which inside.sh runs. Needs root, a network and micromamba. All take four hours on two cores.
 # With ZRAFT_SYSTEMS, the systems stay in this directory, and the next run builds only what has changed.
 #
-#   test/systems/run.sh [debian-12] [debian-13] [libc++] [aarch64] [newest] [conan] [vcpkg]        (make test-systems)
+#   test/platforms/run.sh [debian-12] [debian-13] [libc++] [aarch64] [newest] [conan] [vcpkg]        (make test-platforms)
 set -euo pipefail
 source_dir=$(cd "$(dirname "$0")/../.." && pwd)
 known=(debian-12 debian-13 libc++ aarch64 newest conan vcpkg)
 (($#)) || set -- "${known[@]}"
 for name in "$@"; do
-  [[ " ${known[*]} " == *" $name "* ]] || { echo "test-systems: the systems are ${known[*]}" >&2 && exit 2; }
+  [[ " ${known[*]} " == *" $name "* ]] || { echo "test-platforms: the systems are ${known[*]}" >&2 && exit 2; }
 done
-((EUID == 0)) || { echo "test-systems: run this as root, because it installs new systems" >&2 && exit 2; }
+((EUID == 0)) || { echo "test-platforms: run this as root, because it installs new systems" >&2 && exit 2; }
 "$source_dir/tools/install_deps.sh" systems
 place=$(mktemp -d)
 trap 'rm -rf --one-file-system "$place"' EXIT
@@ -54,7 +54,7 @@ try_system() {
     mount -t proc proc proc && mount --rbind /dev dev && mount --rbind /sys sys
     pivot_root . mnt && umount --lazy /mnt && cd /src/zraft
     exec env -i HOME=/root LANG=C.UTF-8 PATH=/usr/local/bin:/usr/sbin:/usr/bin \
-      test/systems/inside.sh "$2"' sh "$root" "$1"
+      test/platforms/inside.sh "$2"' sh "$root" "$1"
 }
 
 summary=()
@@ -70,5 +70,5 @@ for name in "$@"; do
   summary+=("$name: $verdict after $((SECONDS - begin)) s")
   [[ -n ${ZRAFT_SYSTEMS:-} ]] || rm -rf --one-file-system "${systems:?}/$name"
 done
-printf '%s\n' "" "${summary[@]}" "test-systems: $(($# - failed)) passed, $failed failed"
+printf '%s\n' "" "${summary[@]}" "test-platforms: $(($# - failed)) passed, $failed failed"
 ((failed == 0))

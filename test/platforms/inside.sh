@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# What test/systems/run.sh does in each new Debian, as root, in the source tree. Only `make` and the toolchain are
+# What test/platforms/run.sh does in each new Debian, as root, in the source tree. Only `make` and the toolchain are
 # installed at first.
 set -euo pipefail
 source_dir=$PWD
