@@ -24,6 +24,12 @@ cmake --install "$build_dir" --prefix "$prefix" >"$place/install.log"
 diff <(cd "$prefix/include" && find . -type f | sed 's|^./||' | sort) \
   <(sed -n 's|^  \(zraft/.*\.h\)$|\1|p' "$source_dir/cmake/public_headers.cmake" | sort)
 
+# The packages must run with the libgcc of Debian 12. They bring only their C++ library.
+if objdump -T "$prefix"/bin/* "$prefix"/lib*/libzraft*.so | grep -E 'GCC_(1[3-9]|[2-9][0-9])\.'; then
+  echo "install_test: the libgcc of Debian 12 lacks the symbols above" >&2
+  exit 1
+fi
+
 # The targets of `make demo` build every library that is installed.
 if [[ -f $build_dir/build.ninja ]]; then
   built=$(ninja -C "$build_dir" -t commands zraftd zraft-cli zraft_c)
