@@ -17,11 +17,12 @@ SPHINX = sphinx==9.2.0 myst-parser==5.2.1 furo==2025.12.19
 .DEFAULT_GOAL := help
 .PHONY: help demo build test docs packages test-packages test-upgrade test-etcd sim chaos mutants fuzz clean
 .PHONY: bench-build bench-all bench-peers bench-micro profile test-aarch64 test-library test-platforms check-model
-.PHONY: test-package-upgrade test-systems
+.PHONY: test-package-upgrade test-systems test-extended
 
 help:
 	@echo "make demo          run three nodes on this machine and kill the leader, until Ctrl-C (ONCE=1: end by itself)"
-	@echo "make test          build a release and run its tests"
+	@echo "make test          run the main tests, with the build of the demo unless there is a release"
+	@echo "make test-extended build a release, and run the other tests: slow ones, and those with a browser or Prometheus"
 	@echo "make build         build a release: build/release/bin/{zraftd,zraft,zraft-sim}"
 	@echo "make docs          build the manual as a site with search: build/docs/html/index.html"
 	@echo "make packages      build Debian packages, an archive for other systems, and a wheel: build/packages/"
@@ -44,7 +45,7 @@ help:
 	@echo "make profile       draw a flame graph of the leader under load: build/bench/leader.svg"
 	@echo "make clean         remove build/"
 
-# A first configuration excludes the tests. An existing one stays, unless it is the demo's; only ZRAFT_WERROR always
+# A first configuration excludes the tests. An existing one stays, unless it is a quick one; only ZRAFT_WERROR always
 # follows the environment. One that has failed, because a library was missing, has written no build.ninja.
 IS_CONFIGURED = test -f build/release/build.ninja
 RECONFIGURE = cmake -DZRAFT_WERROR=$(ZRAFT_WERROR) build/release
@@ -55,12 +56,14 @@ CONFIGURE = if ! $(IS_CONFIGURED); then cmake --preset release --fresh -DZRAFT_T
 # The tools for the package for Python come from PyPI. Without them, the rest is still built and tested.
 WITH_PYTHON = -DZRAFT_PYTHON="$$(tools/python_env.sh || echo 'make: leaves out the package for Python' >&2)"
 
-# Without a release, the demo makes a quick build, which all other targets replace. zraft_c is built too, so that the
-# result can be installed.
+# Without a release, `demo` and `test` share a quick build, which all other targets replace.
+CONFIGURE_QUICKLY = if $(IS_CONFIGURED); then $(RECONFIGURE) $(1); \
+	else cmake --preset release --fresh -DZRAFT_QUICK=ON -DZRAFT_TESTS=OFF $(1); fi >/dev/null
+
+# zraft_c is built too, so that the result can be installed.
 demo:
 	@tools/install_deps.sh build
-	@if $(IS_CONFIGURED); then $(RECONFIGURE); \
-		else cmake --preset release --fresh -DZRAFT_TESTS=OFF -DZRAFT_QUICK=ON; fi >/dev/null
+	@$(call CONFIGURE_QUICKLY)
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli zraft_c
 	@ONCE=$(ONCE) tools/demo.sh
 
@@ -69,11 +72,19 @@ build:
 	@cmake --preset release -DZRAFT_TESTS=ON $(WITH_PYTHON)
 	@cmake --build --preset release -j $(JOBS)
 
-test: build
-	@ctest --preset release -j $(JOBS)
+test:
+	@tools/install_deps.sh build test
+	@$(call CONFIGURE_QUICKLY,-DZRAFT_TESTS=ON $(WITH_PYTHON))
+	@cmake --build --preset release -j $(JOBS)
+	@ctest --preset release -j $(JOBS) --label-exclude extended
+
+test-extended:
+	@tools/install_deps.sh extended_test
+	@$(MAKE) --no-print-directory build
+	@ctest --preset release -j $(JOBS) --label-regex extended
 
 docs:
-	@tools/install_deps.sh test
+	@tools/install_deps.sh docs
 	@$$(tools/python_env.sh $(SPHINX)) tools/manual_site.py build/docs
 	@tools/reference.sh build/docs/html/api
 	@echo "build/docs/html/index.html"

@@ -14,12 +14,14 @@ add_test(NAME public_headers_test COMMAND Python3::Interpreter
 add_test(NAME reference_test COMMAND ${PROJECT_SOURCE_DIR}/tools/reference.sh ${CMAKE_BINARY_DIR}/reference)
 add_test(NAME reference_pages COMMAND Python3::Interpreter -B ${PROJECT_SOURCE_DIR}/tools/reference_pages.py
   ${CMAKE_BINARY_DIR}/bin)
+zraft_extended(public_headers_test reference_test)
 # Where Prometheus is installed, it checks the alert rules.
 find_program(PROMTOOL promtool)
 if(PROMTOOL)
   add_test(NAME alert_rules COMMAND ${PROMTOOL} check rules ${PROJECT_SOURCE_DIR}/deploy/alerts.yml
     ${PROJECT_SOURCE_DIR}/deploy/archive_alerts.yml)
   add_test(NAME alert_histories COMMAND ${PROMTOOL} test rules ${PROJECT_SOURCE_DIR}/test/alerts_test.yml)
+  zraft_extended(alert_rules alert_histories)
 endif()
 add_test(NAME mutants_apply COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/test/mutants/run.py --check)
 
@@ -48,12 +50,14 @@ if(alone AND NOT ZRAFT_SANITIZE)
 endif()
 
 add_test(NAME cmake_search_test COMMAND ${PROJECT_SOURCE_DIR}/test/cmake_search_test.sh ${CMAKE_CXX_COMPILER})
+zraft_extended(cmake_search_test)
 
 # These tests build programs against the installed libraries. With sanitizers, these programs would need the same flags.
 if(NOT ZRAFT_SANITIZE)
   add_test(NAME install_test
     COMMAND ${PROJECT_SOURCE_DIR}/test/install_test.sh ${CMAKE_BINARY_DIR} ${CMAKE_CXX_COMPILER} ${werror})
   set_tests_properties(install_test PROPERTIES TIMEOUT 600)
+  zraft_extended(install_test)
   # Runs or checks the commands of each page. The tutorial builds an example against an installed zraft.
   file(GLOB pages CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/*.md)
   file(GLOB_RECURSE more CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/docs/*.md
@@ -63,5 +67,6 @@ if(NOT ZRAFT_SANITIZE)
     add_test(NAME page_${page}
       COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/test/pages_test.py ${CMAKE_BINARY_DIR} ${page})
     set_tests_properties(page_${page} PROPERTIES LABELS pages TIMEOUT 300)
+    zraft_extended(page_${page})
   endforeach()
 endif()

@@ -16,7 +16,7 @@ endif()
 
 # The code under test is built as the preset says. The tests themselves are built with settings that compile fast.
 add_compile_options($<$<CONFIG:RelWithDebInfo>:-O1> $<$<CONFIG:RelWithDebInfo>:-g0>)
-if(ZRAFT_SANITIZE)
+if(ZRAFT_SANITIZE OR ZRAFT_QUICK)
   add_compile_options(-O0)
 endif()
 set(environment "TSAN_OPTIONS=suppressions=${CMAKE_CURRENT_SOURCE_DIR}/tsan.supp")
@@ -24,6 +24,12 @@ set(unit_timeout 120)
 if(CMAKE_CROSSCOMPILING_EMULATOR)
   set(unit_timeout 1800)
 endif()
+
+# zraft_extended(test...) leaves these tests of the current folder to `make test-extended`. That is for tests that take
+# long, compare times, or need a browser, Prometheus or Doxygen.
+function(zraft_extended)
+  set_property(TEST ${ARGN} APPEND PROPERTY LABELS extended)
+endfunction()
 
 function(zraft_tests name)
   cmake_parse_arguments(ARG "" "FOLDER" "DEPENDS" ${ARGN})
@@ -130,6 +136,7 @@ if(ZRAFT_PYTHON)
     set_tests_properties(python_${name} PROPERTIES LABELS python TIMEOUT 300 ENVIRONMENT
       "ZRAFT_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};PYTHONPATH=${PROJECT_BINARY_DIR}/python;PYTHONDONTWRITEBYTECODE=1")
   endforeach()
+  zraft_extended(python_interpreter python_reports python_objects python_testing python_mistakes)
 endif()
 
 # The clients of test/chaos/run.py, which is run by hand.

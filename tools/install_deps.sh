@@ -2,18 +2,20 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Installs the Debian packages for the given groups of tasks. Installs only missing packages, so a second run does
-# nothing and needs neither root nor a network. Without apt or without root, the groups library, build and test are
-# left to CMake, which names what is really missing.
+# nothing and needs neither root nor a network. Without apt or without root, the first five groups are left to CMake
+# and the tests, which name what is really missing.
 #
-#   tools/install_deps.sh [library] [build] [test] [clang] [lint] [chaos] [bench] [micro] [profile] [packages]
-#     [package_test] [systems] [etcd_test] [go] [aarch64] [libcxx] [mingw]      (no group: build)
+#   tools/install_deps.sh [library] [build] [test] [extended_test] [docs] [clang] [lint] [chaos] [bench] [micro]
+#     [profile] [packages] [package_test] [systems] [etcd_test] [go] [aarch64] [libcxx] [mingw]      (no group: build)
 set -euo pipefail
 
 library=(binutils libc6-dev make libssl-dev liburing-dev nlohmann-json3-dev)
 build=("${library[@]}" ninja-build ccache libcli11-dev libbrotli-dev
   libtomlplusplus-dev librocksdb-dev libzstd-dev libgoogle-perftools-dev libnghttp2-dev
   libprotobuf-dev protobuf-compiler libyaml-dev libcrypt-dev libcurl4-openssl-dev)
-test=(libgtest-dev pkgconf procps strace patch curl doxygen chromium prometheus etcd-client libsqlite3-dev libasio-dev)
+test=(libgtest-dev pkgconf procps strace patch curl etcd-client libsqlite3-dev libasio-dev)
+docs=(doxygen)
+extended_test=("${docs[@]}" chromium prometheus)
 clang=(clang-22 lld-22 libclang-rt-22-dev llvm-22)
 lint=(clang-format-22 libfuse3-dev)
 chaos=(iproute2)
@@ -37,6 +39,8 @@ for group in "${@:-build}"; do
     library) wanted+=("${library[@]}") ;;
     build) wanted+=("${build[@]}") ;;
     test) wanted+=("${test[@]}") ;;
+    docs) wanted+=("${docs[@]}") ;;
+    extended_test) wanted+=("${extended_test[@]}") ;;
     clang) wanted+=("${clang[@]}") ;;
     lint) wanted+=("${lint[@]}") ;;
     chaos) wanted+=("${chaos[@]}") ;;
@@ -64,7 +68,7 @@ missing=()
 # Ends the script where it cannot install. A build may succeed all the same, and only its tools must be named here.
 end_without_installing() {
   local lacking=()
-  if [[ ! " $groups" =~ ^( (library|build|test)?)*$ ]]; then
+  if [[ ! " $groups" =~ ^( (library|build|test|extended_test|docs)?)*$ ]]; then
     echo "install_deps: this task needs Debian's packages: ${missing[*]:-${wanted[*]}}" >&2
     exit 1
   fi
@@ -114,7 +118,9 @@ echo "install_deps: installing ${missing[*]}"
   exit 1
 }
 
-# Debian starts the service of etcd-server. Only its program is needed.
-if [[ " ${missing[*]} " == *" etcd-server "* && -d /run/systemd/system ]]; then
-  "${as_root[@]}" systemctl disable --now etcd
-fi
+# Debian starts the services of these packages. Only their programs are needed.
+for package in etcd-server prometheus; do
+  if [[ " ${missing[*]} " == *" $package "* && -d /run/systemd/system ]]; then
+    "${as_root[@]}" systemctl disable --now "${package%-server}"
+  fi
+done

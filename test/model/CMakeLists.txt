@@ -13,8 +13,10 @@ target_link_libraries(zraft-model PRIVATE zraft_model)
 
 # Without optimisation, the searches take many minutes.
 if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
+  add_test(NAME model_sample COMMAND zraft-model --part 1/16 pairs)
   add_test(NAME model_quick COMMAND zraft-model quick)
   add_test(NAME model_pairs_1 COMMAND zraft-model --part 1/2 pairs)
   add_test(NAME model_pairs_2 COMMAND zraft-model --part 2/2 pairs)
-  set_tests_properties(model_quick model_pairs_1 model_pairs_2 PROPERTIES LABELS model TIMEOUT 600)
+  set_tests_properties(model_sample model_quick model_pairs_1 model_pairs_2 PROPERTIES LABELS model TIMEOUT 600)
+  zraft_extended(model_quick model_pairs_1 model_pairs_2)
 endif()

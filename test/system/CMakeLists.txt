@@ -6,23 +6,25 @@
 if(NOT TARGET zraft-cli)
   return()
 endif()
-set(names ports serving streams lock bad_input stopping stderr lost_disk log_damage read_only kill members moved
-  recover snapshot backup restore archive earlier_data session accounts examples sqlite jobs own_io c_client c_node
-  http http_sessions dashboard monitoring prometheus tls etcd etcd_cluster etcd_flags etcd_users store demo
-  operator)
+set(main ports serving lost_disk read_only kill moved archive c_client c_node http etcd store)
+set(extended streams lock bad_input stopping stderr log_damage members recover snapshot backup restore earlier_data
+  session accounts examples sqlite jobs own_io http_sessions dashboard monitoring prometheus tls etcd_cluster etcd_flags
+  etcd_users demo operator)
 # Python loads the C library into its own process, and others measure memory: none of them goes with a sanitizer.
 if(NOT ZRAFT_SANITIZE)
-  list(APPEND names leader links http_limits)
+  list(APPEND extended leader links http_limits)
 endif()
 set(timeout 180)
 if(ZRAFT_SANITIZE)
   set(timeout 600)
 endif()
-foreach(name ${names})
+foreach(name ${main} ${extended})
   add_test(NAME system_${name} COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   set_tests_properties(system_${name} PROPERTIES LABELS system TIMEOUT ${timeout}
     ENVIRONMENT "ZRAFT_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};PYTHONDONTWRITEBYTECODE=1")
 endforeach()
+list(TRANSFORM extended PREPEND system_)
+zraft_extended(${extended})
 if(TEST system_leader)
   set_tests_properties(system_leader PROPERTIES RUN_SERIAL ON)  # it compares times with the election timeout
 endif()
@@ -48,6 +50,7 @@ add_executable(example_jobs_test ${jobs}/test.cc)
 target_link_libraries(example_jobs_test PRIVATE zraft::testing ${rocksdb})
 add_test(NAME example_jobs_simulated COMMAND example_jobs_test 1 2)
 set_tests_properties(example_jobs_simulated PROPERTIES LABELS testing TIMEOUT ${timeout})
+zraft_extended(example_sqlite_simulated example_jobs_simulated)
 zraft_find_header(has_asio asio.hpp)
 add_executable(example_own_io ${PROJECT_SOURCE_DIR}/examples/own_io/main.cc)
 set_target_properties(example_own_io PROPERTIES CXX_STANDARD 17)

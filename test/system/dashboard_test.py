@@ -12,7 +12,7 @@ from browser import PROGRAM, Page
 from processes import GROUP
 
 
-@unittest.skipUnless(shutil.which(PROGRAM), "Chromium is missing: run tools/install_deps.sh test")
+@unittest.skipUnless(shutil.which(PROGRAM), "Chromium is missing: run tools/install_deps.sh extended_test")
 class Dashboard(AdminTest):
     def open(self, node, **look):
         page = Page(self.place / "browser", **look)

@@ -17,7 +17,7 @@ from processes import GROUP, die_with_parent, free_ports, kill_together
 DEPLOY = pathlib.Path(__file__).parents[2] / "deploy"
 
 
-@unittest.skipUnless(shutil.which("prometheus"), "Prometheus is missing: run tools/install_deps.sh test")
+@unittest.skipUnless(shutil.which("prometheus"), "Prometheus is missing: run tools/install_deps.sh extended_test")
 class Prometheus(AdminTest):
     def start_prometheus(self, nodes):
         rules = (DEPLOY / "alerts.yml").read_text()

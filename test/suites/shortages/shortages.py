@@ -104,7 +104,7 @@ def main() -> int:
     if not (BIN / "zraftd").exists():
         parser.error(f"{BIN / 'zraftd'} is not there: build it, or give its directory as ZRAFT_BIN")
     if not shutil.which("prometheus"):
-        parser.error("Prometheus is missing: run tools/install_deps.sh test")
+        parser.error("Prometheus is missing: run tools/install_deps.sh extended_test")
     if arguments.place:
         play(arguments.seed, arguments.episodes, arguments.place)
         return 0
