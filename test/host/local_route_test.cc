@@ -19,8 +19,8 @@ class RouteOfAFrontEnd : public ::testing::TestWithParam<Audit> {
     world_.names_nodes = true;
     world_.options.audit = GetParam();
     world_.must_start();
-    EXPECT_EQ(world_.reply_to(lone_peer("one", 31)).error.code, Code::ok);
-    EXPECT_EQ(world_.reply_to(lone_peer("two", 32)).error.code, Code::ok);
+    EXPECT_EQ(world_.told(lone_peer("one", 31)).error.code, Code::ok);
+    EXPECT_EQ(world_.told(lone_peer("two", 32)).error.code, Code::ok);
     route_ = std::make_unique<LocalRoute>(world_.host().port(), loop_, net::Origin::front_end);
   }
 
