@@ -75,7 +75,7 @@ build:
 test:
 	@tools/install_deps.sh build test
 	@$(call CONFIGURE_QUICKLY,-DZRAFT_TESTS=ON $(WITH_PYTHON))
-	@cmake --build --preset release -j $(JOBS)
+	@cmake --build --preset release -j $(JOBS) --target main_tests
 	@ctest --preset release -j $(JOBS) --label-exclude extended
 
 test-extended:

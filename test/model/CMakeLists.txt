@@ -13,7 +13,7 @@ target_link_libraries(zraft-model PRIVATE zraft_model)
 
 # Without optimisation, the searches take many minutes.
 if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
-  add_test(NAME model_sample COMMAND zraft-model --part 1/16 pairs)
+  add_test(NAME model_sample COMMAND zraft-model --part 1/32 pairs)
   add_test(NAME model_quick COMMAND zraft-model quick)
   add_test(NAME model_pairs_1 COMMAND zraft-model --part 1/2 pairs)
   add_test(NAME model_pairs_2 COMMAND zraft-model --part 2/2 pairs)
