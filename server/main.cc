@@ -95,10 +95,8 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const 
   const std::string scheme = host.tls() != nullptr ? "https://" : "http://";
   const std::vector directories{settings.host.data_dir, settings.host.log_dir, settings.host.snapshot_dir};
   const health::EtcdNotes notes{etcd::first_term_of, etcd::public_id_of};
-  // A node that serves only its peers has no other group whose status its clients should not see.
   std::optional<http::NodeMonitor::Options> monitor;
-  if (settings.admin_listen == "none" && settings.host.host.serves_only_peers)
-    monitor = {.directories = directories, .log = &recent_log, .notes = notes};
+  if (settings.admin_listen == "none") monitor = {.directories = directories, .log = &recent_log, .notes = notes};
   const auto open_admin = [&, settings, scheme, directories, notes,
                            limits = server::admin_limits_of(account)]() -> Result<> {
     auto admin = http::AdminServer::start({.listen = settings.admin_listen,
@@ -128,7 +126,9 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const 
                                             .header_log = header_log,
                                             .memory = account,
                                             .election_timeout = settings.host.host.election_timeout,
-                                            .monitor = monitor},
+                                            .monitor = monitor,
+                                            // Only then has the node no other group, whose status is not for clients.
+                                            .shows_monitor_to_clients = settings.host.host.serves_only_peers},
                                            host);
     if (!front_end) return fail(front_end);
     const std::lock_guard lock(ends.opening);

@@ -55,7 +55,8 @@ std::vector<Setting> addresses_and_directories() {
             "Or URLs with commas: http://HOST:PORT, unix://PATH, and with TLS https:// and unixs://."},
            [](Settings& s) -> auto& { return s.etcd_listen; }),
       text({"etcd_metrics_listen", "URL,...", "URLs that serve only the probes and the metrics of the etcd port.",
-            "They show no keys, so they need neither TLS nor insecure."},
+            "They show no keys, so they need neither TLS nor insecure.\n"
+            "Without an admin port, they also serve its metrics and a read-only dashboard."},
            [](Settings& s) -> auto& { return s.etcd_metrics_listen; }),
       boolean({"ports_required", "", "End the process if the admin port or the etcd port cannot be opened.",
                "Otherwise the node serves without the port, and tries again."},

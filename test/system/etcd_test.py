@@ -204,6 +204,17 @@ class Metrics(Etcd):
             self.assertIn("grpc_server_handled_total", own)
             self.assertEqual("grpc_server_handling_seconds_count" in own, has_duration, method)
 
+    def test_without_an_admin_port_only_the_metrics_port_shows_the_groups(self):
+        node, metrics = self.nodes[0], f"http://127.0.0.1:{free_ports(1)[0]}"
+        node.stop()
+        node.admin = "none"
+        node.flags += ["--etcd_metrics_listen", metrics, "--ports_required=true"]
+        node.start()
+        node.await_port(int(metrics.rpartition(":")[2]))
+        for url, is_shown in ((metrics, True), (f"http://{node.etcd}", False)):
+            with urllib.request.urlopen(f"{url}/metrics", timeout=wait.PATIENCE) as page:
+                self.assertEqual(b"zraft_has_leader" in page.read(), is_shown, url)
+
     def test_the_metrics_of_etcd_follow_what_happens(self):
         node, other, _ = self.nodes
         self.etcdctl(node, "put", "a", "v" * 5000)

@@ -116,6 +116,7 @@ Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost&
                            .has_roles = host.tls() != nullptr && host.tls()->names_nodes()};
   if (options.tls != nullptr) loop->post([this, tls = options.tls] { net::watch_files(*loop, tls); });
   service.is_held = !options.cluster.initial_cluster.empty();
+  if (options.monitor && options.shows_monitor_to_clients) add_monitor(*options.monitor, options, host, service);
   auto made = std::make_unique<Service>(*loop, service, std::move(methods));
   api = made.get();
   auto opened = http::Port::open(wanted, *loop, std::move(made));
@@ -123,6 +124,7 @@ Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost&
   port = std::move(*opened);
   group->client.status().listen(group->client.life(), [this] { api->look_for_leader(); });
   if (options.metrics_listen.empty()) return {};
+  if (options.monitor && !options.shows_monitor_to_clients) add_monitor(*options.monitor, options, host, service);
   wanted.name = "metrics port";
   wanted.listen = options.metrics_listen;
   service.has_json = false;
@@ -271,7 +273,6 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   service.limits.time_without_leader = group.client.options().step_timeout() * 2;
   world->metrics = std::make_unique<NodeMetrics>(*world->access, group.client, group.health, methods);
   world->metrics->serve_in(service, host.tls(), options.tls);
-  if (options.monitor) world->add_monitor(*options.monitor, options, host, service);
   if (const Result<> open = world->open_ports(options, host, std::move(service), std::move(methods)); !open) {
     return fail(open);
   }
