@@ -39,6 +39,11 @@ def output_of(command: Sequence[object], **more: Any) -> str:
     return str(subprocess.check_output([str(word) for word in command], text=True, **more))
 
 
+def conda_programs(*packages: str) -> pathlib.Path:
+    """A directory with the programs of these packages of conda-forge. The first call installs them."""
+    return pathlib.Path(need([ROOT / "tools/conda_programs.sh", *packages]).strip())
+
+
 def build_go(module: pathlib.Path) -> pathlib.Path:
     """Builds the Go module in this directory, and returns the program, which has the name of the directory."""
     BUILT.mkdir(parents=True, exist_ok=True)

@@ -8,7 +8,6 @@ import json
 import os
 import pathlib
 import random
-import shutil
 import socket
 import subprocess
 import threading
@@ -17,7 +16,7 @@ from typing import Any, Self
 from harness import wait
 from harness.nodes import Server
 from harness.ports import free_port
-from harness.programs import BUILT, need
+from harness.programs import conda_programs
 
 BUCKET = "backups"
 KEYS = {"first": "the-first-secret", "second": "the-second-secret"}
@@ -26,17 +25,12 @@ ERROR = b"<Error><Code>%s</Code><Message>The test disturbs this request.</Messag
 
 
 def weed() -> pathlib.Path:
-    place = BUILT / "seaweedfs"
-    if not (place / "bin/weed").exists():
-        if not shutil.which("micromamba"):
-            raise SystemExit("archive: SeaweedFS comes from conda-forge: install micromamba")
-        need(["micromamba", "create", "--yes", "--prefix", place, "--channel", "conda-forge", "seaweedfs"])
-    return place / "bin/weed"
+    return conda_programs("seaweedfs") / "weed"
 
 
 class Proxy(http.server.ThreadingHTTPServer):
-    def __init__(self, target: int, seed: int):
-        super().__init__(("127.0.0.1", 0), Forwarder)
+    def __init__(self, target: int, seed: int, host: str):
+        super().__init__((host, 0), Forwarder)
         self.target = target
         self.dice = random.Random(seed)
         self.disturbed_share = 0.0
@@ -93,7 +87,7 @@ class Forwarder(http.server.BaseHTTPRequestHandler):
 class Bucket:
     """While a `with` block runs, the environment of this process leads zraft to the bucket."""
 
-    def __init__(self, place: pathlib.Path, seed: int):
+    def __init__(self, place: pathlib.Path, seed: int, host: str = "127.0.0.1"):
         self.place = place
         self.credentials = place / "credentials"
         (place / "weed").mkdir(parents=True)
@@ -110,7 +104,8 @@ class Bucket:
         flags += [f"-{part}.port.grpc={free_port()}" for part in ("master", "volume", "filer", "s3")]
         flags += [f"-{part}.localSocket={place / part}" for part in ("filer", "s3")]
         self.server.flags = [weed(), "server", *flags]
-        self.proxy = Proxy(self.server.port, seed)
+        self.proxy = Proxy(self.server.port, seed, host)
+        self.url = f"http://{host}:{self.proxy.server_port}"
 
     def __enter__(self) -> Self:
         self.server.launch()
@@ -119,7 +114,7 @@ class Bucket:
         threading.Thread(target=self.proxy.serve_forever, daemon=True).start()
         for name in [name for name in os.environ if name.startswith("AWS_")]:
             del os.environ[name]
-        os.environ["AWS_ENDPOINT_URL"] = f"http://127.0.0.1:{self.proxy.server_port}"
+        os.environ["AWS_ENDPOINT_URL"] = self.url
         os.environ["AWS_SHARED_CREDENTIALS_FILE"] = os.environ["AWS_CONFIG_FILE"] = str(self.credentials)
         os.environ["no_proxy"] = "127.0.0.1"
         self.use_key("first")

@@ -8,7 +8,6 @@ import http.client
 import json
 import os
 import pathlib
-import shutil
 import ssl
 import subprocess
 import time
@@ -20,7 +19,7 @@ from harness.archivers import Archiver
 from harness.etcd_cluster import EtcdCluster
 from harness.nodes import Server
 from harness.ports import free_port
-from harness.programs import BUILT, need
+from harness.programs import conda_programs
 
 KUBEADM = "1.34.3"
 PATIENCE = 120
@@ -115,13 +114,7 @@ class ApiServer(Client):
 
 def install_with_kubeadm() -> pathlib.Path:
     """A directory with kubeadm and the API server of its version. That one is too old to read lists by RangeStream."""
-    place = BUILT / f"kubeadm-{KUBEADM}"
-    if not (place / "bin/kubeadm").exists():
-        if not shutil.which("micromamba"):
-            raise SystemExit("suites: kubeadm comes from conda-forge: install micromamba")
-        packages = [f"kubernetes-{part}={KUBEADM}" for part in ("node", "server")]
-        need(["micromamba", "create", "--yes", "--prefix", place, "--channel", "conda-forge", *packages])
-    return place / "bin"
+    return conda_programs(*(f"kubernetes-{part}={KUBEADM}" for part in ("node", "server", "client")))
 
 
 def install(place: pathlib.Path) -> pathlib.Path:
