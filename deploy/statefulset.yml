@@ -1,17 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Three members in etcd's place in Kubernetes, without TLS: every pod that can reach them can read and write. Clients
-# use etcd-client:2379. Push the image (deploy/Dockerfile, target etcd) to your registry, and name it below.
+# Three members in Kubernetes, without TLS and without a backup: every pod that can reach them can read, write and
+# destroy everything. Clients use etcd-client:2379. Push the image (deploy/Dockerfile) to your registry, and name it
+# below, twice. docs/kubernetes.md has the Helm chart from which test/chart_test.py generates this file.
 #   kubectl apply -f deploy/statefulset.yml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: etcd
+  labels:
+    app.kubernetes.io/name: zraft
+    app.kubernetes.io/instance: "etcd"
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: "etcd"}
+---
 apiVersion: v1
 kind: Service
 metadata:
   name: etcd
+  labels:
+    app.kubernetes.io/name: zraft
+    app.kubernetes.io/instance: "etcd"
 spec:
   clusterIP: None
   # A member is ready only after it has found the others by these names.
   publishNotReadyAddresses: true
-  selector: {app: etcd}
+  selector: {app: "etcd"}
   ports:
     - {name: client, port: 2379}
     - {name: peer, port: 2380}
@@ -21,76 +37,100 @@ apiVersion: v1
 kind: Service
 metadata:
   name: etcd-client
+  labels:
+    app.kubernetes.io/name: zraft
+    app.kubernetes.io/instance: "etcd"
 spec:
-  selector: {app: etcd}
+  selector: {app: "etcd"}
   ports:
     - {name: client, port: 2379}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: etcd
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app: etcd}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: etcd
+  labels:
+    app.kubernetes.io/name: zraft
+    app.kubernetes.io/instance: "etcd"
 spec:
   serviceName: etcd
   replicas: 3
   # The first member is not ready before a second one runs.
   podManagementPolicy: Parallel
   selector:
-    matchLabels: {app: etcd}
+    matchLabels: {app: "etcd"}
   template:
     metadata:
-      labels: {app: etcd}
+      labels:
+        app: "etcd"
+        app.kubernetes.io/name: zraft
+        app.kubernetes.io/instance: "etcd"
     spec:
-      # Variables for the service etcd-client would look like settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 999
-        runAsGroup: 999
         fsGroup: 999
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 999
+        runAsNonRoot: true
+        runAsUser: 999
+        seccompProfile:
+          type: RuntimeDefault
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {app: etcd}
+            matchLabels: {app: "etcd"}
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: "etcd"}
       containers:
-        - name: etcd
-          image: zraft-etcd
+        - name: zraft
+          image: "zraft-etcd:latest"
           imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           env:
-            - name: POD
-              valueFrom:
-                fieldRef: {fieldPath: metadata.name}
             - name: NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
-            - name: DOMAIN
-              value: etcd.$(NAMESPACE).svc
+            - name: ZRAFT_HOSTS
+              value: etcd-0.etcd.$(NAMESPACE).svc:2380,etcd-1.etcd.$(NAMESPACE).svc:2380,etcd-2.etcd.$(NAMESPACE).svc:2380
+            - name: PEERS
+              value: etcd-0@etcd-0.etcd.$(NAMESPACE).svc:2380 etcd-1@etcd-1.etcd.$(NAMESPACE).svc:2380 etcd-2@etcd-2.etcd.$(NAMESPACE).svc:2380
+            - name: POD
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+            - {name: DATA, value: "/var/lib/zraft/data/member/zraft"}
+          # The file `recover` asks for one recovery from a lost majority, which needs a stopped node.
           command:
-            - /usr/local/bin/etcd
-            - --name=$(POD)
-            - --data-dir=/var/lib/etcd/data
-            - --listen-client-urls=http://0.0.0.0:2379
-            - --listen-peer-urls=http://0.0.0.0:2380
-            - --listen-metrics-urls=http://0.0.0.0:2381
-            - --advertise-client-urls=http://$(POD).$(DOMAIN):2379
-            - --initial-advertise-peer-urls=http://$(POD).$(DOMAIN):2380
-            - "--initial-cluster=etcd-0=http://etcd-0.$(DOMAIN):2380,etcd-1=http://etcd-1.$(DOMAIN):2380,\
-              etcd-2=http://etcd-2.$(DOMAIN):2380"
-            - --auto-compaction-retention=1h
+            - sh
+            - -c
+            - |
+              if rm /var/lib/zraft/recover 2>/dev/null; then zraft recover kv --data "$DATA" --apply; fi
+              exec zraftd "$@"
+            - zraftd
+          args:
+            - "--admin_listen=none"
+            - "--advertise_client_urls=http://$(POD).etcd.$(NAMESPACE).svc:2379"
+            - "--cluster=etcd"
+            - "--data=/var/lib/zraft/data/member/zraft"
+            - "--etcd_listen=http://0.0.0.0:2379"
+            - "--etcd_metrics_listen=http://0.0.0.0:2381"
+            - "--initial_cluster=etcd-0=http://etcd-0.etcd.$(NAMESPACE).svc:2380,etcd-1=http://etcd-1.etcd.$(NAMESPACE).svc:2380,etcd-2=http://etcd-2.etcd.$(NAMESPACE).svc:2380"
+            - "--initial_cluster_state=existing"
+            - "--insecure=true"
+            - "--listen=0.0.0.0:2380"
+            - "--max_log_size=2048M"
+            - "--name=$(POD)"
+            - "--ports_required=true"
+            - "--quota=0"
+            - "--retention=1h"
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
@@ -109,13 +149,11 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 15
           resources:
-            requests: {cpu: 500m, memory: 1Gi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+            requests:
+              cpu: 500m
+              memory: 1Gi
           volumeMounts:
-            - {name: data, mountPath: /var/lib/etcd}
+            - {name: data, mountPath: /var/lib/zraft}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -123,3 +161,54 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: etcd-create-9e9b70
+  labels:
+    app.kubernetes.io/name: zraft
+    app.kubernetes.io/instance: "etcd"
+spec:
+  ttlSecondsAfterFinished: 60
+  template:
+    metadata:
+      labels: {app: etcd-create}
+    spec:
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        fsGroup: 999
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 999
+        runAsNonRoot: true
+        runAsUser: 999
+        seccompProfile:
+          type: RuntimeDefault
+      restartPolicy: OnFailure
+      containers:
+        - name: zraft
+          image: "zraft-etcd:latest"
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          env:
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            - name: ZRAFT_HOSTS
+              value: etcd-0.etcd.$(NAMESPACE).svc:2380,etcd-1.etcd.$(NAMESPACE).svc:2380,etcd-2.etcd.$(NAMESPACE).svc:2380
+            - name: PEERS
+              value: etcd-0@etcd-0.etcd.$(NAMESPACE).svc:2380 etcd-1@etcd-1.etcd.$(NAMESPACE).svc:2380 etcd-2@etcd-2.etcd.$(NAMESPACE).svc:2380
+          command:
+            - sh
+            - -c
+            - |
+              trap 'exit 1' TERM
+              until zraft members kv; do
+                zraft create kv $PEERS --revisions counted --if-needed || sleep 2
+              done
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}

@@ -487,7 +487,7 @@ SELECTABLE_SUITES = {
 }
 # These start the program `etcd` themselves, so --kill does not apply.
 STARTING_SUITES: dict[str, Callable[[argparse.Namespace, pathlib.Path], Outcome]] = {
-    "deployments": deployments("kubeadm", "kubeadm_join", "compose", "stateful_set"),
+    "deployments": deployments("kubeadm", "kubeadm_join", "compose"),
     "swap-kubernetes": deployments("swap_all_at_once", "swap_one_then_the_rest", "swap_one_by_one"),
     "swap-patroni": swap_under_patroni,
     **SELECTABLE_SUITES,

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 #
-# Runs zraft in etcd's place: with the manifests that kubeadm writes, with the compose file and the StatefulSet of
-# deploy/, and in a swap below a running API server of Kubernetes. No container engine takes part: the command lines and
-# probes run as processes (machines.py). ../run.py starts each test in a network of its own.
+# Runs zraft in etcd's place: with the manifests that kubeadm writes, with the compose file of deploy/, and in a swap
+# below a running API server of Kubernetes. No container engine takes part: the command lines and probes run as
+# processes (machines.py). ../run.py starts each test in a network of its own.
 #
 #   deployments.py TEST SYSTEM LOGS
 import base64
@@ -84,23 +84,6 @@ def compose(network: Network, system: str) -> None:
         name, service = services[number]
         probe = service["healthcheck"]["test"][1:]
         return Container(Machine(network, name, system), command, service["environment"], [probe])
-
-    survives_new_containers(member)
-
-
-def manifests() -> list[dict[str, Any]]:
-    return list(yaml.safe_load_all((ROOT / "deploy/statefulset.yml").read_text()))
-
-
-def stateful_set(network: Network, system: str) -> None:
-    (found,) = (one for one in manifests() if one["kind"] == "StatefulSet")
-    assert found["spec"]["replicas"] == 3
-
-    def member(number: int) -> Container:
-        name = f"{found['metadata']['name']}-{number}"
-        machine = Machine(network, f"{name}.{found['spec']['serviceName']}.suites.svc", system)
-        pod = found["spec"]["template"] | {"metadata": {"name": name, "namespace": "suites"}}
-        return container_of_pod(machine, pod)
 
     survives_new_containers(member)
 
@@ -186,10 +169,6 @@ def kubeadm(network: Network, system: str) -> None:
     start(etcd)
     wait_for_probes(server)
     assert client.ask("GET", MAPS)["items"] == before
-    for manifest in manifests():
-        group = "api" if manifest["apiVersion"] == "v1" else "apis"
-        path = f"/{group}/{manifest['apiVersion']}/namespaces/suites/{manifest['kind'].lower()}s"
-        client.ask("POST", f"{path}?fieldValidation=Strict", manifest, expected=201)
 
 
 def join(first: Machine, machine: Machine) -> Container:
@@ -364,7 +343,6 @@ TESTS: dict[str, Callable[[Network, str], None]] = {
     "kubeadm": kubeadm,
     "kubeadm_join": kubeadm_join,
     "compose": compose,
-    "stateful_set": stateful_set,
     "swap_all_at_once": lambda network, system: swap(network, system, [[0, 1, 2]], True),
     "swap_one_then_the_rest": lambda network, system: swap(network, system, [[0], [1, 2]], True),
     # The last etcd runs without a majority. If that lasts for 30 seconds, the API server reads its lists again.

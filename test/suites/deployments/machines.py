@@ -5,9 +5,10 @@
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import IO, Any
 
 from harness import wait
 from harness.programs import link_etcd
@@ -33,9 +34,16 @@ class Network:
     def new_address(self, name: str) -> str:
         self.count += 1
         self.addresses[name] = f"192.0.2.{self.count}"
+        self.write_hosts()
+        return self.addresses[name]
+
+    def forget(self, name: str) -> None:
+        self.addresses[name] = "#"  # The lines keep their places, so a reader never sees half of one.
+        self.write_hosts()
+
+    def write_hosts(self) -> None:
         with open(self.hosts, "r+") as hosts:  # A reader never sees it empty.
             hosts.writelines(f"{address:15} {host}\n" for host, address in self.addresses.items())
-        return self.addresses[name]
 
 
 class Machine:
@@ -49,6 +57,7 @@ class Machine:
             for directory in ("etc", "var/lib/etcd"):
                 (self.root / directory).mkdir(parents=True)
             (self.root / "etc/hosts").hardlink_to(network.hosts)
+            shutil.copy("/etc/ld.so.cache", self.root / "etc")  # It leads to the libraries of the compiler.
             (self.root / "etc/nsswitch.conf").write_text("hosts: files\n")
             (self.root / "usr/local/bin/etcdctl").symlink_to("/usr/bin/etcdctl")  # Debian's, as in the image
         # The namespaces exist as long as this process waits for its input.
@@ -74,9 +83,11 @@ class Machine:
         shell(f"ip link delete {self.link}")
         self.holder.communicate()
 
-    def run(self, *command: object, environment: Mapping[str, str] = {}) -> subprocess.CompletedProcess[str]:
-        words = [*self.enter, *map(str, command)]
-        return subprocess.run(words, env={"PATH": PATH, **environment}, capture_output=True, text=True, check=False)
+    def run(
+        self, *command: object, environment: Mapping[str, str] = {}, stdin: IO[str] | None = None
+    ) -> subprocess.CompletedProcess[str]:
+        words, variables = [*self.enter, *map(str, command)], {"PATH": PATH, **environment}
+        return subprocess.run(words, env=variables, stdin=stdin, capture_output=True, text=True, check=False)
 
     def need(self, *command: object) -> str:
         ran = self.run(*command)
@@ -126,13 +137,13 @@ def stop(*containers: Container) -> None:
         one.process.wait(PATIENCE)
 
 
-def container_of_pod(machine: Machine, pod: Mapping[str, Any]) -> Container:
-    """The first container of a pod, as a kubelet starts and probes it."""
+def container_of_pod(machine: Machine, pod: Mapping[str, Any], variables: Mapping[str, str] = {}) -> Container:
+    """The first container of a pod, as a kubelet starts and probes it. `variables` are those of its envFrom."""
     container = pod["spec"]["containers"][0]
-    environment: dict[str, str] = {}
+    environment = dict(variables)
 
     def expanded(text: str) -> str:
-        return re.sub(r"\$\((\w+)\)", lambda name: environment[name[1]], text)
+        return re.sub(r"\$\((\w+)\)", lambda name: environment.get(name[1], name[0]), text)
 
     for variable in container.get("env", []):
         if "value" in variable:
@@ -140,11 +151,14 @@ def container_of_pod(machine: Machine, pod: Mapping[str, Any]) -> Container:
         else:
             field = variable["valueFrom"]["fieldRef"]["fieldPath"].removeprefix("metadata.")
             environment[variable["name"]] = pod["metadata"][field]
-    ports = {port["name"]: port["containerPort"] for port in container["ports"]}
+    ports = {port["name"]: port["containerPort"] for port in container.get("ports", [])}
     probes = []
     for kind in ("startupProbe", "livenessProbe", "readinessProbe"):
+        if kind not in container:
+            continue
         get, seconds = container[kind]["httpGet"], container[kind].get("timeoutSeconds", 1)
         host, port = get.get("host", machine.address), ports.get(get["port"], get["port"])
         url = f"{get.get('scheme', 'http').lower()}://{host}:{port}{get['path']}"
         probes.append(["curl", "--fail", "--insecure", "--max-time", str(seconds), url])
-    return Container(machine, [expanded(word) for word in container["command"]], environment, probes)
+    command = [expanded(word) for word in container["command"] + container.get("args", [])]
+    return Container(machine, command, environment, probes)

@@ -1,0 +1,1 @@
+../../../archive_alerts.yml

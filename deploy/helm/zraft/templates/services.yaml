@@ -1,0 +1,25 @@
+{{/* SPDX-License-Identifier: Apache-2.0 */}}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "zraft.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  # A member is ready only after it has found the others by these names.
+  publishNotReadyAddresses: true
+  selector: {app: {{ quote .Release.Name }}}
+  ports:
+    - {name: client, port: 2379}
+    - {name: peer, port: 2380}
+    - {name: metrics, port: 2381}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-client
+  labels: {{- include "zraft.labels" . | nindent 4 }}
+spec:
+  selector: {app: {{ quote .Release.Name }}}
+  ports:
+    - {name: client, port: 2379}

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# docs/kubernetes.md shows how to install, scale, upgrade and recover. NAME below is the name of the release.
+
+image:
+  repository: ""  # required: where you have pushed the image of deploy/Dockerfile
+  tag: ""  # empty: the chart's appVersion
+  pullPolicy: IfNotPresent
+  pullSecrets: []  # names of Secrets
+
+members: 3  # or 5
+
+# The members never form a group by themselves, so lost volumes cannot become a second, empty one. A Job creates the
+# group, and only if all members answer and are empty.
+#   auto   only `helm install` runs the Job
+#   true   each install and upgrade runs it
+#   false  nothing runs it. Choose this to restore a backup. With a tool that only renders the chart, such as Argo CD,
+#          choose it after the first sync, because each rendering counts as an install
+createGroup: auto
+
+# One volume for each member. The quota of the store follows from its size: a tenth of the volume stays free, the log
+# gets a fifth but at most 2 GiB, and the store a third of the rest, because snapshots need the other two.
+volume:
+  size: 10Gi
+  storageClass: ""  # empty: the default class
+
+# Keys and small values stay in memory, and may fill a third of the limit (docs/capacity.md).
+resources:
+  requests: {cpu: 500m, memory: 2Gi}
+  limits: {memory: 2Gi}
+
+# Further settings of zraftd (docs/settings.md). They override those of the chart, such as `quota`.
+settings:
+  retention: 1h
+
+tls:
+  # Without TLS, each pod that can reach the members can read, change and destroy everything. After a change of this
+  # value, delete all pods at once.
+  enabled: true
+  # The chart makes two CAs and three certificates, which last ten years, and keeps them at upgrades. It cannot keep
+  # them if it is only rendered. To bring your own, name two Secrets with ca.crt, tls.crt and tls.key, as cert-manager
+  # writes them. Both certificates need serverAuth and clientAuth, and the common name root if you use etcd's users.
+  # With the DNS names NAME-0 to NAME-4. Each certificate of its CA may do everything, so give clients another CA.
+  peerSecret: ""
+  # For *.NAME.NAMESPACE.svc, NAME-client.NAMESPACE.svc and 127.0.0.1. Clients need a certificate of its ca.crt.
+  serverSecret: ""
+  clusterDomain: cluster.local
+
+# The continuous backup (docs/archive.md).
+backup:
+  enabled: true
+  keepFor: 7d
+  # s3://BUCKET/PATH. Empty: a volume, which helps against a wrong write, but not against the loss of the site.
+  bucket: ""
+  secret: ""  # a Secret with the variables for the bucket, such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL
+  volume:
+    size: 20Gi
+    storageClass: ""
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+
+# A PodMonitor and a PrometheusRule, for the Prometheus operator. The rules cover all releases that one Prometheus
+# scrapes.
+monitoring:
+  enabled: auto  # auto: if the cluster knows these kinds. Or true, or false
+  labels: {}  # by which your Prometheus selects them
+
+# These apply to the members.
+podAnnotations: {}
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+affinity: {}
+# The members spread over the values of these labels of the machines. With DoNotSchedule, no two share a machine while
+# another machine has none.
+spread:
+  topologyKeys: [kubernetes.io/hostname, topology.kubernetes.io/zone]
+  whenUnsatisfiable: ScheduleAnyway
+
+# For all pods. OpenShift chooses the ids itself: set the three numbers to null there.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 999
+  runAsGroup: 999
+  fsGroup: 999
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
