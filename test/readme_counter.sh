@@ -36,3 +36,13 @@ run_counter() (
     [[ $found == "$expected" ]] || { echo "the counter of README.md printed '$found', not '$expected'" >&2 && exit 1; }
   done
 )
+
+# run_installed_counter DIRECTORY CMAKE_ARGUMENT...: builds and runs the counter with an installed zraft
+run_installed_counter() {
+  rm -rf "$1"
+  write_counter "$1"
+  sed -i 's/^add_subdirectory.*/find_package(zraft REQUIRED)/' "$1/CMakeLists.txt"
+  cmake -S "$1" -B "$1/build" -DCMAKE_BUILD_TYPE=Release "${@:2}"
+  cmake --build "$1/build"
+  run_counter "$1"
+}

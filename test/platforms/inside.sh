@@ -9,10 +9,16 @@ source test/readme_counter.sh
 export DEBIAN_FRONTEND=noninteractive
 add() { apt-get -qq -y --no-install-recommends install "$@" >/dev/null; }
 
-# The commands of README.md, which install what they need.
-readme() {
+# The commands of README.md, which install what they need, but no browser and no service.
+first_run() {
   make demo ONCE=1
   make test
+  ! dpkg-query --show chromium prometheus doxygen etcd-server 2>/dev/null | grep $'\t.' || return 1
+}
+
+everything() {
+  first_run
+  make test-extended
   make packages
   add ./build/packages/zraft*.deb
   zraftd --config /etc/zraft/zraftd.toml --check-config
@@ -34,7 +40,7 @@ libcxx() {
   ldd build/release/bin/embed_tests | grep -F libc++.so
   ctest --preset release -j "$(nproc)" --no-tests=error
   cmake --install build/release --prefix /opt/zraft >/dev/null
-  installed_counter -DCMAKE_PREFIX_PATH=/opt/zraft
+  run_installed_counter /src/counter -DCMAKE_PREFIX_PATH=/opt/zraft
 }
 
 # The libraries, under qemu-user. On aarch64, `char` has no sign, and CRC32C has other instructions.
@@ -78,17 +84,7 @@ newest() {
   umount /opt/forge/include/{rocksdb,toml++}
   export PATH=/opt/forge/bin:$PATH CMAKE_PREFIX_PATH=/opt/forge
   make demo ONCE=1
-  make test
-}
-
-# installed_counter CMAKE_ARGUMENT...: builds and runs the counter of README.md with an installed zraft.
-installed_counter() {
-  rm -rf /src/counter
-  write_counter /src/counter
-  sed -i 's/^add_subdirectory.*/find_package(zraft REQUIRED)/' /src/counter/CMakeLists.txt
-  cmake -S /src/counter -B /src/counter/build -DCMAKE_BUILD_TYPE=Release "$@"
-  cmake --build /src/counter/build
-  run_counter /src/counter
+  make test test-extended
 }
 
 # Each recipe first gets the packages of the libraries alone, as its comment says.
@@ -99,7 +95,7 @@ conan_recipe() {
   cd /src  # Conan writes presets into a source tree
   conan create zraft/deploy/conan
   conan install --requires 'zraft/[*]' --generator CMakeToolchain --generator CMakeDeps --output-folder /src/conan
-  installed_counter -DCMAKE_TOOLCHAIN_FILE=/src/conan/conan_toolchain.cmake
+  run_installed_counter /src/counter -DCMAKE_TOOLCHAIN_FILE=/src/conan/conan_toolchain.cmake
   zraft/tools/install_deps.sh build
   local server=(-o 'zraft/*:server=True' -s build_type=Debug)
   conan create zraft/deploy/conan "${server[@]}"
@@ -115,7 +111,7 @@ vcpkg_port() {
   add ninja-build git curl zip unzip pkgconf
   vcpkg remove zraft  # of an earlier run, which vcpkg would not build again
   vcpkg install zraft --overlay-ports=deploy/vcpkg --editable
-  installed_counter "-DCMAKE_TOOLCHAIN_FILE=$VCPKG_ROOT/scripts/buildsystems/vcpkg.cmake"
+  run_installed_counter /src/counter "-DCMAKE_TOOLCHAIN_FILE=$VCPKG_ROOT/scripts/buildsystems/vcpkg.cmake"
   tools/install_deps.sh build
   vcpkg install 'zraft[server]' --overlay-ports=deploy/vcpkg --editable --recurse
   "$VCPKG_ROOT"/installed/*/tools/zraft/zraftd --version
@@ -124,7 +120,8 @@ vcpkg_port() {
 
 ! command -v apt-get >/dev/null || apt-get -qq update
 case $1 in
-  debian-*) readme ;;
+  first-run) first_run ;;
+  debian-*) everything ;;
   libc++) libcxx ;;
   aarch64) aarch64 ;;
   newest) newest ;;

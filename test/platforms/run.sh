@@ -3,13 +3,14 @@
 #
 # Builds and tests the last commit on the systems of docs/versions.md: all of them, or the named ones. Each is a new
 # Debian, in which inside.sh runs. Needs root, a network and micromamba. All take four hours on two cores.
+# first-run is only the start of debian-12: the two commands of README.md. (make test-platforms)
 # With ZRAFT_SYSTEMS, the systems stay in this directory, and the next run builds only what has changed.
 #
-#   test/platforms/run.sh [debian-12] [debian-13] [libc++] [aarch64] [newest] [conan] [vcpkg]        (make test-platforms)
+#   test/platforms/run.sh [first-run] [debian-12] [debian-13] [libc++] [aarch64] [newest] [conan] [vcpkg]
 set -euo pipefail
 source_dir=$(cd "$(dirname "$0")/../.." && pwd)
-known=(debian-12 debian-13 libc++ aarch64 newest conan vcpkg)
-(($#)) || set -- "${known[@]}"
+known=(first-run debian-12 debian-13 libc++ aarch64 newest conan vcpkg)
+(($#)) || set -- "${known[@]:1}"
 for name in "$@"; do
   [[ " ${known[*]} " == *" $name "* ]] || { echo "test-platforms: the systems are ${known[*]}" >&2 && exit 2; }
 done
@@ -22,7 +23,7 @@ systems=$(realpath -m "${ZRAFT_SYSTEMS:-$place}")
 # install_system NAME ROOT
 install_system() {
   local release=trixie forge=(--relocate-prefix /opt/forge)
-  [[ $1 != debian-12 ]] || release=bookworm
+  [[ $1 != debian-12 && $1 != first-run ]] || release=bookworm
   debootstrap --variant=minbase --include=make "$release" "$2" >"$place/log" || { cat "$place/log" && return 1; }
   printf '127.0.0.1 localhost\n::1 localhost\n' >"$2/etc/hosts"
   printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$2/usr/sbin/policy-rc.d"  # No package starts a service.
