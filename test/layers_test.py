@@ -286,7 +286,7 @@ class Writing(unittest.TestCase):
 
     def test_the_version_is_that_of_the_newest_changes(self):
         version = re.search(r"project\(zraft VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text()).group(1)
-        newest = re.search(r"^## (\S+?),", (ROOT / "CHANGELOG.md").read_text(), re.M).group(1)
+        newest = re.search(r"^## ([\d.]+)", (ROOT / "CHANGELOG.md").read_text(), re.M).group(1)
         self.assertEqual(version, newest)
 
     def test_the_links_in_the_documents_exist(self):
