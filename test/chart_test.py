@@ -63,8 +63,9 @@ class Chart(unittest.TestCase):
         self.assertEqual(path.read_text(), wanted, "change the chart, and run this test with REWRITE=1")
 
     def test_no_member_founds_a_group_and_only_an_install_creates_one(self):
-        for flags, values, creates in (((), (), True), (["--is-upgrade"], (), False), ((), ["createGroup=false"], False),
-                                       (["--is-upgrade"], ["createGroup=true"], True)):
+        upgrade = ["--is-upgrade"]
+        for flags, values, creates in (((), (), True), (upgrade, (), False), ((), ["createGroup=false"], False),
+                                       (upgrade, ["createGroup=true"], True)):
             self.assertEqual(settings(*values, flags=flags)["initial_cluster_state"], "existing")
             self.assertEqual(any(kind == "Job" for kind, _ in rendered(*values, flags=flags)), creates, (flags, values))
 
@@ -75,9 +76,9 @@ class Chart(unittest.TestCase):
             self.assertAlmostEqual(used / mebibytes, 0.9, delta=0.005, msg=size)
 
     def test_settings_override_those_of_the_chart_and_stay_text(self):
-        given = '--set-json=settings={"quota": "1G", "max-log-count": 1000000, "ports_required": false, "x": "a\\"\\n: b"}'
+        given = 'settings={"quota": "1G", "max-log-count": 1000000, "ports_required": false, "x": "a\\"\\n: b"}'
         wanted = {"quota": "1G", "max_log_count": "1000000", "ports_required": "false", "x": 'a"\n: b'}
-        found = settings(flags=[given])
+        found = settings(flags=["--set-json", given])
         self.assertEqual({name: found[name] for name in wanted}, wanted)
 
     def test_the_alerts_come_with_the_operator_of_prometheus(self):

@@ -60,10 +60,6 @@ class Operator:
     def inside(self, command, number=0):
         return self.attempt(f"kubectl exec {self.name}-{number} -- {command}")
 
-    def ready_pods(self):
-        return {pod["metadata"]["name"] for pod in self.kubelet.get("pods")["items"]
-                if any(one["type"] == "Ready" and one["status"] == "True" for one in pod["status"].get("conditions", []))}
-
     def expect_health(self, members=3):
         """Waits for the end of a rolling update, compares all keys at each member, and writes one more."""
         self.run(f"kubectl rollout status statefulset/{self.name} --timeout={PATIENCE}s")

@@ -74,7 +74,8 @@ class Pod:
         if status is not None and time.monotonic() > self.started + RESTART:
             self.container.start()
             self.started = time.monotonic()
-        return "Running", status is None and all(self.run(*probe).returncode == 0 for probe in self.container.probes[-1:])
+        readiness = self.container.probes[-1:]
+        return "Running", status is None and all(self.run(*probe).returncode == 0 for probe in readiness)
 
     def run(self, *command: object, stdin: IO[str] | None = None) -> subprocess.CompletedProcess[str]:
         """As `kubectl exec`."""
@@ -184,7 +185,8 @@ class Kubernetes:
             "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
             "current-context": "it",
         }))
-        flags = [f"--kubeconfig={self.config}", f"--controllers={CONTROLLERS}", "--leader-elect=false", "--secure-port=0"]
+        flags = [f"--kubeconfig={self.config}", f"--controllers={CONTROLLERS}"]
+        flags += ["--leader-elect=false", "--secure-port=0"]
         controllers = Server("controllers", 0, self.network.logs, [programs / "kube-controller-manager", *flags])
         self.stack.callback(controllers.kill)
         controllers.launch()

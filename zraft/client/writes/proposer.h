@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Manages the writes of one caller, from the call until their outcome. The Proposer gives them sequence numbers,
-// sends them in order, retries them and enforces their deadlines. Each write is applied at most once (client/session.h).
+// sends them in order, retries them and enforces their deadlines. Each write is applied at most once
+// (client/session.h).
 //
 // The small writes of one turn of the loop share a request. Inside a node, a request goes straight to the shard of the
 // group, whose member forwards it if it does not lead. Otherwise the AsyncClient sends the request to the leader.

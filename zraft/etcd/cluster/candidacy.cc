@@ -187,8 +187,8 @@ class EtcdFormingRules final : public host::FormingRules {
                 .addition = {"etcdctl", "member", "add", own_.self.name, urls}};
   }
 
-  // Adapts the advice for a node that has a member. A start script, such as Bitnami's, may delete the data at "cluster ID
-  // mismatch". So that text is left out if the rival cluster has the same id and no imported data: it began empty by
+  // Adapts the advice for a node that has a member. A start script, such as Bitnami's, may delete the data at "cluster
+  // ID mismatch". So that text is left out if the rival cluster has the same id and no imported data: it began empty by
   // accident.
   [[nodiscard]] Wait amend_for_member(Wait wait, const net::PeerStatus& member) const {
     if (own_.takes_commands) return wait;
