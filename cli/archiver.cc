@@ -76,9 +76,9 @@ auto until_reachable(Code passing, const Attempt& attempt) {
   }
 }
 
-// Checks that a node answers, and returns the origin that the archiver must state when it connects. Nodes that run with
-// etcd's flags serve only other nodes on their zraft port, so there the archiver acts as a node, with a member's
-// certificate.
+// Checks that a node answers. Returns whether the archiver must introduce itself as a node or as an outside client.
+// Nodes that run with etcd's flags serve only other nodes on their zraft port, so there the archiver acts as a node,
+// with a member's certificate.
 Result<net::Origin> probe_nodes(Command& command) {
   auto loaded = load_certificates(command);
   if (!loaded) {

@@ -17,9 +17,9 @@ namespace zraft::cli {
 // Loads the TLS context of a command. Returns null without TLS. Errors: bad_request.
 //
 // Nodes that run with etcd's flags identify each other by address, so their certificates need not contain a node name.
-// If the usual check by name fails, and the command is one that such nodes serve, this function tries the check by
-// address. It returns that context only if all answering nodes report `serves_only_peers`. None of these commands sends
-// or receives keys.
+// They serve only a few commands, such as `status`, none of which sends or receives keys. If the usual check by name
+// fails for such a command, this function tries a context that checks by address. It returns that context only if all
+// answering nodes report `serves_only_peers`, which shows that they run with etcd's flags.
 [[nodiscard]] Result<std::shared_ptr<net::TlsContext>> load_certificates(const Command& command);
 
 }  // namespace zraft::cli

@@ -176,7 +176,8 @@ Outcome run_store(const Command& command, const ConfigureStore& store, client::C
   if (const client::MemberStatus* leader = client::leader_of(rows)) {
     const net::PeerStatus& led = leader->status;
     if (status->settings.chosen_quota == 0) quota = led.quota_bytes;
-    // A leader before version 14 does not report which resource runs out next.
+    // Explains why writes are refused, or warns if a node's resource runs out before the quota is reached. A leader
+    // before version 14 does not report that resource (`condition.next`), so it causes no such warning.
     if (!led.condition.can_write) {
       note = "zraft: " + led.peer + ": " + led.condition.why + "\n";
     } else if (led.condition.next != node::Resource::none && led.quota_bytes != 0 && led.quota_bytes < quota) {

@@ -31,7 +31,7 @@ namespace {
 constexpr const char* etcd_group = "kv";
 constexpr const char* origin_file = "etcd_origin";
 constexpr std::size_t origin_bytes_max = 4096;
-// In a quick migration, a dry run would only cost time.
+// The dry run of a migration from etcd starts only after this delay, because it would only slow down a quick migration.
 constexpr Duration wait_before_rehearsal = Duration::seconds(3);
 
 std::string places_of_zraft(const host::EmbedOptions& host) {
@@ -84,8 +84,8 @@ Result<> with_files(const std::string& directory, const std::function<Result<>(s
   return files ? use(**files) : fail(files);
 }
 
-// Fails if etcd has run since this node read its files, or if they were restored. etcd then has writes that zraft does
-// not have.
+// Fails if etcd has run since this node read etcd's files, or if an operator has restored those files. etcd then has
+// writes that zraft does not have.
 Result<> check_origin(const Settings& settings, bool is_beside_etcd = false) {
   return with_files(settings.host.data_dir, [&](storage::Files& files) -> Result<> {
     const auto saved = storage::read_file(files, origin_file, origin_bytes_max);
@@ -150,9 +150,9 @@ Result<etcd::Candidacy> candidacy_in_directories(const Settings& settings, const
     Result<> good = cluster.etcd_data.empty() ? Result<>() : check_origin(settings);
     if (good && cluster.is_forced_alone) good = force_alone(settings, etcd_group, log);
     if (!good) return fail(good);
-    // This node has a member, but deletes it if its group can never elect a first leader. The node then starts over,
-    // and may found an empty group only if it has no etcd data. initial_cluster may be outdated or invalid by now, so
-    // its errors are ignored.
+    // This node has a member, so it usually needs no Candidacy. But it deletes the member and starts over if the group
+    // can never elect a first leader. It may then found an empty group only if it has no etcd data. initial_cluster may
+    // be outdated or invalid by now, so errors in that setting are ignored.
     const auto first = etcd::parse_initial_cluster(cluster.initial_cluster, cluster.initial_token);
     etcd::Candidacy own = etcd::candidacy_of(cluster, settings.host.host.name)
                               .value_or(etcd::Candidacy{.node = settings.host.host.name,
@@ -191,8 +191,8 @@ etcd::MemberReconciler::StoreSettings store_settings_of(const Settings& settings
   kv::Configure wanted{.retention = settings.cluster.retention, .is_of_etcd = true};
   if (chosen != 0 || settings.cluster.is_quota_off) wanted.chosen_quota = chosen;
   if (chosen != 0 && !wanted.retention) wanted.retention = {.by = kv::Retention::By::off};
-  // A group before version 11 has a single quota, which limits its memory. Unless the settings choose a quota, `off`
-  // leaves the quota and the retention of such a group unchanged.
+  // `earlier` is for a group before version 11, which has a single quota that limits its memory. If the settings turn
+  // the retention off and set no quota, such a group keeps its present quota and retention.
   kv::Configure earlier{.retention = wanted.retention};
   if (chosen != 0) earlier.chosen_quota = store_memory_max == 0 ? chosen : std::min(chosen, store_memory_max);
   if (chosen == 0 && wanted.retention && wanted.retention->by == kv::Retention::By::off) earlier.retention.reset();

@@ -27,8 +27,8 @@ namespace zraft::server {
 
 [[nodiscard]] etcd::DataDirectory etcd_directory_of(const etcd::ClusterSettings& cluster);
 
-// Fails if the data to import needs more memory than this node allows for stores. `store_memory`: from DirectorySurvey.
-// Errors: no_space.
+// Fails if the data to import from etcd needs more memory than this node allows for stores. `store_memory` is the
+// memory that the data needs, from DirectorySurvey. Errors: no_space.
 [[nodiscard]] Result<> check_memory_for(std::uint64_t store_memory, const Settings& settings);
 // Returns a phrase for messages that names the parts of a store that stay in memory.
 [[nodiscard]] std::string what_stays_in_memory();

@@ -19,10 +19,10 @@
 namespace zraft::server {
 namespace {
 
-// Returns true if another member's node reports a recovered group that has replaced this member's group. Nodes that do
-// not answer count as lost.
+// Returns true if another member's node reports that a recovery has replaced this member's group with a new group.
+// Nodes that do not answer are assumed to be lost, and are ignored.
 bool was_left_behind(Settings settings, const directories::GroupCopy& copy, net::EventLoop& loop) {
-  // The start reports this error later.
+  // A certificate error is ignored here, because the node reports it later in its start.
   if (!prepare_certificates(settings, [](LogLevel, std::string_view) {})) return false;
   const host::EmbedOptions& host = settings.host;
   const auto tls = net::TlsContext::load(host.tls, host.host.name, nullptr, host.tls_rules);

@@ -23,14 +23,17 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds usual_interval{1'000};
-// The interval below `little_memory`, where a burst of requests can fragment the heap within a second.
+// The interval between measurements if the memory limit is below `little_memory`. On such a node, a burst of requests
+// can fragment the heap within a second.
 constexpr std::chrono::milliseconds short_interval{100};
 constexpr std::int64_t busy_measurements = 10;  // measurements per interval while the MemoryAccount changes
 // How long heap memory may stay unused before it is returned to the system. Each snapshot frees a part of the log,
 // which a quiet node refills only slowly.
 constexpr std::chrono::seconds period{2};
 constexpr std::chrono::seconds limit_interval{2};
-constexpr std::chrono::milliseconds lasting_time{400};  // memory held this long counts as lasting in the account
+// The interval between calls of MemoryAccount::end_period(). Untracked memory that stays in use for a whole interval,
+// such as heap fragmentation, counts as permanently used.
+constexpr std::chrono::milliseconds lasting_time{400};
 constexpr std::int64_t little_memory = std::int64_t{2} << 30;
 constexpr std::int64_t free_share = 16;  // 1/16 of the memory may stay unused in the heap for a short time
 
@@ -78,7 +81,7 @@ void MemoryMonitor::run() {
   }
 }
 
-// Returns true when the limit has changed.
+// Measures the memory periodically. Returns true when the memory limit changes, and false when the monitor ends.
 bool MemoryMonitor::run_with_limit(std::int64_t limit) {
   const auto interval = limit < little_memory ? short_interval : usual_interval;
   IdleHeap idle(static_cast<std::size_t>(limit / free_share), period / interval);
@@ -110,8 +113,8 @@ bool MemoryMonitor::run_with_limit(std::int64_t limit) {
   return false;
 }
 
-// Reports the process's memory to the account. Unused heap counts as free there, so it is returned to the system as
-// soon as the process holds more than three quarters of the limit.
+// Reports the process's memory to the MemoryAccount, without the unused part of the heap. That part still occupies
+// physical memory, so it is returned to the system as soon as the process holds more than three quarters of the limit.
 void MemoryMonitor::measure() {
   const std::uint64_t held = anonymous_bytes(sizes_);
   const std::size_t unused = free_heap_bytes();

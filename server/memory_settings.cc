@@ -59,8 +59,8 @@ void fit_log(host::Options& options, std::uint64_t log_bytes, const Fitting& fit
             std::max(std::min(4 * command, 16 * mebibyte), log_bytes / 2));
   const std::uint64_t needed =
       options.snapshots.bytes / 2 * 3 + options.uncommitted_bytes_max + options.log_bytes_retained;
-  // With snapshots.bytes == 0, the log's size triggers no snapshot. The memory account triggers one instead, when the
-  // logs take a quarter of the free memory, so the log gets a higher limit.
+  // With snapshots.bytes == 0, no fixed log size triggers a snapshot. The MemoryAccount triggers one instead, when the
+  // logs take a quarter of the free memory. The log may grow larger until then, so it gets a higher limit.
   fit.lower("log_bytes_max", options.log_bytes_max, usual.log_bytes_max,
             options.snapshots.bytes == 0 ? 4 * log_bytes : std::max(needed, log_bytes));
 }
@@ -76,8 +76,9 @@ void fit_links(host::Options& options, std::uint64_t memory, const Fitting& fit)
   if (memory < plenty_of_memory) options.query_queue_bytes_max = 2 * part;
 }
 
-// Raises the internal limits to fit the configured command size. Little memory may limit only the commands that this
-// node admits itself: it must still accept and replicate every command that another leader has admitted.
+// Raises the limits of the log and the links in `fitted` so that a command of the `configured` size passes. A node with
+// little memory may refuse large commands from its own clients. But it must still accept and replicate every command
+// that another leader has admitted.
 void raise_limits_for_peers(host::EmbedOptions& fitted, const host::EmbedOptions& configured) {
   host::Options& own = fitted.host;
   const std::size_t command = std::min(configured.host.command_bytes_max, net::frame_body_max);

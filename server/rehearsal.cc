@@ -298,8 +298,8 @@ class Rehearsal {
   }
 
   // Reports how the imported data compares with the hash of each etcd member. The migration copies one member's data to
-  // all, so it would spread a silent corruption. The import time serves as an upper bound for etcd's pause, because
-  // etcd hashes faster than this process imports.
+  // all, so it would spread a silent corruption. etcd pauses writes while it hashes. The import time is an upper bound
+  // for that pause, because etcd hashes faster than this process imports.
   void check_hashes(const etcd::TrialImport& trial) {
     std::string same;
     std::string different;

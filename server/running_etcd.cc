@@ -91,10 +91,10 @@ int stat_at(int folder, const std::string& path, std::uint64_t resolve, struct s
   return error;
 }
 
-// Returns true if `path` names the same file for etcd and for this process. A relative path without symbolic links
-// does, because this process has entered etcd's working directory and so sees its mounts. But each process resolves a
-// link to an absolute path from its own root. Kernels before 5.6 have no openat2(), and cannot resolve it as etcd
-// would.
+// Returns true if `path` names the same file for etcd and for this process. That holds for a relative path without
+// symbolic links, because this process has entered etcd's working directory and so sees etcd's mounts. But each process
+// resolves a link to an absolute path from its own root. Resolving such a link as etcd would needs openat2(), which
+// kernels before 5.6 lack.
 bool is_same_file(const RunningEtcd& etcd, const std::string& path) {
   struct stat ours{};
   struct stat theirs{};

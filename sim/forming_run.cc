@@ -31,7 +31,7 @@ constexpr Duration forming_timeout = Duration::milliseconds(150);
 constexpr Duration forming_poll_interval = Duration::milliseconds(5);
 constexpr Duration write_pause = Duration::milliseconds(25);
 constexpr Duration idle_time = Duration::seconds(2);
-// How long the operator waits before repairing a node with two volumes.
+// How long the operator waits before repairing a node that has run with the wrong one of its two volumes.
 constexpr Duration operator_delay = Duration::seconds(8);
 
 // A client in a simulated process. It may be destroyed after the process has ended. With `own_host`, the client reaches
@@ -157,8 +157,9 @@ class FormingRun {
     ensure(*program);
   }
 
-  // Notices members of unused groups that `host` has deleted, because their creation was undone or another group won.
-  // The group may then need an operator: if the creator dies during an undo, nobody learns which members remain.
+  // Notices when `host` has deleted a member of a group that never committed a command. That happens when the group's
+  // creation is undone, or when another group wins. The group may then need an operator: if the creator dies during an
+  // undo, nobody learns which members remain.
   void note_deleted(SimHost& host) {
     std::set<directories::PeerKey> now;
     for (const host::Group* member : members_at(host)) now.emplace(member->entry().group_id, member->entry().self);
@@ -179,7 +180,8 @@ class FormingRun {
         program.loop, program.client, wanted, deadline, random_.fork(),
         [this, &program](const Result<>& ensured) {
           world_.narrate(program.process.host, "ensure_group: " + (ensured ? "done" : ensured.error().text));
-          if (twin_ != nullptr && program.process.host == twin_->id()) return;  // the twin's call never succeeds
+          // The call never succeeds on the twin, a second machine that runs with the settings of another node.
+          if (twin_ != nullptr && program.process.host == twin_->id()) return;
           // Retry after the faults: the call may not even have reached its own node, if that node was paused.
           if (!ensured && ensured.error().code != Code::not_found && is_healed_) ensure(program);
           if (!ensured) unsure_.insert(program.process);
@@ -233,7 +235,8 @@ class FormingRun {
       world_.narrate({}, "the operator: " + (made ? "done" : made.error().text));
       may_need_operator_ |= !made && made.error().text.contains("may remain");
     };
-    have_programs_ = plan_.rival != FormingPlan::Rival::import;  // programs would form an empty group
+    // During an import the hosts do not call ensure_group(), because that would form an empty group.
+    have_programs_ = plan_.rival != FormingPlan::Rival::import;
     if (restorer_) restorer_->restore(formed_group, wanted_.peers, plan_.rival_timeout, 0, note);
     if (plan_.rival == FormingPlan::Rival::creation) {
       operator_.emplace(world_, fabric_, world_.add_host("creator"), addresses_);
@@ -583,7 +586,8 @@ FormingPlan draw_forming_plan(std::uint64_t seed) {
                  .stale_names_length = ms(100, 2'000)};
   plan.unmount_every = plan.members >= 3 ? maybe(ms(200, 2'000)) : Duration{};
   plan.idle_every = maybe(ms(200, 3'000));
-  // A twin needs founding by all members: otherwise the twin and one empty node could form a majority.
+  // A twin is a second machine with the settings of a node. It is allowed only if founding the group takes all members:
+  // otherwise the twin and one empty node could form a majority.
   plan.has_twin =
       plan.members >= 2 && !plan.founds_with_majority && plan.faults.swap_every == Duration{} && random.below(4) == 0;
   plan.edits_settings = random.below(3) == 0;

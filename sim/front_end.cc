@@ -19,7 +19,7 @@ const kv::KeyRange all_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 constexpr std::uint64_t ample_quota = std::uint64_t{1} << 40;
 constexpr Duration unhealthy_max = Duration::seconds(3);
 constexpr Duration give_up_mean = Duration::milliseconds(50);
-// Twice this time is longer than a write waits for the node's member.
+// An abandoned write must end within twice this time, which is longer than a write waits for the node's member.
 constexpr Duration time_to_end_write = Duration::milliseconds(1'100);
 
 }  // namespace
@@ -167,7 +167,8 @@ void FrontEnd::write_and_give_up() {
   for (const kv::MvccKeyValue& item : checker_.keys_at(keys, checker_.revision())) {
     if (never_sent_.contains(item.value)) broken_.push_back("I63: the write " + item.value + " was said to be unsent");
   }
-  // Skipped until the history has begun, because a write that waits for the history may outlast the check below.
+  // Abandons no write until the store keeps a history of revisions. An earlier write waits for that history, and may
+  // end too late for the check below.
   if (!life_->has_begun) return;
   const auto caller = std::make_shared<SilentCaller>();
   const auto has_ended = std::make_shared<bool>(false);
@@ -229,16 +230,18 @@ void FrontEnd::configure() {
               .retention = kv::Retention{.by = By::off},
               .is_of_etcd = true};
   } else if (!lifts_quota_ && random_.chance(300'000)) {
-    // Under etcd's rules, the default quota limits the memory, whichever quota is chosen.
+    // With `is_of_etcd`, the hosts' default quota limits the memory, whatever `chosen_quota` is.
     wanted.chosen_quota = quota == 0 || (by == By::off && options_.has_default_quota) ? 0 : ample_quota;
     wanted.is_of_etcd = true;
   } else if (by == By::off && options_.has_default_quota) {
-    wanted.retention = kv::Retention{};  // no chosen quota could lift the memory limit, so keep the retention on
+    // Keep the retention on, because no `chosen_quota` could lift the memory limit that the default quota sets.
+    wanted.retention = kv::Retention{};
   }
   life_->group.write(nullptr, wanted, [](const auto&) {});
 }
 
-// Reads a random revision from 2 on: a member that has not begun its history shows its present state as revision 1.
+// Reads at a random revision. Skips revision 1, because a member that keeps no history of revisions yet shows its
+// present state as revision 1.
 void FrontEnd::read() {
   const kv::Revision lowest = std::max<kv::Revision>(checker_.compacted_by_clients(), 2);
   if (lowest > checker_.revision()) return;

@@ -49,7 +49,8 @@ struct FrontEndOptions {
   std::uint64_t configure_ppm = 0;
   std::uint64_t quota_max = 0;     // the largest quota that the front end chooses
   bool has_default_quota = false;  // the hosts set a default quota
-  // All settings follow etcd's rules, with the retention off, so that the checker knows when the store is full.
+  // If true, each quota that the front end sets counts bytes as etcd does (kv::EtcdRules), with the retention off. The
+  // checker then knows when the store is full.
   bool fills_etcd_quota = false;
   Duration pause_mean = Duration::seconds(1);
 };
@@ -72,7 +73,8 @@ class FrontEnd {
   [[nodiscard]] const std::string& node_address() const { return options_.addresses[node_]; }
   // Ends the process.
   void leave();
-  // True if every follower has seen all changes up to `revision`, and every holder has renewed a lease since calm().
+  // True if every watcher has seen all changes up to `revision`, and every LeaseHolder has renewed a lease since
+  // calm().
   [[nodiscard]] bool is_served(kv::Revision revision) const;
   // Returns the leases that the users of this front end renew.
   [[nodiscard]] std::vector<std::int64_t> leases() const;

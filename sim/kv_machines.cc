@@ -80,8 +80,8 @@ std::function<void()> KvMachines::begin_machine(Process process, const std::stri
   return [this, life = lifetime_.watch(), process, group, which] {
     if (life.is_over() || !world_.is_alive(process)) return;
     if (!world_.is_on_worker()) broken_.push_back(which + " is destroyed on the loop");
-    // The simulated worker waits in true time, but the process's clock may be slower. So the end is recorded early, and
-    // the last quarter of the wait is a margin.
+    // The worker waits in the simulation's true time, but the end is read from the process's clock, which may be
+    // slower. So the end is recorded after three quarters of the wait, and the last quarter is a margin.
     world_.spend_on_worker(options_.closing_time * 3 / 4);
     ends_[{process, group}] = world_.local_now(process);
     world_.spend_on_worker(options_.closing_time / 4);

@@ -21,8 +21,9 @@ namespace zraft::sim {
 
 class LocalCaller final : public Caller {
  public:
-  // If `mixes` is true, a third of the writes are bound to the current term while the member leads, and a third of all
-  // writes want their errors at once. Requires: the host outlives this object.
+  // If `mixes` is true, a third of the writes are bound to the current term while the member leads. Also, a third of
+  // all writes get an error at once, and not after the results of earlier writes. Requires: the host outlives this
+  // object.
   LocalCaller(World& world, Ledger& ledger, SimHost& host, std::string group, bool mixes)
       : Caller(world, ledger, host.id()), own_host_(host), group_(std::move(group)), mixes_(mixes) {}
   ~LocalCaller() override;

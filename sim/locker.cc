@@ -74,7 +74,7 @@ void Lockers::unlock() {
   const kv::DeleteOperation deletion{.keys = {.key = held_->key}};
   group_.write_patiently(nullptr, etcd::if_created(held_->key, held_->create_revision, deletion),
                          [this](const auto& outcome) {
-                           // The etcd client stops for good, because the deletion may still be applied.
+                           // After an error the deletion may still be applied, so this client never locks again.
                            if (!outcome) return;
                            held_.reset();
                            is_unlocking_ = false;

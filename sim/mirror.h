@@ -22,9 +22,9 @@ class Mirror {
   // `root`: a real directory for this disk. `machines`: the top-level simulated directory of all state machines.
   Mirror(std::filesystem::path root, std::string machines) : root_(std::move(root)), machines_(std::move(machines)) {}
 
-  // Returns the path of the twin. Errors: io.
+  // Returns the path of the twin: the real directory that mirrors the simulated `directory`. Errors: io.
   Result<std::string> lend(const Disk& disk, const std::string& directory);
-  // Adds the files and folders that only the twin has to the simulated directory. Errors: io.
+  // Adds to the simulated `directory` the files and folders that exist only in its real twin. Errors: io.
   Result<> take_back(Disk& disk, const std::string& directory);
   // Deletes the twin of `path`. Call this when the simulated file or directory is removed or renamed.
   void forget(const std::string& path);

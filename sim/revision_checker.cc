@@ -115,7 +115,8 @@ bool RevisionChecker::fits_database(std::uint64_t bytes) const {
   return bytes + leases_.size() * machines::lease_database_bytes <= settings_.chosen_quota;
 }
 
-// Since version 11, the default quota limits only the memory. It is twice as large if an operator has chosen a quota.
+// Since group version 11, `default_quota` limits only the memory. That limit doubles if an operator has set a quota
+// (`chosen_quota`) that does not follow etcd's rules.
 std::array<RevisionChecker::Level, 2> RevisionChecker::levels() const {
   machines::Growth used{std::ssize(leases_) * machines::lease_bytes, std::ssize(leases_) * machines::lease_bytes};
   for (const auto& [key, stored] : keys_)
@@ -248,7 +249,8 @@ void RevisionChecker::on(const kv::Compact& compact, kv::Renewal, Instant) {
   compacted_ = compact.revision;
 }
 
-// Applies the changes of one entry. With counted revisions, each ended lease gets its own revision for its keys.
+// Applies the changes of one entry. If the store counts revisions as etcd does (`is_counted_`), the deletion of each
+// ended lease's keys gets its own revision.
 void RevisionChecker::change_all(raft::Index index, const std::vector<node::Change>& changes) {
   std::optional<std::uint64_t> last_lease;
   for (const node::Change& one : changes) {

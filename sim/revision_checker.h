@@ -41,7 +41,7 @@ class RevisionChecker {
   // Sets the version of a restored group, which comes from the backup and not from an entry. Has no effect after the
   // first entry, or on a group that was not restored.
   void learn_restored_version(raft::Version version);
-  // Records that a restore has skipped this number of counted revisions.
+  // Records that a restore has skipped this number of revisions, in a store that counts revisions as etcd does.
   void skip(std::uint64_t revisions);
   // Called when a member has applied this entry.
   void on_applied(raft::NodeId member, const raft::Record& record, const node::Outcome& outcome, Instant now);

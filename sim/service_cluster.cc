@@ -20,7 +20,8 @@ constexpr std::size_t first_callers = 2;
 constexpr std::uint32_t old_program = 1;
 constexpr std::uint32_t new_program = 2;
 constexpr Duration check_interval = Duration::milliseconds(5);
-constexpr std::int64_t far_behind = 4;  // a state machine that lags by more election timeouts is far behind (I69)
+// A leader must not hand over to a member whose state machine lags by more than this many election timeouts (I69).
+constexpr std::int64_t far_behind = 4;
 
 const char* words_for(Harm harm) {
   switch (harm) {
@@ -319,9 +320,9 @@ void ServiceCluster::on_sent(SimHost& sender, const raft::Message& message) {
   if (std::holds_alternative<raft::TimeoutNow>(message.body)) check_successor(message.to);
 }
 
-// Checks I69 for the target of a handover. A slow state machine is accepted if it is only a few entries behind, because
-// it applies them soon and some entries are not commands. The check is skipped just after a fault, because the leader
-// needs a heartbeat to learn of a restart.
+// Checks that the state machine of a handover's target is not far behind (I69). A slow state machine is accepted if it
+// is only a few entries behind, because it applies them soon and some entries are not commands. The check is skipped
+// just after a fault, because the leader needs a heartbeat to learn of a restart.
 void ServiceCluster::check_successor(raft::NodeId successor) {
   if (world_.now() < inflicted_at_ + timeout()) return;
   for (const auto& host : hosts_) {

@@ -68,8 +68,8 @@ class Steps {
     return has_lost;
   }
 
-  // Pauses the leader's disk (I74). Only for one or two voters: with more, the leader cannot know whether the others
-  // reach each other.
+  // Pauses the leader's disk, and checks that it stays the leader because no other member can lead (I74). Only for one
+  // or two voters: with more, the leader cannot know whether the others reach each other.
   bool pause_needed_disk() {
     if (cluster_.voters().size() > 2 || !calm_down()) return false;
     SimHost& leader = cluster_.leader();
@@ -190,7 +190,8 @@ class Steps {
     const std::unique_ptr<Caller> caller = begin_load();
     if (caller == nullptr) return false;
     const Duration timeout = draw_between(random_, Duration::seconds(2), Duration::seconds(3));
-    // Offers ten times `capacity` writes in the time that `capacity` commands take. Returns how many writes succeeded.
+    // Sends writes ten times as fast as the state machines apply them, for the time that `capacity` commands take.
+    // Returns how many writes succeeded.
     const auto offer = [&](std::int64_t capacity) {
       const std::uint64_t before = cluster_.ledger().successes();
       for (; capacity > 0; capacity -= 2) {
@@ -360,7 +361,8 @@ struct StepKind {
   Step step;
   const char* name;
   bool (Steps::*take)();
-  // Relative frequency; low for an overload, which has as many events as all other steps of a run together.
+  // How often the step is drawn, relative to the others. The overload step has a low weight, because it causes as many
+  // events as all other steps of a run together.
   std::uint64_t weight;
 };
 

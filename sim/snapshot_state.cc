@@ -64,7 +64,8 @@ bool matches(BytesView bytes, const storage::SnapshotFile& file) {
 Result<std::optional<std::uint32_t>> checksum_of_state(const Disk& disk, raft::GroupId log,
                                                        const storage::SnapshotManifest& manifest) {
   if (std::ranges::count(manifest.files, machines::table_file_name, &storage::SnapshotFile::name) == 0) {
-    // Skip a byte: the CRC of a whole manifest is a constant.
+    // Skip the first byte. A manifest ends with its own CRC, so the CRC of all its bytes is the same for every
+    // manifest.
     return crc32c(BytesView(storage::encode(manifest)).substr(1));
   }
   const std::string directory =

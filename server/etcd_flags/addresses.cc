@@ -62,8 +62,9 @@ void translate_peer_urls(Translator& to) {
   to.set("unix_sockets", first.is_unix ? "true" : "false");
 }
 
-// Sets advertise_peer_urls, unless a URL differs from --listen-peer-urls in its use of TLS: peers could not connect to
-// it. That is an error, except for a member with data, and for the default URL, which never has TLS.
+// Sets advertise_peer_urls to `own`. Leaves it unset if an advertised URL and --listen-peer-urls disagree on TLS,
+// because peers could not connect to that URL. The mismatch is also an error, except in two cases: the member has data
+// already, or the URL is the default, which never has TLS.
 void translate_own_urls(Translator& to, const std::vector<std::string>& own) {
   constexpr std::string_view flag = "initial-advertise-peer-urls";
   const bool has_tls = to.urls("listen-peer-urls").front().has_tls;

@@ -12,7 +12,7 @@ namespace zraft::server::etcd_flags {
 namespace {
 
 struct TlsSide {
-  std::string flag;     // the prefix of this side's flag names
+  std::string flag;     // the prefix of the flag names for this side (clients or peers)
   std::string setting;  // the prefix of this side's setting names
   // `crl` is the full name of the CRL flag, and `allowed` the prefix of the flags for allowed names. etcd does not
   // derive these names from `flag`.

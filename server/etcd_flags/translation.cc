@@ -240,7 +240,8 @@ CommandLine translate(const std::vector<std::string>& arguments, const std::vect
     if (variable.starts_with("GODEBUG=") && variable.contains("http2debug=2")) to.set("etcd_log_headers", "true");
   }
   asked.settings.is_from_etcd_flags = true;
-  asked.settings.host.tls_rules.completes_chain = asked.settings.etcd_tls_rules.completes_chain = false;  // as in Go
+  // Like etcd's Go library, do not add certificates from the CA file to the chain that is sent.
+  asked.settings.host.tls_rules.completes_chain = asked.settings.etcd_tls_rules.completes_chain = false;
   if (asked.problems.empty()) asked.problems = problems_of(asked.settings);
   for (std::string& problem : asked.problems) problem = in_terms_of(asked.settings, problem);
   return asked;

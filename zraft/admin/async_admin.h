@@ -37,7 +37,7 @@ void create_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instan
 // Builds the initial membership of the group. `id_of` returns the id for each peer. Errors: bad_request, too_large.
 [[nodiscard]] Result<raft::Membership> membership_of(const NewGroup& group,
                                                      const std::function<raft::NodeId(const net::PeerName&)>& id_of);
-// Returns a random group id other than 0. The id selects the shard, so it can be any other number.
+// Returns a random group id other than 0. The id selects the shard, so no other value is excluded.
 [[nodiscard]] inline raft::GroupId draw_group_id(Random& random) { return {std::max<std::uint64_t>(random.next(), 1)}; }
 
 // Checks that all `hosts` ("host:port") belong to one cluster. Nodes of different clusters refuse each other, so they

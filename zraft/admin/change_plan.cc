@@ -17,7 +17,7 @@
 namespace zraft::client {
 namespace {
 
-constexpr std::uint64_t random_bits = UINT32_MAX;  // mask for the random part of a successor's id
+constexpr std::uint64_t random_bits = UINT32_MAX;  // mask for the random part of an id from successor_of()
 
 bool is_to_vote(const raft::Membership& membership, const raft::Member* member) {
   return member != nullptr && membership.will_vote(member->id);
@@ -121,7 +121,8 @@ void find_renewals(ChangePlan& plan, const raft::Membership& now) {
     plan.renewed.emplace(peer, old == nullptr ? raft::NodeId{} : old->id);
     if (old == nullptr) continue;
     change.priorities.try_emplace(peer, old->priority);
-    // Keeps the note, except in a group that serves etcd's API, where the new member publishes its own.
+    // The new member inherits the old member's text in Membership::notes. The exception is a group that serves etcd's
+    // API, which has a note under the id 0: there the new member publishes its own note.
     if (now.notes.contains(old->id) && !now.notes.contains({})) change.notes.try_emplace(peer, now.notes.at(old->id));
   }
   std::erase_if(change.gone, [&plan](const std::string& peer) { return plan.renewed.contains(peer); });
@@ -270,8 +271,8 @@ raft::Membership with_successor(raft::Membership now, raft::NodeId lost, raft::M
   if (const auto note = now.notes.extract(lost)) now.notes[id] = note.mapped();
   erase_member(now, lost);
   now.members.insert(std::ranges::lower_bound(now.members, id, {}, &raft::Member::id), std::move(successor));
-  // The successor may be the only member with a priority above 0. Then add 1 to the priority of each voter, so that it
-  // may lead, and to that of the successor, so that it stays the preferred leader.
+  // If no remaining voter has a priority above 0, add 1 to each voter's priority, so that the voters may lead. Add 1 to
+  // the successor's priority too, so that it stays the preferred leader.
   if (std::ranges::none_of(now.voters, [&now](raft::NodeId voter) { return now.find(voter)->priority > 0; })) {
     for (raft::Member& member : now.members) member.priority += now.is_voter(member.id) || member.id == id ? 1U : 0U;
   }

@@ -51,20 +51,22 @@ struct ChangePlan {
 [[nodiscard]] const raft::Member* member_at(const raft::Membership& membership, const std::string& peer);
 void erase_member(raft::Membership& membership, raft::NodeId id);
 
-// Returns the id for the member that replaces `old` on the same node. No membership can list both, and `old` must lose
-// its vote first. The successor is started before that demotion, and its id encodes `is_to_vote`, so that a later
-// attempt knows whether to promote it. Part of the id is random, so that no two data directories get the same id.
+// Returns the id for the successor of `old`: the member that replaces it on the same node. No membership can list both,
+// and `old` must lose its vote before it is replaced. The successor is started before that demotion. Its id encodes
+// `is_to_vote`, so that a later attempt still knows whether to promote it. Part of the id is random, so that no two
+// data directories get the same id.
 [[nodiscard]] raft::NodeId successor_of(raft::NodeId old, bool is_to_vote, std::uint64_t random);
 [[nodiscard]] bool is_successor(raft::NodeId id, raft::NodeId old, bool is_to_vote);
 // Returns `now` with the member `lost` replaced by `successor`, as a learner. The successor inherits the priority and
 // the note of `lost`, and also its vote once it has caught up.
 [[nodiscard]] raft::Membership with_successor(raft::Membership now, raft::NodeId lost, raft::Member successor);
-// Detects that another change, or the leader with a spare, has already replaced a voter that `plan` replaces. Returns
-// the peer of that other replacement, or nullopt if there is none.
+// Detects that a voter that `plan` replaces was already replaced, either by another change or automatically by the
+// leader with a spare node. Returns the peer of that other replacement, or nullopt if there is none.
 [[nodiscard]] std::optional<std::string> rival_of(const ChangePlan& plan, const raft::Membership& now);
 // Returns `now` without the new voters and the promotions that this change has added.
 [[nodiscard]] raft::Membership without_new_voters(const ChangePlan& plan, raft::Membership now);
-// Returns `now` with a learner added to `promoting` if `rows` show a successor of it whose id says that it is to vote.
+// Returns `now` with some learners added to `promoting`: each learner for which `rows` show a replacement whose id was
+// made by successor_of() with `is_to_vote`.
 [[nodiscard]] raft::Membership with_promised_votes(raft::Membership now, const std::vector<net::PeerStatus>& rows);
 
 template <class T>

@@ -21,7 +21,8 @@ using Reports = std::vector<net::PeerStatus>;
 bool has_no_writes(const net::PeerStatus& copy, const Reports& rows, raft::Position first) {
   if (copy.is(MemberRole::loading, MemberRole::damaged, MemberRole::stopped, MemberRole::removed)) return false;
   if (copy.term <= first.term && copy.last <= first.index) return true;
-  if (copy.self == founder_id_of(copy.group_id, copy.peer, copy.term)) return true;  // it has begun no election
+  // The member has founded the group and is still in the term of the founding, so no election has begun.
+  if (copy.self == founder_id_of(copy.group_id, copy.peer, copy.term)) return true;
   if (!has_no_log_to_lead(copy) || rows.empty()) return false;
   // An empty voter may still be needed to give a majority to another voter that has a log.
   const auto has_log = [&copy](const auto& row) { return row.group_id == copy.group_id && !has_no_log_to_lead(row); };
@@ -106,8 +107,8 @@ bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row) {
 }
 
 bool is_left_over(const net::PeerStatus& copy, const Reports& rows) {
-  // A recovered group may be missing writes of this member, so the member's status must show all of them. It does not
-  // if the member has a leader, which may send more writes, or if the member is not running.
+  // A recovered group may lack writes that this member has. To rule that out, the member's status must show all its
+  // writes. The status may be incomplete if the member is not running, or if it has a leader, which may send more.
   const bool shows_all_writes = copy.leader.empty() && !copy.is(MemberRole::loading, MemberRole::damaged);
   const auto has_left_out = [&](const net::PeerStatus& row) {
     return was_left_out(copy, row) && (row.group_id == copy.group_id || shows_all_writes);
