@@ -15,12 +15,16 @@ namespace {
 constexpr std::size_t mebibyte = std::size_t{1} << 20;
 constexpr std::size_t gibibyte = std::size_t{1} << 30;
 constexpr std::size_t plenty_of_memory = 64 * gibibyte;
-// From this much memory on, the store's largest result is a small part of the memory, so requests may load it whole.
+// On a node with at least this much memory, the store's largest result is a small part of the memory. So a request may
+// load such a result at once.
 constexpr std::size_t memory_for_bulk = 5 * gibibyte / 2;
-constexpr std::size_t memory_for_snapshot = 1300 * mebibyte;  // memory per concurrent snapshot
-constexpr std::size_t memory_for_list = 256 * mebibyte;       // memory per concurrent read of a whole list
+// The node may write one concurrent snapshot for each such amount of its memory.
+constexpr std::size_t memory_for_snapshot = 1300 * mebibyte;
+// The node may run one concurrent read of a whole list for each such amount of its memory.
+constexpr std::size_t memory_for_list = 256 * mebibyte;
 constexpr std::size_t fields_of_operation = 12;
-constexpr std::size_t message_overhead = std::size_t{512} << 10;  // as in etcd
+// what a message may add to the request limit, as in etcd
+constexpr std::size_t message_overhead = std::size_t{512} << 10;
 // HTTP/2's initial window (RFC 9113, 6.9.2), which a client may use anyway.
 constexpr std::size_t least_window = 65'535;
 
@@ -60,7 +64,7 @@ Limits PortMemory::limits_of_transport(const PortLimits& port) const {
   limits.unread_bytes = node::Allowance(account_, {.kind = answers, .eighths = 2, .most = 256 * mebibyte});
   limits.call_bytes = {account_, {.kind = requests, .least = 3 * mebibyte, .most = gibibyte}};
   limits.waiting_bytes = {account_, {.kind = buffers, .eighths = 5, .least = 4 * mebibyte, .most = gibibyte}};
-  // The allowance must fit one body, or that request blocks all others.
+  // `admitted_bytes` must fit the largest request body, or such a request would block all others.
   const std::size_t body = limits.json_message_bytes();
   limits.admitted_bytes = {account_,
                            {.kind = requests, .eighths = 2, .least = std::max(body, 3 * mebibyte), .most = gibibyte}};

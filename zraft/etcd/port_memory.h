@@ -17,7 +17,7 @@ namespace zraft::etcd {
 
 class PortMemory {
  public:
-  // `account` is null if memory is plentiful.
+  // `account` tracks the node's memory limit and usage. If it is null, memory counts as plentiful.
   explicit PortMemory(std::shared_ptr<node::MemoryAccount> account);
 
   [[nodiscard]] Limits limits_of_transport(const PortLimits& port) const;
@@ -30,7 +30,7 @@ class PortMemory {
 
  private:
   const std::shared_ptr<node::MemoryAccount> account_;
-  const std::size_t limit_;  // the account's limit at startup; page and window sizes derive from it
+  const std::size_t limit_;  // the node's memory limit at startup; page and window sizes derive from it
 };
 
 }  // namespace zraft::etcd

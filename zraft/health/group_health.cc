@@ -322,8 +322,8 @@ class GroupHealth {
            std::ranges::any_of(reports_, is_survivor);
   }
 
-  // True if the voters for which `will_vote` holds can elect a leader. In a group of two, a member that has lost
-  // entries counts as well (raft/quorum.h).
+  // True if the voters for which `will_vote` holds can elect a leader. With exactly two voters, a voter that has lost
+  // log entries counts as well, if the other one has lost none (raft/quorum.h).
   [[nodiscard]] bool can_elect(const auto& will_vote) const {
     const auto is_incomplete = [this](raft::NodeId id) {
       return find(id) != nullptr && find(id)->status.is(MemberRole::incomplete);
@@ -384,7 +384,8 @@ class GroupHealth {
       Problem& told = tell_condition(*decisive, may_pass ? Remedy::wait : Remedy::decide);
       told.stops = condition.can_read ? Stops::writes : Stops::everything;
     }
-    // A leader that is short of disk space expects to hand over, but cannot see whether another voter has space.
+    // A leader that is short of disk space expects to hand over leadership, but cannot see whether another voter has
+    // space. So that is checked here.
     const bool has_any_room = std::ranges::any_of(membership_.voters, [this](raft::NodeId id) {
       return find(id) == nullptr || !node::is_of_disk(find(id)->status.condition.obstacle);
     });
@@ -447,7 +448,8 @@ class GroupHealth {
   void check_absent(const raft::Member& member) {
     const bool is_to_vote = membership_.will_vote(member.id);
     if (const MemberStatus* silence = silence_of(member)) {
-      // Without a leader, a learner may have the newest copy.
+      // A silent learner is reported only if the group has no leader, because the learner may then have the newest
+      // data.
       if (!is_to_vote && led_ != nullptr) return;
       if (silence->error.code == Code::loading) return tell(member.peer + ": " + silence->error.text, {Remedy::wait});
       return tell(member.peer + " does not answer (" + silence->error.text + "): start this node" + with_memory() +
@@ -493,7 +495,7 @@ class GroupHealth {
   const std::size_t first_ = problems_.size();  // index of this group's first problem
   std::vector<const MemberStatus*> members_;    // the members of all groups with this name
   std::vector<const MemberStatus*> forming_;
-  std::vector<net::PeerStatus> reports_;  // of members_
+  std::vector<net::PeerStatus> reports_;  // the status of each of `members_`
   raft::GroupId id_;
   raft::Membership membership_;
   const MemberStatus* led_ = nullptr;  // a member that knows a leader

@@ -60,9 +60,10 @@ void start_nodes_before_recovery(const std::map<std::string, const MemberStatus*
   }
 }
 
-// Reports the problems of spares. A paused spare is not a problem, because an operator waits for `zraft health` during
-// the maintenance for which the spare is paused. `members` holds the members of all groups, and the spares are added to
-// it. A spare that is also a member has been checked already.
+// Reports the problems of spares, the nodes that stand by to replace a silent voter. A paused spare is not a problem:
+// an operator pauses it for maintenance, and waits for `zraft health` to succeed during that maintenance. `members`
+// holds the members of all groups, and the spares are added to it. A spare that is also a member has been checked
+// already.
 void add_spares(const Evidence& evidence, const std::map<std::string, CheckedGroup>& groups,
                 std::set<std::string>& members, std::vector<Problem>& to) {
   for (const Spare& spare : evidence.spares) {
@@ -169,7 +170,7 @@ std::vector<Problem> problems_of(const client::ClusterStatus& cluster, const Etc
   }
   std::vector<Problem> problems;
   add_copies_beyond_recovery(rows, problems);
-  std::set<std::string> members_of_all;  // answering or not
+  std::set<std::string> members_of_all;  // the members of all groups, whether they answer or not
   std::map<std::string, CheckedGroup> checked;
   for (const auto& [name, present] : groups) {
     const std::ptrdiff_t before = std::ssize(problems);
@@ -177,7 +178,8 @@ std::vector<Problem> problems_of(const client::ClusterStatus& cluster, const Etc
     for (const raft::Member& member : group.membership.members) members_of_all.insert(member.peer);
     if (name != roles::roles_group) continue;
     check_roles(rows, group, problems);
-    std::ranges::rotate(problems, problems.begin() + before);  // `_roles` first: other advice needs known roles
+    // Lists the problems of `_roles` first, because the advice for other groups works only while the roles are known.
+    std::ranges::rotate(problems, problems.begin() + before);
   }
   add_spares(evidence, checked, members_of_all, problems);
   add_groups_beyond_hosts(cluster, checked, problems);

@@ -53,7 +53,7 @@ struct Spare {
   std::size_t votes = 0;  // number of groups in which the node is a voter, and so no longer a spare
 };
 [[nodiscard]] const char* name_of(Spare::State state);
-// Returns the spares that the nodes' settings list, sorted by peer.
+// Returns the spares that the nodes' settings list, sorted by peer. A spare stands by to replace a silent voter.
 [[nodiscard]] std::vector<Spare> spares_of(const client::ClusterStatus& cluster);
 
 }  // namespace zraft::health

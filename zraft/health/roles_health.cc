@@ -92,7 +92,8 @@ void check_roles(const std::vector<MemberStatus>& rows, const CheckedGroup& of_r
   add_nodes_without_roles(rows, of_roles, problems);
   for (const auto add : {add_weak_roles, add_roles_on_former_nodes}) {
     const bool has_problem = std::ranges::count(problems, roles::roles_group, &Problem::group) != 0;
-    if (of_roles.led != nullptr && !has_problem) add(rows, of_roles, problems);  // one change at a time
+    // Skips further checks once there is a problem, so that only one change is advised at a time.
+    if (of_roles.led != nullptr && !has_problem) add(rows, of_roles, problems);
   }
 }
 

@@ -82,8 +82,8 @@ void GroupClient::begin(Instant deadline, Then<void> then) {
 void GroupClient::begin_history(Instant deadline, Then<void> then) {
   const std::uint16_t version = status_.member().version;
   const bool is_old = version != 0 && version < versions::v5;
-  // An old version may be stale: the member may lag while the leader has answered, or the group may just have been
-  // upgraded. So the write is still tried, with a short deadline.
+  // `version` may be out of date: this node's member may lag behind the leader that has answered, or the group may just
+  // have been upgraded. So the write is tried even if the version is too old, but with a short deadline.
   const Instant until = is_old ? std::min(deadline, loop_.now() + options_.step_timeout()) : deadline;
   auto done = [this, version, is_old, then = std::move(then)](const client::Outcome& outcome) mutable {
     if (outcome.error.code != Code::ok) {
@@ -360,8 +360,8 @@ void GroupClient::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> t
                   &MemberReads::ask_local, std::move(pace));
 }
 
-// A revision that is already known is read without waiting. A restarted member does not know which log entry made the
-// last change, and would wait in vain.
+// Does not wait if an earlier answer has already reached the revision `query.from`. The wait could be in vain, because
+// a restarted member does not know which log entry made the last change.
 void GroupClient::await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
   if (query.from <= reads_.answered()) return read_changes(std::move(query), std::move(then));
   callers_.ask_as(Sender::this_node(), encode_for_any_build(std::move(query)), loop_.now() + time_for_change,
@@ -369,8 +369,9 @@ void GroupClient::await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> 
 }
 
 // Encodes the query so that the answering node can decode it. Builds before version 10 can neither filter by ranges nor
-// split a revision. Another node answers only if this node has no member that keeps up. That node's build is then known
-// from its status, or supports at least the group's version.
+// split a revision into pages. Another node answers only if this node has no member that keeps up. Without a member,
+// this node reads the other node's build from that node's status. With a lagging member, it knows only that the other
+// build supports the group's version.
 Bytes GroupClient::encode_for_any_build(kv::ReadChanges query) const {
   const std::uint16_t build = status_.has_member() ? status_.member().version : status_.member().version_newest;
   if (!status_.follows() && build == versions::v5) {
@@ -381,7 +382,8 @@ Bytes GroupClient::encode_for_any_build(kv::ReadChanges query) const {
   return encode(kv::RevisionQuery(std::move(query)));
 }
 
-// A local read does not begin the history, because that needs a leader.
+// Makes the store start its history of revisions if necessary, and then sends the query. A local read skips the first
+// step, because that step needs a leader.
 void GroupClient::begin_and_ask(const Sender& who, Bytes&& query, Instant deadline, MemberReads::Ask ask,
                                 Then<kv::RevisionAnswer> then) {
   if (history_ == History::begun || ask == &MemberReads::ask_here || ask == &MemberReads::ask_local) {

@@ -56,9 +56,10 @@ class GroupClient {
   // Reads changes locally, in the name of this node. A node of an older build ignores the key ranges in `query.among`,
   // and answers with whole revisions.
   void read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);
-  // Like read_changes(), but waits some seconds for the first revision to be applied.
+  // Like read_changes(), but waits some seconds for the revision `query.from` to be applied.
   void await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);
-  // Sends one step of a long read (held_state.h) to this node's member. Never falls back to the leader.
+  // Sends one step of a long read, for which this node's member holds one state of the store (held_state.h). Never
+  // falls back to the leader.
   void ask_hold(const kv::Hold& hold, Then<kv::RevisionAnswer> then);
   [[nodiscard]] kv::RevisionQuery query_of_alarms() const;  // a query that the store's version supports
 
@@ -98,12 +99,14 @@ class GroupClient {
     Instant deadline;
     Sender sender;
     Audited audited;
-    bool has_left = false;     // the client's call has ended
-    bool is_own = false;       // made by this node, like lease renewals, so never refused in an overload
+    bool has_left = false;  // the client's call has ended
+    // True if the write is not tied to a call, like a lease renewal, or may outlive its call. Such a write is never
+    // refused in an overload.
+    bool is_own = false;
     std::uint64_t number = 0;  // identifies the write in `writes_`
   };
 
-  // Calls `then` once the history has begun and the member is known.
+  // Calls `then` once the store keeps a history of revisions, and the member's status has been read.
   void begin(Instant deadline, Then<void> then);
   void begin_history(Instant deadline, Then<void> then);
   void probe(MoveOnlyFunction<void(bool is_current)> then);

@@ -24,7 +24,7 @@ using StoreAnswer = std::expected<kv::RevisionAnswer, Status>;
 
 using roles::Audited;
 
-// The client of a read or a write: its user for the store, and its certificate for the guard of the node.
+// The client of a read or a write. The store checks its etcd user, and the node's roles::Guard checks its certificate.
 struct Sender {
   kv::Caller user;
   net::Requesters requesters;
@@ -42,7 +42,7 @@ struct GroupOptions {
   bool raises_alarm = false;  // raise NOSPACE when the store refuses a write because of its quota
   // If true, only this node's member is asked for the leader, because other nodes may have started another group.
   bool needs_own_member = false;
-  std::shared_ptr<roles::Guard> guard = {};                 // the node's guard; null: there are no roles
+  std::shared_ptr<roles::Guard> guard = {};  // checks requests against the roles of clients; null: there are no roles
   std::function<kv::Caller(const Answers&)> identify = {};  // finds a call's user; null: all are anonymous
   node::Allowance patient_bytes = {};                       // memory for writes that may outlive their calls
 

@@ -38,7 +38,7 @@ class HeldState : public std::enable_shared_from_this<HeldState> {
   [[nodiscard]] bool is_too_late_for(kv::Revision revision) const { return is_frozen_ && revision < oldest_; }
   // Requires: each range names its revision.
   void read(kv::Txn ranges, Then<kv::RevisionAnswer> then);
-  // Restarts the idle timeout `idle_timeout`, as read() does.
+  // Restarts `idle_timeout`, as read() does.
   void note_progress() { used_ = group_.loop().now(); }
 
  private:

@@ -59,8 +59,9 @@ void MemberReads::ask_leader(Question&& query, Instant deadline, Then<kv::Revisi
       std::move(query.requesters));
 }
 
-// Asks this node's member, and falls back to `other`. The read is bounded with the longest staleness, so it contacts
-// the leader only once after the member starts. An unknown token also falls back, because the member may lag.
+// Asks this node's member, and falls back to `other`. The read allows the maximum staleness, so the member contacts the
+// leader only once after it starts. Also falls back if the member does not know the client's authentication token,
+// because the member may lag.
 void MemberReads::ask_member_or(Ask other, Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   auto take = [this, other, deadline, query, then = std::move(then)](std::optional<StoreAnswer> answer) mutable {
     const bool is_final = answer && (*answer || answer->error().denial != kv::Denial::invalid_token);
@@ -139,8 +140,9 @@ void MemberReads::ask_stale(Question&& query, Instant deadline, Then<kv::Revisio
       std::move(query.requesters));
 }
 
-// A member waits for a log index, but a watch waits for a revision. So the request waits after the index of the last
-// answer. A member that applies nothing looks like an idle store, so this function also schedules a status check.
+// A watch waits for a revision, but a member can wait only for a log index. So the request waits for a change after the
+// log index of the last answer. A member that is stuck looks like an idle store, so this function also schedules a
+// status check.
 void MemberReads::ask_after_change(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   const net::QueryChanges request{
       .group = options_.name, .after = shown_.answered_index, .data = std::move(query.query)};
@@ -192,8 +194,8 @@ void MemberReads::note_alarm(std::uint64_t member) {
   if (shown_.alarms.empty()) shown_.alarms = {member};
 }
 
-// Returns the status for a denial. If the store denied the caller, and not a change of accounts, authentication is on.
-// A wrong guess only causes needless signatures.
+// Returns the status for a denial. A denial of the caller's identity or rights suggests that authentication is on; an
+// error such as `user_exists` does not. If that guess is wrong, requests only name their user needlessly.
 Status MemberReads::take_denial(const kv::Denied& denied) {
   if (denied.why <= kv::Denial::no_permission) shown_.may_have_authentication = true;
   return status_of(denied.why);
@@ -220,7 +222,7 @@ StoreAnswer MemberReads::take_answer(const net::Reply& reply) {
   const auto* data = std::get_if<net::Data>(&reply.body);
   if (data == nullptr || revision <= 0) return answer;
   shown_.answered = revision;
-  // Builds that do not report the index have only groups whose revisions are log indexes.
+  // An older build does not report the log index. In all groups of such a build, a revision is a log index.
   shown_.answered_index = data->index == raft::Index{} ? raft::Index{kv::number_of(revision)} : data->index;
   return answer;
 }

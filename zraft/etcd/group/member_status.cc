@@ -13,7 +13,8 @@ namespace {
 
 constexpr Duration check_pause = Duration::seconds(1);
 constexpr Duration check_pause_while_lagging = Duration::milliseconds(200);
-constexpr Duration time_for_report = Duration::seconds(120);  // the host answers after half of this time
+// The timeout of a net::AwaitStatus request. If nothing changes, the host answers after half of this time.
+constexpr Duration time_for_report = Duration::seconds(120);
 constexpr std::int64_t silent_requests_max = 3;
 constexpr std::int64_t timeouts_of_election = 3;
 
@@ -97,7 +98,8 @@ bool MemberStatus::take(const net::Reply& reply) {
   leaderless_since_ = there.leader.empty() ? std::optional(leaderless_since_.value_or(loop_.now())) : std::nullopt;
   cluster_id_ = cluster_note_of(there).id;
   member_id_ = public_id_of(there.membership, there.self);
-  // If the reply names a leader, the leader is not at the address in the membership, so the client must not learn that.
+  // A status reply names a leader only if the address in the membership is not the one to use. The client must not
+  // learn the leader's address from such a status.
   if (reply.leader.empty()) client_.learn(*status);
   return true;
 }
@@ -155,8 +157,9 @@ void MemberStatus::check() {
   });
 }
 
-// Waits for the host's next status report. No change is missed: the check after a report sees all earlier changes, and
-// the next request passes that report's stamp.
+// Waits for the host's next status report. Each report has a stamp, a number that changes with the member's status. No
+// change is missed: the check after a report sees all earlier changes, and the next request is answered as soon as the
+// stamp differs from that report's.
 void MemberStatus::await_report() {
   const std::optional<raft::Index> seen = std::exchange(stamp_, std::nullopt);
   if (!seen) return;

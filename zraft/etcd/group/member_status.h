@@ -109,7 +109,8 @@ class MemberStatus {
   std::optional<Instant> checked_;  // when the last check began; nullopt while a check runs
   Instant due_ = Instant::never();  // when the next check is due
   node::TimerId timer_;
-  // The stamp of the host's last report (net::AwaitStatus); nullopt while the request for the next report is in flight.
+  // The number in the host's last status report, which changes with the member's status (net::AwaitStatus). nullopt
+  // while the request for the next report is in flight.
   std::optional<raft::Index> stamp_ = raft::Index{};
 };
 

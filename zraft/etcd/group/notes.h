@@ -15,8 +15,9 @@
 namespace zraft::etcd {
 
 struct ClusterNote {
-  std::uint64_t id = 0;          // the cluster id that clients see; stays when the group's id changes
-  std::uint64_t initial_id = 0;  // the id derived from the founder's settings; etcd's data may have had another
+  std::uint64_t id = 0;  // the cluster id that clients see; stays when the group's id changes
+  // The cluster id derived from the settings of the founding node. `id` may differ if etcd's data was imported.
+  std::uint64_t initial_id = 0;
   // The last log position when the group began. After an import, this is the end of etcd's log.
   raft::Term first_term = {};
   raft::Index first_index = {};

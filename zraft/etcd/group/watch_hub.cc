@@ -41,7 +41,7 @@ std::size_t bytes_of(const std::vector<kv::ChangeOfKey>& changes) {
 struct PageMemory {
   explicit PageMemory(const WatchHubOptions& options) : kept(options.kept_bytes), further(options.revision_bytes) {}
   node::Allowance::Charge kept;
-  node::Allowance::Charge further;  // the part of a large revision that `kept` does not count
+  node::Allowance::Charge further;  // the bytes of a large revision that exceed what `kept` may count for one revision
 };
 
 // The number of changes before this revision.
@@ -300,7 +300,7 @@ bool WatchHub::give(std::uint64_t number, const Part& part, Cursor& cursor) {
 
 // --- the history ---
 
-// True if the feed has not yet passed any change that the watch needs.
+// True if the feed, the shared read of new changes, has not yet passed any change that the watch needs.
 bool WatchHub::can_join_feed(const Watch& watch) const {
   return feed_ && watch.wanted.next >= feed_->next + (feed_->passed == 0 ? 0 : 1);
 }
@@ -413,8 +413,9 @@ void WatchHub::on_history(const std::shared_ptr<Reader>& reader, Answer answer) 
   ready_.push_front(reader);
 }
 
-// Ends the watches that need the reader's compacted revision. The member may still have some revisions before
-// `compacted`, so watches that start later get new readers, one for each start revision below `compacted`.
+// Called when the reader's next revision has been compacted. Ends the watches that need that revision. Watches with a
+// later start revision move to new readers. Each start revision below `compacted` gets its own reader, because the
+// member may still have some of those revisions.
 void WatchHub::on_history_compacted(Reader& reader, kv::Revision compacted) {
   Numbers lost;
   std::map<kv::Revision, std::shared_ptr<Reader>> later;
@@ -465,8 +466,8 @@ void WatchHub::move_on(const std::shared_ptr<Reader>& reader, const kv::Changes&
   if (begins_feed) read_feed(wanting_previous_ != 0);
 }
 
-// Called if a page must wait for memory. Moves half of the page's audiences to a new reader. After repeated splits,
-// only the watches with large events wait.
+// Called if a page must wait for memory. Moves half of the page's audiences (the watches of one key range each) to a
+// new reader. After repeated splits, only the watches with large events wait.
 void WatchHub::split_or_wait(const std::shared_ptr<Reader>& reader, const std::vector<Audience>& audiences) {
   const bool is_alone = audiences.empty() || audiences.front().watches.size() == reader->watches.size();
   if (is_alone || is_out_of_memory()) return wait_for_memory(reader);
@@ -516,8 +517,8 @@ WatchHub::Numbers WatchHub::all_fed() const {
   return all;
 }
 
-// Rebuilds the cover after ranges have left the feed. The pause between rebuilds grows with the number of watches, so
-// that rebuilding takes a small share of the time.
+// Rebuilds `cover_`, the key ranges that the feed reads, after watches have left the feed. The pause between rebuilds
+// grows with the number of watches, so that rebuilding takes a small share of the time.
 void WatchHub::shrink_cover() {
   const Instant now = group_.loop().now();
   if (!may_cover_shrink_ || now < next_shrinking_) return;
@@ -529,8 +530,9 @@ void WatchHub::shrink_cover() {
   }
 }
 
-// Reads the next page of the feed. An answer may miss changes for a watch that has joined meanwhile. The feed then
-// reads again with `of_all_keys`, because with only a larger cover, each further watch could force another retry.
+// Reads the next page of the feed, for the key ranges in `cover_`. If a watch enlarges these ranges during the read,
+// the answer may miss its changes. The feed then reads again with `of_all_keys`. If it read only the enlarged ranges,
+// each further watch could force another retry.
 void WatchHub::read_feed(bool with_previous, bool of_all_keys) {
   if (fed_.is_empty() || !feed_) return feed_.reset();
   shrink_cover();

@@ -32,8 +32,8 @@
 namespace zraft::etcd {
 
 struct WatchHubOptions {
-  // Memory limit for the pages that watchers hold. One revision counts for at most half of the limit, so one slow
-  // reader blocks nobody. Small pages may exceed the limit by 50%.
+  // Memory limit for the pages of changes that watchers hold. One revision counts for at most half of the limit, so one
+  // slow client blocks nobody. Small pages may exceed the limit by 50%.
   node::Allowance kept_bytes = std::size_t{256} << 20;
   std::uint32_t page_bytes = 1U << 20;
   LogSink log = {};
@@ -107,7 +107,7 @@ class WatchHub {
   [[nodiscard]] bool is_short_of_memory() const { return kept().used() >= kept().size(); }
   [[nodiscard]] bool has_much_memory() const { return kept().used() < kept().size() / 2; }
   [[nodiscard]] std::size_t page_bytes() const { return options_.page_bytes; }
-  // Schedules on_farewell() for all watches on the feed.
+  // Schedules on_farewell() for all watches on the feed, that is, those that have caught up with the history.
   void say_farewell();
   [[nodiscard]] AccountCopy& accounts() { return accounts_; }
 
@@ -117,12 +117,12 @@ class WatchHub {
   struct Order {
     bool operator()(const kv::KeyRange& left, const kv::KeyRange& right) const;
   };
-  // The position of the feed, or of a reader of the history.
+  // The position of the feed (the shared read of new changes), or of a reader of the history.
   struct Cursor {
     kv::Revision next = 0;
     std::uint64_t passed = 0;  // how many changes of the revision `next` were read
     Numbers unfinished = {};   // the watches that have received a part of that revision
-    std::size_t counted = 0;   // the bytes read of that revision that kept() counts
+    std::size_t counted = 0;   // the part of `bytes` that is charged to kept()
     std::size_t bytes = 0;     // all bytes read of that revision
     std::optional<Instant> failing_since = {};
   };
@@ -208,7 +208,7 @@ class WatchHub {
   const WatchHubOptions options_;
   std::map<std::uint64_t, Watch> watches_;
   std::uint64_t last_ = 0;
-  std::uint64_t generation_ = 0;  // the group generation of all watches
+  std::uint64_t generation_ = 0;  // the MemberStatus::generation() of the group to which all watches belong
   Instant next_warning_;
 
   // The readers that have not started yet, so further watches can join them. The key is the bit width of the reader's
@@ -216,9 +216,10 @@ class WatchHub {
   std::map<std::pair<int, bool>, std::shared_ptr<Reader>> open_;
   std::deque<std::shared_ptr<Reader>> ready_;    // readers that wait for their next read
   std::deque<std::shared_ptr<Reader>> starved_;  // readers that wait for memory
-  std::weak_ptr<Reader> inside_;                 // the only reader that may have unfinished watches
-  std::size_t reads_ = 0;                        // history reads in flight
-  node::RoomWaiter waiter_;                      // wakes the readers in `starved_` when memory is freed
+  // The only reader that may be in the middle of a revision, with watches that have received just a part of it.
+  std::weak_ptr<Reader> inside_;
+  std::size_t reads_ = 0;    // history reads in flight
+  node::RoomWaiter waiter_;  // wakes the readers in `starved_` when memory is freed
   bool is_start_posted_ = false;
 
   std::optional<Cursor> feed_;  // has a value while the feed reads or pauses

@@ -13,9 +13,10 @@ void WriteTurns::add(const Flow& flow, Write write) {
   release({});
 }
 
-// In an overload, the next writes have waited longest. If they were sent just before their deadlines, all would be
-// applied, but none answered in time. So a write is sent only if it has 1.5 times the last write's latency left. With
-// nothing in flight, any write is sent, because the estimate would otherwise never be updated.
+// In an overload, the writes that are next in the queue are close to their deadlines. If they were sent anyway, all
+// would be applied, but none answered in time. So a write is sent only if its remaining time is at least 1.5 times
+// `took`, the last write's latency. With nothing in flight, any write is sent, because the latency would otherwise
+// never be measured again.
 void WriteTurns::on_ended(std::size_t bytes, Duration took) {
   bytes_in_flight_ -= bytes;
   window_.on_ended(loop_.turn_time(), delay_);

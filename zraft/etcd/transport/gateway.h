@@ -81,7 +81,8 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   CountedCall counted_call_;
   Service::Presence presence_;
   node::Allowance::Share stream_;
-  // The call's memory. Both shares are held until this object is destroyed, which a request in flight delays.
+  // The memory reserved for the call and for its request. Both are held until this object is destroyed. A request in
+  // flight delays that destruction.
   node::Allowance::Share call_share_;
   node::Allowance::Share request_share_;
   Instant deadline_ = Instant::never();

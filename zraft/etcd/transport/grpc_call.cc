@@ -127,7 +127,8 @@ void GrpcCall::take(BytesView message) {
     if (message.size() > service.limits().request_bytes) {
       return finish({.code = Status::Code::invalid_argument, .text = "etcdserver: request is too large"});
     }
-    // Decompression has made the request larger than its admitted size, so it needs a larger ticket.
+    // Decompression has made the request larger than the memory that was reserved for it, so it needs a new
+    // reservation.
     if (message.size() > admitted_) {
       ticket_ = service.admission()->take(message.size());
       if (ticket_ == nullptr) return finish(too_many_calls());

@@ -62,7 +62,7 @@ class GrpcCall final : public Http2Stream, public Answers {
   CountedCall counted_call_;
   Service::Presence presence_;
   std::unique_ptr<Call> call_;
-  // The call's memory. It is held until this object is destroyed, which a request in flight delays.
+  // The memory reserved for the call, until this object is destroyed. A request in flight delays that destruction.
   node::Allowance::Share call_share_;
   std::shared_ptr<http::Admission::Ticket> ticket_;
   std::optional<std::size_t> admitted_;  // size of the unary request; nullopt until the request is admitted

@@ -44,9 +44,10 @@ class Http2GatewayCall final : public Http2Stream, public http::HttpAnswer {
   void count_overhead(std::size_t bytes);
 
   http::HttpRequest request_;
-  std::shared_ptr<GatewayCall> call_;                // null until the request is complete
-  Duration waited_;                                  // time spent waiting for the request
-  std::shared_ptr<http::Admission::Ticket> ticket_;  // the body's admission; passes to `call_` with the request
+  std::shared_ptr<GatewayCall> call_;  // null until the request is complete
+  Duration waited_;                    // time spent waiting for the request
+  // The memory reserved for the body. Passes to `call_` with the request.
+  std::shared_ptr<http::Admission::Ticket> ticket_;
   // The memory that this stream reports to the session while `call_` does not account for it.
   std::size_t overhead_ = 0;
   // Body bytes reported to the session; 0 once the request is admitted or waits for admission.

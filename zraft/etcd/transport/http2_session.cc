@@ -32,7 +32,8 @@ constexpr std::size_t probe_bytes = std::size_t{16} << 10;
 
 constexpr std::size_t frame_bytes_usual = 64;  // frame overhead of an answer, besides its body
 
-// How long a connection stays silent while the service is held; the client tries its other addresses meanwhile.
+// How long a connection stays silent while the service is not ready (Service::holds()). The client tries its other
+// addresses meanwhile.
 constexpr Duration hold_time = Duration::seconds(2);
 // Empty SETTINGS, and a GOAWAY without an error that names no stream as served (RFC 9113, 6.5 and 6.8).
 constexpr std::array<std::uint8_t, 9> empty_settings = {0, 0, 0, 4};
@@ -265,10 +266,10 @@ bool Http2Session::is_over() const {
   return nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0;
 }
 
-// Ends the silence of a held connection. A gRPC client sends no call before it has the server's SETTINGS, but reports
-// an error if they never come. So the client gets SETTINGS and GOAWAY: it reconnects, and keeps its calls queued or
-// sends them to other nodes. `hold_time` limits the rate of these attempts. Other clients have already sent their
-// requests, and get the answers.
+// Ends the silence that a connection keeps while the service is not ready. A gRPC client sends no call before it has
+// the server's SETTINGS, but reports an error if they never come. So the client gets SETTINGS and GOAWAY: it
+// reconnects, and keeps its calls queued or sends them to other nodes. `hold_time` limits the rate of these attempts. A
+// client that does not wait for SETTINGS has already sent its requests, and gets the answers.
 void Http2Session::end_hold() {
   hold_ = nghttp2_session_get_last_proc_stream_id(session_) == 0 ? Hold::dismisses : Hold::serves;
   drain_clients();

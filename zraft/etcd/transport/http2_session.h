@@ -56,8 +56,9 @@ class Http2Session final : public http::Protocol {
 
  private:
   struct Callbacks;
-  // The state of this connection while the service is held (Service::holds()). The connection first waits silently.
-  // After a timeout it serves the requests that have arrived, or, if there are none, dismisses the client with GOAWAY.
+  // The state of this connection while the service is not ready (Service::holds()). The connection first waits
+  // silently. After a timeout it serves the requests that have arrived, or, if there are none, dismisses the client
+  // with GOAWAY.
   enum class Hold : std::uint8_t { waits, serves, dismisses, has_dismissed };
 
   [[nodiscard]] bool take_ping(std::span<const std::uint8_t, 8> content);

@@ -101,8 +101,9 @@ class Service final : public http::Application {
   [[nodiscard]] bool has_lost_leader();
   [[nodiscard]] bool lacks_leader();  // like has_lost_leader(), but without waiting for Limits::time_without_leader
 
-  // Returns true while the service is held. A held service sends nothing in HTTP/2, like an etcd that is not ready, so
-  // gRPC clients wait or use other nodes. release() later flushes `connection`, unless forget() is called first.
+  // Returns true while the service is held: from a start with ServiceOptions::is_held until release(). A held service
+  // sends nothing in HTTP/2, like an etcd that is not ready, so gRPC clients wait or use other nodes. release() later
+  // flushes `connection`, unless forget() is called first.
   [[nodiscard]] bool holds(http::ConnectionControl& connection);
   void forget(http::ConnectionControl& connection) { held_.erase(&connection); }
   void release();

@@ -19,8 +19,9 @@ class Access {
   // The listener is called after each change of the roles, until it returns false.
   void listen(std::function<bool(const roles::HasLost&)> listener) { listeners_.push_back(std::move(listener)); }
 
-  // Decides a request that concerns no keys. Clients do not retry such a request after `loading`. So if the decision
-  // depends on the answers of the other nodes, the request waits for them.
+  // admit() decides whether the caller may make a request that concerns no keys. If the decision depends on what the
+  // other nodes report about the roles, the request waits for their answers. It does not fail with `loading`, because
+  // clients would not retry it.
   using Admitted = MoveOnlyFunction<void(Result<net::Request>)>;
   void admit(net::Request request, const roles::Caller& caller, Admitted then, bool has_waited = false);
 

@@ -55,8 +55,9 @@ Error RoleMembers::retire(const std::string& node) {
   return refusal(node, "first loses its rights, because it leaves the group _roles");
 }
 
-// Adds retired_node() to the roles in `read`, and writes them back. If the roles have changed since the read, the
-// transaction has no effect. The next attempt to remove the node then calls retire() again.
+// Gives `node` the rules of retired_node(): adds them to the roles in `read`, and writes the roles back. If the roles
+// have changed since the read, the transaction has no effect. The next attempt to remove the node then calls retire()
+// again.
 void RoleMembers::add_role(const std::string& node, const client::Repeated& read) {
   const auto* const data = std::get_if<net::Data>(&read.reply.body);
   if (read.reply.error.code != Code::ok || data == nullptr) return end(node, std::unexpected(read.reply.error), {});

@@ -26,8 +26,8 @@ class RoleMembers {
   // Starts to add the node of `member` to `_roles`. Returns the error with which the caller refuses its membership
   // change until that node has joined.
   [[nodiscard]] Error enrol(const raft::Member& member);
-  // Starts to give the node the role retired_node(). Returns the error with which the caller refuses to remove the node
-  // until it has that role.
+  // Starts to give a leaving node the role retired_node(), which lets it read the roles if it joins again. Returns the
+  // error with which the caller refuses to remove the node until it has that role.
   [[nodiscard]] Error retire(const std::string& node);
   // Called when another group has committed this membership. Promotes learners of `_roles` if `_roles` would otherwise
   // survive fewer failures than that group.

@@ -23,7 +23,8 @@
 namespace zraft::host {
 namespace {
 
-// Each line is one of: ADDRESS, `member`, `rival` ADDRESS, GROUP_ID "USER".
+// The file in which this node records that its cluster has roles. Each line is one of: ADDRESS (of a member of
+// `_roles`), `member` (see `had_member_`), `rival` ADDRESS (see `rival_`), GROUP_ID "USER" (a root user of etcd).
 constexpr const char* guarded_file = "zraft.guarded";
 constexpr const char* has_rival =
     "has another group _roles than its cluster, and refuses clients; follow zraft health, with the certificate of a "
@@ -89,7 +90,8 @@ void RoleTracker::on_loaded() {
 
 void RoleTracker::on_report(roles::KnownRoles own) {
   const bool has_started = own.state == State::unknown && !own.hosts.empty();
-  if (has_started && own_.state == State::known) return;  // a second member is starting; keep the known roles
+  // An additional member of `_roles` is starting here, and does not know the roles yet. Keeps the known roles.
+  if (has_started && own_.state == State::known) return;
   if (own_.state == State::known) from_others_ = {.hosts = own_.hosts};
   own_ = std::move(own);
   for (const std::string& address : own_.addresses) meet(address);
@@ -212,9 +214,9 @@ bool RoleTracker::is_own_group(const net::PeerStatus& row) const {
 
 // True if an operator has destroyed `_roles`. Called when no answer shows a member of the group. That alone is no
 // proof, because nodes that have lost their disks have no member either. So another node must report that the whole
-// group is destroyed, or every node must report that its own member is: a client before version 13 destroys a group
-// member by member. A node before version 13 records no destruction, and does not update `zraft.guarded`. After such a
-// downgrade, it is enough that every node answers not_found.
+// group is destroyed. Or every node must report that its own member is destroyed, because a client before version 13
+// destroys a group member by member. A node before version 13 records no destruction, and does not update
+// `zraft.guarded`. So after a downgrade to such a version, it is enough that every node answers not_found.
 bool RoleTracker::has_ended(const Rows& rows) const {
   bool is_gone = false;
   bool are_all_destroyed = true;
@@ -227,8 +229,9 @@ bool RoleTracker::has_ended(const Rows& rows) const {
   return is_gone || are_all_destroyed;
 }
 
-// Sets `rival_` if another `_roles` runs on more nodes than this node's own, and lists this node. Any group can list
-// this node as a learner, so a listing as a learner counts only if no other node has this node's own `_roles`.
+// Sets `rival_` if a second group named `_roles` lists this node, and runs on more nodes than the `_roles` of this
+// node's member. Any group can list this node as a learner. So a listing as a learner counts only if this node's own
+// group runs on no other node.
 void RoleTracker::find_rival(const Rows& rows) {
   std::map<raft::GroupId, std::set<std::string>> nodes{{own_.group, {host_.options.name}}};
   const raft::Membership* own = nullptr;
@@ -287,9 +290,9 @@ void RoleTracker::take(const Rows& rows) {
   roles::KnownRoles found = roles::unknown_roles_of(group.group_id, group.membership);
   if (found.addresses.empty()) found.addresses.insert(best->address);
   if (!is_new) set_guarded(found.addresses);
-  // A member that is loading looks like a member of an established group, so an earlier poll may have made this node
-  // guarded. Reverts that if the group turns out to be new. Otherwise this node would refuse the group's creator, and
-  // the group would never have a leader.
+  // A member that is loading looks like a member of an established group, so an earlier poll may have recorded that the
+  // cluster has roles (set_guarded()). Reverts that if the group turns out to be new. Otherwise this node would refuse
+  // the group's creator, and the group would never have a leader.
   const auto is_silent_member = [this](const client::MemberStatus& row) {
     return member_addresses_.contains(row.address) && row.error.code != Code::ok && row.error.code != Code::not_found;
   };

@@ -66,8 +66,8 @@ class RoleTracker {
   // Fails if the request would start a member of a group whose nodes may have other roles than this node. Errors: busy,
   // loading.
   [[nodiscard]] Result<> check_start(const net::RequestBody& request) const;
-  // Returns the problem with the roles that the status of this node's member of `group` shows. Empty if the node knows
-  // the roles, or if its member of `_roles` reports the problem itself.
+  // Returns the problem with the roles, to be shown in the status of this node's member of `group`. Empty if the node
+  // knows the roles, or if its member of `_roles` reports the problem itself.
   [[nodiscard]] std::string problem(const std::string& group) const;
   // True if this node refuses the clients of the group until an operator acts.
   [[nodiscard]] bool refuses_clients(const std::string& group) const;
@@ -105,7 +105,7 @@ class RoleTracker {
   roles::KnownRoles roles_;        // the roles in effect
   roles::KnownRoles own_;          // as reported by this node's member of `_roles`
   roles::KnownRoles from_others_;  // as reported by the other nodes
-  // The addresses of the members of `_roles`, as saved in `zraft.guarded`. Empty if this node is not guarded.
+  // The addresses of the members of `_roles`, as saved in `zraft.guarded`. Empty if this node knows of no such group.
   std::set<std::string> member_addresses_;
   std::set<std::string> met_;         // the addresses of other nodes to include in the next poll
   std::set<std::string> asked_;       // the addresses that the last poll has queried

@@ -16,7 +16,8 @@ namespace {
 
 constexpr Duration formation_pause_min = Duration::milliseconds(10);
 constexpr Duration formation_pause = Duration::milliseconds(100);
-constexpr Duration formation_pause_for_each = Duration::milliseconds(1);  // per formation, if there are many
+// With many groups being formed, the longest pause between two polls of a group grows by this much per group.
+constexpr Duration formation_pause_for_each = Duration::milliseconds(1);
 constexpr Duration formation_pause_for_operator = Duration::seconds(1);
 constexpr Duration pause_after_disk_error = Duration::seconds(5);  // before the next attempt
 constexpr Duration wait_reminder = Duration::seconds(30);
@@ -112,7 +113,8 @@ void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetS
         round->survey.others.push_back(std::move(row));
       }
       if (--round->missing > 0) return;
-      std::ranges::sort(round->survey.others, {}, &net::PeerStatus::peer);  // keeps the text of a Wait stable
+      // A fixed order keeps the text of a Wait step the same from round to round.
+      std::ranges::sort(round->survey.others, {}, &net::PeerStatus::peer);
       then(std::move(round->survey), std::move(round->silent));
     };
     client.ask(address, question, loop.now() + timeout.value_or(client.attempt_timeout()), take);
@@ -147,8 +149,8 @@ void Formations::on(const net::EnsureGroup& body, Answer answer) {
   }
   if (!good) return answer(reply_of(good));
   const Shared formation = is_new ? begin(desired) : known->second;
-  // The desired group that this node has set itself takes precedence over the request of another node, unless it was
-  // for a group that has been destroyed.
+  // If this node has set the desired group itself, that takes precedence over the request of another node. The
+  // exception is `is_renewed`: the group has been destroyed, and the request may create it again.
   const bool is_renewed = body.may_begin_again && (body.is_lasting ? destroyed_.is_recent(body.group)
                                                                    : destroyed_.find(body.group).has_value());
   if (is_new || formation->until || (formation->prepare ? is_renewed : body.is_lasting)) {
@@ -166,8 +168,8 @@ void Formations::on(const net::EnsureGroup& body, Answer answer) {
 void Formations::on(const net::DestroyPeer& body, MoveOnlyFunction<void(Result<>)> go_on) {
   const auto announced = announced_.find(body.group);
   const bool has_group = parts_.shards.has(body.group, body.group_id);
-  // True if this node is only a candidate: the group lists a member that it has lost, or the request names the
-  // candidate.
+  // True if this node has no member of the group, and is only a candidate, that is, it waits to get one. Then the group
+  // lists a member that this node has lost, or the request names the candidate.
   const bool is_awaited = !parts_.shards.has(body.group) && announced != announced_.end();
   if (body.only_at || (!has_group && !is_awaited)) return go_on({});
   const bool is_of_candidate = is_awaited && announced->second.group_id == body.group_id;
@@ -421,9 +423,9 @@ void Formations::take(const Shared& formation, const Wait& step) {
   // Only a leader is sure to know the current membership.
   const bool is_sure = step.about.is(net::MemberRole::leader);
   const bool is_on_purpose = step.what >= For::removed || (step.what == For::second_addition && is_sure);
-  // If the group has no member for this node, the caller of EnsureGroup must get that result. The caller repeats its
-  // request periodically, so the formation is kept until the next one: a new formation would have to find the leader
-  // again.
+  // If the group has no member for this node, the caller of EnsureGroup must get that result. If no request is waiting
+  // now, the formation is kept until the caller repeats its request, which it does periodically. A new formation would
+  // have to find the leader again.
   const bool needs_no_member = !formation->prepare && step.what == For::addition && is_sure;
   if (needs_no_member && !formation->answers.empty()) return end(formation, {});
   const bool is_settled = needs_no_member || (!formation->prepare && is_on_purpose);
@@ -432,7 +434,8 @@ void Formations::take(const Shared& formation, const Wait& step) {
   const auto announced = announced_.find(formation->desired.group);
   if (announced != announced_.end()) {
     announced->second = candidate_of(formation->desired);
-    if (!formation->used_at.empty()) announced->second.group_id = {};  // so that no founder counts this node
+    // This node has seen a group of this name in use. Without the id, a node that founds a new group does not count it.
+    if (!formation->used_at.empty()) announced->second.group_id = {};
     announced->second.addition = step.addition;
     announced->second.problem = "it waits to join its cluster" + (words.empty() ? "" : ": " + words);
   }

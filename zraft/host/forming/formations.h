@@ -42,7 +42,8 @@ class Formations {
   // Forms or joins the group, until this node's member knows a leader or next_step() returns an Error. Does nothing if
   // the group is already being formed.
   void want(DesiredGroup desired, Prepare prepare);
-  // Reports this node to the others as a candidate for the group, even before want() is called.
+  // Reports this node to the others as a candidate for the group: a node that waits to get a member. Works even before
+  // want() is called.
   void announce(const DesiredGroup& desired);
   void on(const net::EnsureGroup& body, Answer answer);
   // Records on disk that the member is destroyed, or clears that record if !body.is_remembered. Then calls `go_on`.
@@ -72,7 +73,7 @@ class Formations {
     bool may_begin_again = false;
     raft::NodeId own_id = {};            // the random id for this node's next member
     std::set<std::string> asked = {};    // the addresses queried in this round
-    std::vector<Answer> answers = {};    // of EnsureGroup requests; called after the next step
+    std::vector<Answer> answers = {};    // callbacks of the waiting EnsureGroup requests; called after the next step
     std::set<std::string> learnt = {};   // addresses of members, from the answers of other nodes
     std::set<std::string> used_at = {};  // the addresses at which a group of this name was seen in use
     std::string step = {};               // a description of the last step
@@ -104,7 +105,7 @@ class Formations {
   node::Loop& loop_ = host_.loop();
   const Instant started_at_ = loop_.now();
   directories::Destroyed destroyed_;
-  snapshots::TaskQueue saves_;  // of destroyed_
+  snapshots::TaskQueue saves_;  // writes the changes of `destroyed_` to disk
   std::map<std::string, Shared> formations_;
   std::map<std::string, net::PeerStatus> announced_;
   std::map<std::string, std::vector<node::Task>> held_;
