@@ -28,18 +28,20 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   Destroying(node::Loop& loop, AsyncClient& client, Destruction wanted, Instant deadline, Destroyed done)
       : loop_(loop), client_(client), wanted_(std::move(wanted)), deadline_(deadline), done_(std::move(done)) {}
 
-  // Waits for the statuses for a third of the remaining time, so that a silent node leaves time for the deletions.
+  // Gathers the statuses of the nodes. Uses at most a third of the remaining time, so that time is left for the
+  // deletions even if a node is silent.
   void find_members() {
     std::vector<std::string> hosts = given_;
-    if (wanted_.peer) hosts.push_back(net::parse_peer(*wanted_.peer)->address);  // the members may not know it
+    // Query the peer's own address too, because the members may not know that address.
+    if (wanted_.peer) hosts.push_back(net::parse_peer(*wanted_.peer)->address);
     for (const MemberStatus& row : rows_) hosts.push_back(row.address);
     gather_status(loop_, client_, std::move(hosts), wanted_.group, loop_.now() + ((deadline_ - loop_.now()) / 3),
                   [self = shared_from_this()](Rows rows) { self->take(std::move(rows)); });
   }
 
  private:
-  // Deletes the members on the nodes that the caller has named last, so that a repeated call can still find the
-  // remaining members through those nodes.
+  // Picks the members to delete from `rows`, and starts deleting. Members on nodes that the caller has named are
+  // deleted last, so that a repeated call can still find the remaining members through those nodes.
   void take(Rows rows) {
     rows_ = std::move(rows);
     std::vector<const MemberStatus*> first;
@@ -60,8 +62,8 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
 
   void destroy(const std::vector<const MemberStatus*>& members) {
     under_way_ = members.size() + 1;
-    // When all of `_roles` is destroyed, every request sets `ends_group`, because a node that has lost only its own
-    // member of `_roles` keeps enforcing the roles.
+    // Only the last requests set `ends_group`. The exception is `_roles`, the group that stores the access roles: every
+    // request sets the flag, because a node that has lost only its own member of `_roles` keeps enforcing the roles.
     const bool is_last = (!first_error_ && last_.empty()) || wanted_.group == "_roles";
     const DeletionOptions options{.is_checked = wanted_.peer && !wanted_.is_forced,
                                   .is_dry_run = wanted_.is_dry_run,
@@ -159,7 +161,8 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
 void destroy_copy(AsyncClient& client, const Rows& rows, const MemberStatus& copy, DeletionOptions options,
                   Instant deadline, MoveOnlyFunction<void(Result<>)> done, net::Requesters requesters) {
   const net::PeerStatus& member = copy.status;
-  // Skip the check for a left-over member: its node may not know where to find the group that continues without it.
+  // Skip the safety check if the group continues without this member and has all its writes. The node of such a member
+  // may not know where to find the group.
   options.is_checked = options.is_checked && !is_left_over(member, statuses_in(rows));
   const bool is_judged_here =
       options.is_dry_run || member.version_newest < versions::v13 || is_beyond_recovery(member, statuses_in(rows));

@@ -49,7 +49,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     if (does(IfUnlisted::join) && (peers_.at(session_.own_host()).empty() || peers_.size() < 2)) {
       return finish(fail(Code::bad_request, "to join a group, list this node and some members among the peers"));
     }
-    // Only a voter of `first_` can found the group. A joining node must not, even if the members lose their disks.
+    // Only a voter of the first membership can found the group, so take a joining node out of the voters. It must not
+    // found the group, even if the members lose their disks.
     if (does(IfUnlisted::join)) std::erase(first_.voters, first_id_of({}, node_));
     poll_nodes();
   }
@@ -67,7 +68,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     return std::min(deadline_, loop_.now() + session_.attempt_timeout() * attempts);
   }
 
-  // Starts one round of polling. `rows_` gets one row for each node that answers, if possible not of a removed member.
+  // Starts one round of polling. `rows_` gets one row for each node that answers. If a node has several rows, the row
+  // of a member that was not removed is preferred.
   void poll_nodes() {
     rows_.clear();
     missing_ = peers_.size();
@@ -123,7 +125,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       return exists ? poll_nodes() : poll_again();
     }
     is_new_ |= !exists;
-    // The first round's requests to the other nodes did not yet carry `may_begin_again_`, so repeat the round at once.
+    // The caller's node has just allowed a destroyed group to be formed again. The first round's requests to the other
+    // nodes did not yet carry that permission, so repeat the round at once.
     if (std::exchange(is_first_round_, false) && may_begin_again_ && !node_.empty()) return poll_nodes();
     if (Result<> good = weigh_answers(exists); !good) return finish(std::move(good));
     const bool may_create = !exists && !does(IfUnlisted::join);
@@ -290,10 +293,10 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
   Random random_;
   MoveOnlyFunction<void(Result<>)> done_;
   const std::string node_;
-  // Whether the nodes may form the group although it was destroyed there. If the client runs inside a node, that node's
-  // answer decides.
+  // Whether the nodes may form the group again, although a group of this name was destroyed on them. Always true for a
+  // client outside a node. Inside a node, it becomes true only if that node allows it in its answer.
   bool may_begin_again_ = node_.empty();
-  bool has_seen_member_ = false;  // with IfUnlisted::join: some peer has shown a member
+  bool has_seen_member_ = false;  // with IfUnlisted::join: some node has reported a member of the group
   bool is_first_round_ = true;
   raft::Membership first_;
   // Maps each address to poll to its peer. The peer is empty for the caller's node if that node is not among the peers.

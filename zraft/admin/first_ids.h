@@ -22,8 +22,9 @@ constexpr raft::Position first_entries{{1}, {2}};
   return {mix(group.value, net::name_in(peer)) | 1};
 }
 
-// Returns the id of a member that founds the group alone in `term`, while the others are empty. Only the founder can
-// begin the first election. So while the founder is still in `term`, its id proves that no election has begun.
+// Returns the id of the founder: the member that creates the group alone in `term`, while the other nodes have no data.
+// Only the founder can begin the first election, which raises its term. So if its id matches the id for its current
+// term, no election has begun.
 [[nodiscard]] inline raft::NodeId founder_id_of(raft::GroupId group, std::string_view peer, raft::Term term) {
   return {mix(first_id_of(group, peer).value, term.value) | 1};
 }

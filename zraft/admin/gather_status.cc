@@ -216,7 +216,8 @@ void gather_patiently(node::Loop& loop, AsyncClient& session, StatusReader& read
     const auto silent = std::ranges::count_if(found.members, &MemberStatus::is_silent);
     if (silent == 0) return done(std::move(found));
     if (loop.now() < deadline) return gather_patiently(loop, session, reader, deadline, std::move(done), found);
-    // The deadline may have cut this round short, so prefer the previous round unless more of its nodes were silent.
+    // The deadline may have cut this round short. So return the previous round, unless that round had more silent nodes
+    // than this one.
     const bool was_better =
         !before.members.empty() && std::ranges::count_if(before.members, &MemberStatus::is_silent) <= silent;
     done(was_better ? before : found);

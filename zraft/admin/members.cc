@@ -168,7 +168,7 @@ class Changing final : public Polling {
                                          " meanwhile. This change has added no voter: check the members"));
   }
 
-  // The membership was as desired from the start. Reports an error if a desired member does not run.
+  // Called if the membership needed no change. Reports an error if a desired member does not run.
   void check_members(const Rows& rows, const MemberStatus& leader) {
     for (const auto* peers : {&change_.voters, &change_.learners}) {
       for (const std::string& peer : *peers) {
@@ -356,8 +356,9 @@ class Changing final : public Polling {
     return successor_of(old, is_among(change_.voters, peer), random_.next());
   }
 
-  // Sends CheckPeer first, with which the node refuses a peer whose name is not its own. Ignores the error that the
-  // node has the peer already: StartPeer decides that, and accepts the retry of a lost request.
+  // Starts the member, but sends CheckPeer first, so that the node can refuse a `peer` that has the name of another
+  // node. Ignores the error that the node has the peer already: StartPeer checks that itself, and accepts the retry of
+  // a lost request.
   void start_peer(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     ask(net::address_in(peer), net::CheckPeer{.group = group_, .peer = peer, .backend = leader.status.backend},
         [this, leader, peer, id](const net::Reply& reply) {
@@ -474,7 +475,8 @@ class Transferring final : public Polling {
     if (!peer_.empty() && target == nullptr) return end({Code::bad_request, peer_ + " is not a member of " + group_});
     const bool is_done = peer_.empty() ? is_asked_ && leader.peer != first_leader_ : leader.peer == peer_;
     if (is_done && target != nullptr && !has_transferred_ && leader.status.version >= versions::v14) {
-      // The target leads already. Send the request anyway, so that it does not hand over to balance the nodes' leaders.
+      // The target leads already. Send the request anyway: a leader that a client has chosen keeps its leadership when
+      // the nodes rebalance their leaders.
       return ask(leader.address, net::TransferLeadership{group_, target->id}, [this](const net::Reply& reply) {
         const bool may_move = reply.error.code == Code::busy || reply.error.code == Code::not_leader;
         may_move ? poll_again(reply.error.text) : std::exchange(done_, nullptr)(peer_);

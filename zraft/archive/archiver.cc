@@ -202,7 +202,8 @@ void Archiver::on_backed_up(raft::GroupId id, Full full, const Result<backup::Ba
   const auto group = follower_.groups().find(id);
   const std::string name = group == follower_.groups().end() ? "" : group->second.span.group;
   const bool lacked_snapshots = std::exchange(backups.lacks_snapshots, false);
-  if (name.empty()) return;  // the history has ended, and the backup may belong to the next history
+  // The group's history (see Span) has ended during the backup, so the backup may belong to the next history.
+  if (name.empty()) return;
   if (taken) {
     full.bytes = taken->bytes;
     full_bytes_written_ += full.bytes;
@@ -227,9 +228,9 @@ void Archiver::on_backed_up(raft::GroupId id, Full full, const Result<backup::Ba
 
 // --- losses and pruning ---
 
-// Checks off the loop that the newest backups and the recent log objects still exist. Older log objects are skipped,
-// because a group that needs them is due for another backup anyway. If such a group cannot make a backup, only the
-// first check after the start covers all its entries.
+// Checks on the worker that the newest backups and the recent log objects still exist. Older log objects are skipped,
+// because a group that needs them is due for another backup anyway. That backup may keep failing, so the first check
+// after the start also covers all entries since the newest backup of each group.
 void Archiver::check_for_losses() {
   next_pruning_ = Instant::never();
   std::vector<Full> fulls;

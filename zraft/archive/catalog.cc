@@ -86,8 +86,8 @@ Result<Catalog> read_kept_volumes(ObjectStore& store, const std::vector<std::str
                                .text = about(store, path, {.code = Code::not_found}).text,
                                .hides_until = start + volume_time_max});
   }
-  // A lost index hides no entries after the start of the next volume, because that volume's writer continued to read
-  // the logs from there.
+  // A lost index can have listed only entries from before the start of the next volume, because the writer of the next
+  // volume continued to read the logs from there. So lower `hides_until` to that start.
   for (Damage& damage : catalog->damage) {
     for (const Volume& next : catalog->volumes) {
       if (damage.path != index_path(next.previous)) continue;

@@ -13,10 +13,12 @@ namespace zraft::archive {
 
 class Epochs {
  public:
-  // Records the bounds from one response of the leader. If they do not overlap the known bounds, a clock has drifted or
-  // paused at an unknown time, so the epoch is widened. This function never narrows it.
+  // Records `seen`, the bounds for the epoch of `term` from one response of the leader. If they do not overlap the
+  // known bounds, a clock has drifted or paused at an unknown time, so the known bounds are widened. Never narrows
+  // them.
   void add(raft::Term term, Epoch seen);
-  // Narrows the epoch to the bounds that add() got. Call it once all entries up to that response have their dates.
+  // Narrows the known bounds to `seen`, which was passed to add() before. Call it once all entries up to the response
+  // that gave `seen` have their dates.
   void narrow(raft::Term term, Epoch seen);
 
   // Returns the epoch for `records`, which are of one term, follow `span`, and arrived at the date `received`.

@@ -99,8 +99,9 @@ class Extraction {
     return {};
   }
 
-  // Computes Extracted::highest. When a restored group's log skips indexes, a store that counts its revisions skips the
-  // same number of revisions. So the index must be high enough to skip all archived revisions too.
+  // Computes Extracted::highest, the index above which the restored group begins. A store that counts its revisions
+  // raises its revision by the number of indexes that the restored log skips. So the log must skip enough indexes to
+  // lift the revision above all archived revisions.
   Result<> find_highest_index() {
     const std::uint64_t last = result_.last.index.value;
     const auto revision = found_.chain.backend == counted_store ? revision_of(store_, result_.base) : last;
@@ -117,8 +118,8 @@ class Extraction {
     return is_past_date_ || found_.chain.last <= result_.last.index;
   }
 
-  // Reads the entries from the base up to the requested moment. The volumes of several archivers may overlap, so each
-  // step picks a volume that has the next entry.
+  // Reads the entries from the full backup up to the state to restore. The volumes of several archivers may overlap, so
+  // each step picks a volume that has the next entry.
   Result<> read_entries(const Catalog& catalog) {
     std::vector<const Volume*> unread;
     for (const Volume& volume : catalog.volumes) unread.push_back(&volume);
@@ -199,7 +200,7 @@ class Extraction {
     return {};
   }
 
-  // Returns how many of the next entries are certain to lie at or before the requested moment.
+  // Returns how many of the next entries certainly belong to the state to restore.
   Result<std::uint64_t> entries_wanted(const raft::Record& record, const Epoch& epoch) {
     if (const auto* index = std::get_if<raft::Index>(&found_.end)) return *index - result_.last.index;
     if (const auto* revision = std::get_if<Revision>(&found_.end)) {

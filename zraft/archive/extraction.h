@@ -16,7 +16,7 @@
 namespace zraft::archive {
 
 struct Extracted {
-  Span group;  // the span of the chain that contains the moment
+  Span group;  // the gapless range of archived entries that contains the extracted state
   Full base;
   raft::Position last;  // the last entry of the state
   Date written;         // when the entry `last` was written; 0 (unknown) if it is part of the full backup
@@ -24,7 +24,8 @@ struct Extracted {
   raft::Index highest;  // a new group that begins above this index repeats no index and no revision
   std::uint64_t highest_revision = 0;  // upper bound for the archived revisions of all groups with this name
   std::vector<std::string> notes;
-  backup::RestoreSource source;       // set for Purpose::new_group; source_of() raises its index, which is still `last`
+  // Set for Purpose::new_group. Its index is still that of `last`; source_of() raises the index for the new group.
+  backup::RestoreSource source;
   std::unique_ptr<LocalStore> store;  // set for Purpose::local_store
 };
 

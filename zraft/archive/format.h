@@ -118,17 +118,20 @@ struct Volume {
   std::string name = {};
   std::string previous = {};  // the newest volume that the archiver knew before this one; may be empty
   std::string cluster = {};   // the cluster's name, abbreviated as in a node's hello; empty matches any cluster
-  Duration archived = {};     // how long the archiver received news of some group's log; counts for `keep_for`
-  Date ends = {};             // the volume gets nothing that is newer than this date
-  Date kept_from = {};        // the pruning cutoff: objects that only earlier moments need may be gone
+  // For how long the archiver kept learning the state of at least one group's log. Pruning measures `keep_for` in this
+  // time, not on the wall clock.
+  Duration archived = {};
+  Date ends = {};  // the volume gets nothing that is newer than this date
+  // The pruning cutoff. Objects that are needed only to restore states before this date may be gone.
+  Date kept_from = {};
   std::uint32_t objects = 0;  // number of log objects; an open volume may have more
   bool is_closed = false;
   std::vector<Span> spans = {};  // sorted by id and `after`; adjacent or overlapping spans are merged
   std::vector<Full> fulls = {};
 
   void add(Span span);
-  // Returns the newest span of each history that has not ended, reduced to its end, and the newest backup from which
-  // that span continues without a gap.
+  // Returns a Volume with two things for each history that has not ended: its newest span, reduced to the end of that
+  // span, and the newest backup from which the entries reach that end without a gap.
   [[nodiscard]] Volume ends_of_groups() const;
 
   static void list(auto& self, auto& fields) {

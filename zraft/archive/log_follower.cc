@@ -24,15 +24,18 @@ constexpr std::uint32_t read_bytes_min = 32U << 10U;
 constexpr std::uint32_t read_bytes_max = 4U << 20U;
 constexpr std::size_t bytes_in_flight_max = std::size_t{12} << 20;
 constexpr Duration status_timeout = Duration::seconds(10);
-constexpr Duration read_timeout = Duration::seconds(120);         // the link may be slow
-constexpr Duration slow_read_time = Duration::milliseconds(500);  // after this, a better source is asked too
+constexpr Duration read_timeout = Duration::seconds(120);  // the link may be slow
+// If a read takes longer than this, and source_of() now prefers another member, that member is asked too.
+constexpr Duration slow_read_time = Duration::milliseconds(500);
 constexpr Duration pause_after_refusals = Duration::milliseconds(250);
-constexpr int rounds_before_gap = 3;  // failed rounds before a gap is accepted; another member may answer meanwhile
+// The rounds of reads that must fail before the archiver accepts a gap in the log. Another member may answer meanwhile.
+constexpr int rounds_before_gap = 3;
 constexpr Duration pause_for_each_row = Duration::microseconds(500);
 constexpr Duration give_up_after = Duration::seconds(86'400);
 constexpr int histories_max = 10'000;  // of one group
 constexpr Duration inquiry_pause = Duration::seconds(2);
-// After a longer silence, the witness may have another log, so its last entry is compared again.
+// The witness is the member that is known to have the entries that were read. If it is silent for longer than this, it
+// may have another log, so the last entry that was read is compared with its log again.
 constexpr Duration witness_silence_max = Duration::seconds(5);
 
 // Returns the id of the history that follows the history `id`. It is deterministic, so two archivers choose the same
@@ -330,8 +333,9 @@ void LogFollower::read(FollowedGroup& group) {
   if (source == group.members.end()) return end_round(group);
   const auto& [self, member] = *source;
   const raft::Index last = group.span.last;
-  // Do not compare the last entry of an idle group if it is only on disk. A node with many idle groups would have to
-  // search its old segments for each.
+  // Normally, a member that is not known to have the last entry that was read must send that entry again, for
+  // comparison. Skip this if the group is idle and the entry is only on disk, because a node with many idle groups
+  // would have to search its old segments for each group.
   const bool is_idle_on_disk = last < member.first && last == member.commit;
   const bool compares = self != group.witness && last != raft::Index{} && !is_idle_on_disk;
   const net::ReadLog wanted{.group = group.span.group,

@@ -61,8 +61,9 @@ Result<std::vector<History>> histories_of(const Catalog& catalog, const Wanted& 
                                            lines_of({names.begin(), names.end()})));
 }
 
-// Returns how many backups of the chain are at or before the moment, or 0 if the chain does not contain the moment. For
-// a revision this is only an estimate: whether the entries reach it shows when they are applied.
+// Returns how many backups of the chain are at or before `moment`, the state to restore, or 0 if the chain does not
+// contain that state. If `moment` is a revision, this is only an estimate: only applying the entries shows whether they
+// reach the revision.
 Result<std::size_t> count_bases(ObjectStore& store, const Chain& chain, const Moment& moment,
                                 std::optional<Error>& damage) {
   const auto count = [&chain](auto is_base) {
@@ -95,8 +96,8 @@ Result<std::size_t> count_bases(ObjectStore& store, const Chain& chain, const Mo
       reached = *revision;
     }
   }
-  // An entry creates at most one revision, so the remaining entries must be enough to reach `wanted`. Only the first
-  // entry of a restored group skips revisions, and no backup precedes that entry.
+  // An entry creates at most one revision, so enough entries must follow the backup to reach `wanted`. The first entry
+  // of a restored group does skip revisions, but that does not matter here, because no backup precedes that entry.
   if (low == 0 || chain.span.last - intact[low - 1]->index < wanted - reached) return 0;
   return static_cast<std::size_t>(intact[low - 1] - chain.fulls.data()) + 1;
 }

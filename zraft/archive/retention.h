@@ -29,7 +29,8 @@ class Retention {
   [[nodiscard]] bool keeps(const Volume& volume) const { return !unneeded_.contains(volume.name); }
   [[nodiscard]] bool keeps(const Full& full) const;
   [[nodiscard]] bool keeps(const Span& span) const;
-  [[nodiscard]] const Full* base_of(raft::GroupId id) const;  // null if the group has no backup up to the cutoff
+  // Returns the group's latest backup up to the cutoff, or null if it has none.
+  [[nodiscard]] const Full* base_of(raft::GroupId id) const;
 
  private:
   [[nodiscard]] bool has_needed_entries(const Volume& volume) const;

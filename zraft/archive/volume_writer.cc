@@ -13,13 +13,14 @@ namespace {
 constexpr std::size_t log_object_bytes = std::size_t{8} << 20;
 constexpr std::uint64_t volume_bytes_max = std::uint64_t{1} << 30;  // a restore reads whole volumes
 constexpr std::uint32_t volume_objects_max = 100'000;
-constexpr Duration work_pause = Duration::milliseconds(25);  // lets the groups of one poll share an object
+// The pause between two calls of work(), so that the entries of all groups that one poll has found share a log object.
+constexpr Duration work_pause = Duration::milliseconds(25);
 constexpr Duration retry_pause = Duration::milliseconds(500);
 // The index is rewritten regularly, because only the index lets a reader see that the newest log objects are missing,
 // or that time has passed without a write.
 constexpr Duration busy_index_pause = Duration::seconds(10);
 constexpr Duration idle_index_pause_max = Duration::seconds(60);
-// A pause between two batches counts for Volume::archived only up to the interval plus this time.
+// The time between two batches is added to Volume::archived, but at most Settings::interval plus this value.
 constexpr Duration silence_max = Duration::seconds(2);
 
 bool is_among(const std::vector<Full>& fulls, const Full& full) {
@@ -45,7 +46,9 @@ void VolumeWriter::add(Piece piece) {
 }
 
 void VolumeWriter::note(Span span, bool is_urgent) {
-  if (on_closed_ != nullptr && !is_urgent) return;  // otherwise notes of passing time would delay close() for ever
+  // After close(), ignore a span that only advances Span::until. Such spans keep coming, and would delay the close for
+  // ever.
+  if (on_closed_ != nullptr && !is_urgent) return;
   span.after = span.last;
   const raft::GroupId id = span.id;
   next_.notes.insert_or_assign(id, std::move(span));

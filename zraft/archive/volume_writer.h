@@ -53,7 +53,8 @@ class VolumeWriter {
   [[nodiscard]] std::uint64_t bytes_written() const { return bytes_written_; }
 
  private:
-  // What waits to be written. The note of a history is newer than its pieces, so it must not be indexed before them.
+  // The data that waits to be written. `notes` has the spans without entries, from note(). Such a span is newer than
+  // the pieces of the same history, so it must not enter the index before those pieces.
   struct Batch {
     std::vector<Piece> pieces;
     std::size_t bytes = 0;

@@ -26,10 +26,11 @@ struct ImportedState {
 // Returns a source that streams the state. Its files can be read only once, in order. Errors: those of the task; io.
 [[nodiscard]] Result<RestoreSource> source_of(ImportedState state);
 
-// Writes the state to disk as the group's staged snapshot (snapshots/staged_snapshot.h), replacing an earlier one. Uses
-// only `state.write`. `directory` is the host's snapshot_dir. The files of the result stay readable after a member has
-// adopted the snapshot, except for the shared part files, which that member does not fetch. After an error, no files
-// remain. Errors: those of the task; no_space, io.
+// Writes the state to disk as the group's staged snapshot, which a member that starts later adopts
+// (snapshots/staged_snapshot.h). Replaces an earlier staged snapshot. Uses only `state.write`. `directory` is the
+// host's snapshot_dir. The files of the result stay readable after the adoption. The exception is the files that later
+// snapshots can share (parts), but the adopting member does not fetch those. After an error, no files remain. Errors:
+// those of the task; no_space, io.
 [[nodiscard]] Result<RestoreSource> stage(ImportedState state, const std::string& directory, const std::string& group);
 // Removes the group's staged snapshot. Does nothing if there is none, for example because a member has adopted it.
 void remove_staged(const std::string& directory, const std::string& group);

@@ -89,7 +89,7 @@ class FairQueue {
   struct Entry {
     Flow flow;
     std::size_t bytes = 0;
-    std::uint64_t cost = 0;  // in virtual time
+    std::uint64_t cost = 0;  // how far the item advances its flow's virtual time (see the top of this file)
     Item item;
   };
   struct Backlog {

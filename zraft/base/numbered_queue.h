@@ -56,7 +56,8 @@ class NumberedQueue {
   [[nodiscard]] std::size_t size() const { return size_; }
   // first_number(), is_after_last() and front() require that the queue is not empty.
   [[nodiscard]] std::uint64_t first_number() const { return slot(begin_).number; }
-  // True if the last item has the number `number - 1`. May be false if later items were erased.
+  // True only if the last item has the number `number - 1`. Even then it may return false, if items with higher numbers
+  // were erased.
   [[nodiscard]] bool is_after_last(std::uint64_t number) const {
     return number != 0 && slot(end_ - 1).number == number - 1 && slot(end_ - 1).item;
   }

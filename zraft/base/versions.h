@@ -20,22 +20,24 @@ constexpr std::uint16_t v4 = 4;
 // The store has revisions, a history and leases (kv/revisions.h). Clients can follow changes at any member.
 constexpr std::uint16_t v5 = 5;
 
-// The store has a quota, a retention limit, alarms and accounts. A lease with a negative id has keys of its own. A
-// restore compacts the history, and a compaction keeps the newest changes for watches. Snapshots have parts. The
-// membership has notes.
+// The store has a quota, a retention limit, alarms, and etcd's users and roles. A lease with a negative id has keys of
+// its own. A restore compacts the history, and a compaction keeps the newest changes for watches. Snapshots have parts:
+// files that later snapshots can share. The membership has notes: data that a front end keeps about each member.
 constexpr std::uint16_t v10 = 10;
 
 // The quota and the retention can follow etcd's rules, and an alarm refuses a put in any branch of a transaction.
-// Sessions can order their writes, and keep more answers. The group has the version of its program. Clients can wait
-// for a change of a member's status, and send several writes in one request. Raft messages can share a frame.
+// Sessions can order their writes, and keep more answers. The group records a version of the user's program
+// (Options::program_version). Clients can wait for a change of a member's status, and send several writes in one
+// request. Raft messages can share a frame.
 constexpr std::uint16_t v11 = 11;
 
 // Members report to their leader what they have applied, and for how long they will elect no other leader. Session ids
 // have an offset for each incarnation of the group. A host answers the first writes of a request early, and reports
-// when it is busy. The parity of a snapshot's part covers its keys too. The default quota limits results. Sessions do
-// not store large conflict results. Members forward requests, a write can open its session, and a query can renew a
-// lease. Bookmarks may leave sessions to a journal. Replies have a Cause, and hellos have an Origin.
-// Bookmarks may leave sessions to a journal. Replies have a cause, and hellos an origin.
+// when it is busy. The parity data that repairs a snapshot's part covers the part's keys too. The default quota limits
+// results. Sessions do not store large conflict results. Members forward requests, a write can open its session, and a
+// query can renew a lease. A bookmark (what a state machine on disk stores for zraft with each batch) may leave the
+// sessions to a separate journal. Replies have a Cause (details of an error), and hellos have an Origin (for whom the
+// client speaks).
 constexpr std::uint16_t v12 = 12;
 
 // A request can make a node form or join a group by itself. Leases have checkpoints. A member checks the writes that it

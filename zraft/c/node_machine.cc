@@ -86,7 +86,8 @@ class MachineInC final : public node::StateMachine {
     }
     return [task = std::shared_ptr<void>(begun, backend_.snapshot_end),
             next = backend_.snapshot_next](node::SnapshotWriter& writer) mutable {
-      const std::shared_ptr<void> own = std::move(task);  // snapshot_end runs on this thread
+      // Take the task out of the closure, so that its deleter, snapshot_end, runs on this thread.
+      const std::shared_ptr<void> own = std::move(task);
       Result<> written = node::snapshot_of({})(writer);
       while (written) {
         const Result<Bytes> piece = answer_of("snapshot_next", next, own.get());

@@ -14,8 +14,8 @@ namespace zraft::client {
 class StatusReader;
 
 struct ClientInside::World {
-  // `settings` and `has_stopped` must outlive `loop`. Its destructor ends requests, whose callbacks may call the
-  // client.
+  // `settings` and `has_stopped` must outlive `loop`, because the destructor of `loop` ends requests, whose callbacks
+  // may call the client.
   Settings settings;
   bool has_stopped = false;  // true once ~Client() has stopped the client's thread
   std::unique_ptr<net::EventLoop> loop;

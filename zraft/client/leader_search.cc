@@ -126,8 +126,8 @@ void AsyncClient::look_for_wrong_nodes(const net::Reply& reply) {
   }
 }
 
-// Closes each connection whose answer is overdue, if its host is not the current leader. The client may know the leader
-// by a second address.
+// Closes each connection whose answer is overdue, unless it leads to the current leader. Compares the node's name too,
+// because the client may know the leader by a second address.
 void AsyncClient::leave_deposed() {
   const std::string leader = hosts_.leader();
   const Instant late = loop_.now() - settings_.attempt_timeout / 8;

@@ -19,8 +19,9 @@ class LocalNode {
 
   virtual ~LocalNode() = default;
 
-  // `answer` gets the early replies and the last one, on the loop of the client, and never inside this call. It gets
-  // nothing more after the node has stopped. Requires: the request is not about a watch, which needs a connection.
+  // Passes a request to the node. `answer` gets any early replies (results of the first writes of a batch) and then the
+  // final reply, on the loop of the client, and never inside this call. It gets nothing more after the node has
+  // stopped. Requires: the request is not about a watch, which needs a connection.
   virtual void serve(net::Request&& request, net::Requesters requesters, Answer answer) = 0;
   // Checks whether the requesters may make this request, before it goes to another node. The other node cannot check
   // that, because it sees only this node's certificate. `version`: the newest version that the other node supports.

@@ -130,8 +130,9 @@ Result<> add_file(BytesView file, Survey& survey) {
   return {};
 }
 
-// True if the file is a remnant of a member's first write, before which the member has promised nothing. A damaged
-// later write must not be mistaken for the first, so the header or the start of the body must still identify it.
+// True if the file is what a crash has left of a member's first write. Losing that write is safe, because the member
+// has promised nothing before it. A damaged later write must not be mistaken for the first, so the header or the start
+// of the body must still identify the write as the first.
 bool is_first_write(BytesView file) {
   if (file.find_last_not_of('\0') + 1 < write_header_size) return true;
   Header header;

@@ -169,8 +169,8 @@ class CoreMember final : public Raft {
   bool begins_anew_ = true;         // the next write has a snapshot, and replaces all earlier writes
   std::optional<raft::Write> due_;  // what the core has requested to write since the last write
   raft::WriteId written_;           // the last write id that the core knows to be durable
-  // The number of a write that begins anew and is not yet reported as stored. Later writes wait for the report, because
-  // a write that was stored earlier would be deleted with the old file.
+  // The number of a write that replaces all earlier writes (Write::begins_anew), until the user reports it as stored.
+  // Later writes wait for that report. If the user stored a later write first, it would be deleted with the old file.
   std::optional<std::uint64_t> awaited_;
   // The user gets the task to restore the core's snapshot when the write with this number is stored. Until then, later
   // entries wait in `waiting_`. So a state machine on disk is never ahead of the log.

@@ -10,7 +10,8 @@
 
 namespace zraft::directories {
 
-// Returns the stored promise, or 0 if there is no file. Blocking. Errors: corrupt, io.
+// Returns for how long members may have promised to elect no other leader, or 0 if there is no file. Blocking. Errors:
+// corrupt, io.
 [[nodiscard]] Result<Duration> read_lease_file(storage::Files& files);
 // Blocking. Errors: io, no_space.
 [[nodiscard]] Result<> write_lease_file(storage::Files& files, Duration promise);

@@ -66,7 +66,8 @@ void Proposer::send_waiting(Instant now, Ended& ended) {
     const std::uint64_t end = writes_.first_number() + std::min(window, limit_.window());
     if (sequence >= end || (options_.keeps_order && write.is_reserved())) return;  // later writes must wait too
     if (write.run != nullptr && write.attempt == 0 && (sequence + write.count() > end || !may_share(write))) {
-      // Keeps the run packed, and waits for the window to advance.
+      // The writes of this write_all() do not all fit into the window. Wait for it to advance, instead of splitting
+      // them.
       if (may_share(write) && !attempts_.empty() && limit_.window() == SIZE_MAX) return;
       unpack(sequence);
       continue;
@@ -195,9 +196,10 @@ net::RequestBody Proposer::request_for(const Attempt& attempt, std::size_t bytes
   return complete(net::SessionWrites{.commands = raft::Commands(Piece{std::move(buffer), packed}, attempt.count)});
 }
 
-// Returns how many writes directly before `sequence` have ended, so that the group does not wait for them. Otherwise
-// each write that has timed out or was refused would block the later ordered writes until it is acknowledged. Those
-// would then time out too, and the session would never catch up.
+// Returns how many writes directly before `sequence` have ended. The request carries this number, so that the group
+// does not wait for those writes. Otherwise a write that has timed out or was refused would block the later ordered
+// writes until the client acknowledges it. The later writes would then time out too, and the session would never catch
+// up.
 std::uint16_t Proposer::ended_before(std::uint64_t sequence) const {
   const auto before = writes_.before(sequence);
   const std::uint64_t open = before == writes_.end() ? acknowledged() : (*before).first + (*before).second.count() - 1;
@@ -250,8 +252,8 @@ void Proposer::on_results(const Attempt& attempt, Repeated&& answer) {
     send_alone_again(attempt.first + at, may_be_applied);
     is_whole = false;
   }
-  // After a failed ordered write, the group refuses all later writes too. Their attempts must end before new ones
-  // start.
+  // After a failed ordered write, the group refuses all later writes too. So back off: the attempts of those writes
+  // must end before new attempts start.
   if (!is_whole && is_ordered_ && !backoff_.until) {
     backoff_.until = attempt.sent;
     backoff_.has_refusal = true;
@@ -277,7 +279,9 @@ void Proposer::on_result(const Attempt& attempt, Repeated&& answer) {
   if (error.code == Code::ok)
     error = {Code::timeout_unknown_outcome, answer.host + " sent an invalid answer to a write"};
   if (answer.reply.cause == node::Cause::answer_is_too_large)
-    write->may_be_applied = false;  // this error is certain: the write was applied
+    // The group has applied the write, and only the answer is too large. Clear the flag, so that end_with() does not
+    // replace this error by timeout_unknown_outcome.
+    write->may_be_applied = false;
   backoff_.has_refusal = true;
   Ended ended;
   if (opens_sessions_ && has_expired && !write->may_be_applied) {

@@ -84,8 +84,9 @@ bool Proposer::write_all(const raft::Commands& commands, Instant deadline, DoneA
   return true;
 }
 
-// Splits the runs (write_all()) up to `sequence` into single writes, which can end one by one. This rebuilds the queue,
-// so it splits some later runs too. References to writes become invalid.
+// A run is one queue item that stands for all writes of a write_all(). Splits the runs up to `sequence` into single
+// writes, which can end one by one. This rebuilds the whole queue, so it splits some later runs at the same time.
+// References to writes become invalid.
 void Proposer::unpack(std::uint64_t sequence) {
   if (packed_ == 0 || sequence <= unpacked_to_) return;
   unpacked_to_ = std::min(last_sequence_, sequence + session_window);

@@ -207,11 +207,12 @@ class Proposer final : private SessionLease::Owner {
   const std::size_t writes_max_;
   const std::function<void(const Error&)> on_ending_;
   NumberedQueue<Write> writes_;  // the writes without an outcome, by sequence number
-  std::size_t packed_ = 0;       // writes inside runs that writes_.size() does not count
+  // Each Write::run is one item of `writes_`. This counts the further writes that those items stand for.
+  std::size_t packed_ = 0;
   NumberedQueue<Attempt> attempts_;
   WriteLimit limit_{loop_, writes_max_};
   std::uint64_t last_sequence_ = 0;
-  std::uint64_t unpacked_to_ = 0;  // no run begins at or before this sequence number
+  std::uint64_t unpacked_to_ = 0;  // unpack() has split every Write::run that began up to this sequence number
   std::uint64_t last_attempt_ = 0;
   std::uint64_t next_to_send_ = 0;  // no write before it can be sent now
   std::uint64_t window_ = session_window;

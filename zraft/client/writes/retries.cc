@@ -27,7 +27,8 @@ constexpr Duration deadline_scan_interval = Duration::milliseconds(5);
 // An attempt in flight may exceed its deadline by this much, so that a prompt refusal still arrives and the outcome is
 // not unknown.
 constexpr Duration answer_grace = Duration::milliseconds(4);
-// Limit for the late writes that one turn ends, because the loop may be that of a shard and must send heartbeats too.
+// The most writes past their deadline that one turn of the loop ends. Inside a node, the same loop may also have to
+// send Raft heartbeats.
 constexpr std::size_t ended_in_turn_max = 2'048;
 
 }  // namespace
@@ -57,7 +58,8 @@ void Proposer::send_alone_again(std::uint64_t sequence, bool may_be_applied) {
   if (write == nullptr) return;
   write->attempt = 0;
   write->may_be_applied |= may_be_applied;
-  write->goes_alone = write->run == nullptr;  // a run stays together, because its writes share one deadline
+  // The writes of one write_all() stay together, because they share one deadline.
+  write->goes_alone = write->run == nullptr;
   send_again_from(sequence);
 }
 

@@ -188,7 +188,8 @@ void SessionLease::on_renewed(Instant sent) {
   opening_.reset();
   renewed_ = std::max(renewed_, sent);
   next_keep_alive_ = std::max(next_keep_alive_, renewed_ + interval());
-  if (timer_ == node::TimerId{}) arm();  // a running timer fires too early, and is set again then
+  // A timer that is already set can stay: it fires too early, and is then set again.
+  if (timer_ == node::TimerId{}) arm();
   // An answer to an old request does not show that the session is connected now.
   if (state_ != SessionState::suspended || renewed_ + interval() * 4 / 3 <= loop_.now()) return;
   state_ = SessionState::connected;

@@ -24,8 +24,8 @@ class SessionLease {
     // Called first when the session ends, with the error for requests that were not sent. It may destroy the lease.
     virtual void on_ended(const Error& why) = 0;
   };
-  // How the session is opened. by_write: the first write opens it if the group allows that (node/opening.h), and id()
-  // is an alias. Only a client inside a node can use by_write.
+  // How the session is opened. by_write: the first write opens it if the group allows that (node/opening.h). id() is
+  // then a random alias that the client has chosen. Only a client inside a node can use by_write.
   enum class Opens : std::uint8_t { by_request, by_write };
 
   // Requires: the references outlive this object. `on_state` may be null. `random` must have a different seed in every

@@ -23,7 +23,8 @@ constexpr Duration backlog_time_max = Duration::milliseconds(500);
 // In all functions, `backlog` is the number of the session's writes that have no outcome yet.
 class WriteLimit {
  public:
-  // A backlog near `backlog_max` cannot grow, and counts as growing.
+  // `backlog_max` is the largest possible backlog. An overload is detected by a growing backlog. A backlog near the
+  // maximum cannot grow, so it always counts as growing.
   WriteLimit(const node::Loop& loop, std::size_t backlog_max) : loop_(&loop), backlog_max_(backlog_max) {}
 
   // For callers that do not repeat a refused write: in an overload, a write may wait for half of its timeout.
