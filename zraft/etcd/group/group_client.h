@@ -100,8 +100,8 @@ class GroupClient {
     Sender sender;
     Audited audited;
     bool has_left = false;  // the client's call has ended
-    // True if the write is not tied to a call, like a lease renewal, or may outlive its call. Such a write is never
-    // refused in an overload.
+    // True if the write is not tied to a call, like a lease renewal, or may outlive its call. Such a write bypasses
+    // the overload limit of `writes_`.
     bool is_own = false;
     std::uint64_t number = 0;  // identifies the write in `writes_`
   };
