@@ -32,7 +32,7 @@ struct StoreMemoryPool;
 struct ShardSeams {
   node::Loop& loop;
   node::Network& network;
-  node::Worker& log_worker;  // only for log segments, because every group may wait for them
+  node::Worker& log_worker;  // only for log segments, because any group may be waiting for their I/O
   node::Worker& worker;      // tasks that one group or request waits for: batches for a state machine, the catalogue
   node::Worker& snapshot_worker;   // long tasks; may be the same as `worker` if there is no limit to the threads
   storage::Files& files;           // the directory of the catalogue
@@ -43,7 +43,8 @@ struct ShardSeams {
   // Bytes added to the size of a snapshot when the cost of its transfer is estimated (node::Node::Options). For the
   // simulator, whose states are small.
   std::uint64_t snapshot_overhead = 0;
-  bool names_nodes = false;  // true if each connection has a node::Principal, so that roles are enforced
+  // True if each connection identifies its other side (node::Principal), so that access roles are enforced.
+  bool names_nodes = false;
 };
 
 struct HostContext {

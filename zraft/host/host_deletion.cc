@@ -27,7 +27,7 @@ const Error needs_root{Code::denied,
 // caller's rights are checked up to that write; the node performs the later steps with its own rights.
 void Host::destroy(net::Request request, const roles::Caller& caller, Answer answer) {
   const auto body = std::get<net::DestroyPeer>(request.body);
-  // Clients before version 13 took an empty name for all groups, and sent it to each member.
+  // Refuses an empty name: clients before version 13 used it to mean all groups, and sent it to each member.
   if (const Result<> named = client::check_group_name(body.group); !named) return answer(reply_of(named));
   formations_->hold(body.group);
   auto go_on = [this, caller, own = net::Request{.timeout_ms = request.timeout_ms, .body = body},
@@ -106,8 +106,9 @@ void Host::check_deletion(const net::DestroyPeer& body, std::uint32_t timeout_ms
               [this, timeout_ms, end](const auto& copy) { copy ? ask_about(*copy, timeout_ms, end) : end({}); });
 }
 
-// Queries the other members, to decide whether `copy` may be deleted. If it may, queries them again and announces the
-// deletion. So either their replies show a concurrent membership change, or that change knows of this deletion.
+// Queries the other members, to decide whether `copy`, this node's member, may be deleted. If it may, queries them
+// again, and announces the deletion in that query. So a concurrent membership change either shows in the replies, or
+// knows of this deletion.
 void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
                      const std::function<void(const Result<>&)>& then) {
   if (client::is_needless(copy, {})) return then({});
@@ -123,7 +124,9 @@ void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
   const auto judge = [copy](Survey survey, const std::set<std::string>& silent) {
     survey.others.push_back(copy);
     net::PeerStatus& own = survey.others.back();
-    // If all nodes answer and the group still runs on them, no unseen recovery exists, so trust the role `removed`.
+    // The role `removed` alone proves nothing, because a recovery of the group may have stopped the member. If all
+    // nodes answer and the group still runs on them, the replies would show any recovery. The role is then trusted:
+    // clearing the membership makes check_deletion() accept it.
     const bool is_found = std::ranges::any_of(survey.others, [&own](const net::PeerStatus& row) {
       const bool is_same = row.group_id == own.group_id || raft::continues(row.membership, own.group_id);
       return is_same && !row.is(net::MemberRole::removed);

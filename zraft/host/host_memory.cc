@@ -31,7 +31,7 @@ std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAcc
   memory->events = {account, {.kind = node::MemoryKind::events, .eighths = 2}};
   memory->connections = {account,
                          {.kind = node::MemoryKind::connections, .eighths = 6, .least = client_links_least_bytes}};
-  // Sessions get only a quarter, because a snapshot copies them.
+  // Sessions get only two eighths, because a snapshot copies them.
   memory->sessions = {account, {.kind = node::MemoryKind::stores, .eighths = 2}};
   memory->watches = {account, {.kind = node::MemoryKind::watches, .eighths = 6}};
   memory->requests = {account, {.kind = node::MemoryKind::requests, .eighths = 2}};
@@ -39,8 +39,8 @@ std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAcc
   return memory;
 }
 
-// Beyond `members_least`, a new member needs a vacancy or an eighth of the memory free, so that empty members leave
-// memory for data and clients.
+// Beyond `members_least`, a new member must take the place of an ended one (`vacancies`), or more than an eighth of the
+// memory must be free. So empty members leave memory for data and clients.
 bool HostMemory::has_room_for_member() const {
   return account == nullptr || members < members_least || vacancies > 0 ||
          account->free_for_long_lived() > account->limit() / 8;
@@ -98,8 +98,9 @@ std::size_t MemberMemory::unsaved_bytes(raft::Index up_to) const {
   return memory_after(log, first) - memory_after(log, last) + node_.saver().copied_bytes();
 }
 
-// Frees only parts that exceed a quarter of the member's log memory. Smaller parts stay, because lagging members need
-// the entries before the snapshot, and watches need the recent changes.
+// The log memory has three parts: the entries that a snapshot covers, the history for watches, and the entries that
+// need a new snapshot. A part is freed only if it exceeds a quarter of the total. Smaller parts stay, because lagging
+// members need the entries before the snapshot, and watches need the recent changes.
 bool MemberMemory::relieve(bool may_save) {
   if (node_.stopped()) return false;
   const std::size_t quarter = log_.bytes() / 4;
@@ -118,7 +119,7 @@ bool MemberMemory::relieve(bool may_save) {
   return true;
 }
 
-// A follower's limit is 1.5 times the leader's, because a follower cannot be selective: it drops all new entries, even
+// A follower's limit is 1.5 times the leader's, because a follower with a full log drops all new entries, even
 // deletions. On a follower only committed entries count, because it needs further entries to learn that earlier ones
 // are committed.
 bool MemberMemory::is_log_full() const {

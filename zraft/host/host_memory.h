@@ -20,7 +20,8 @@
 
 namespace zraft::host {
 
-// The memory allowances of a host, shared by its shards. A default-constructed object has no limits.
+// How a host divides its memory budget, `account`. Each node::Allowance is the share for one purpose. All shards use
+// the same object. A default-constructed object has no limits.
 struct HostMemory {
   std::shared_ptr<node::MemoryAccount> account = {};
   node::Allowance stores = {};  // `stores` and `reserve` are only counted, not enforced: see quota_manager.h
@@ -39,12 +40,13 @@ struct HostMemory {
 
   [[nodiscard]] bool are_logs_long() const { return logs.used() > logs.size() / 2; }
   [[nodiscard]] bool has_room_for_member() const;
-  // The largest command that this node has the memory for, whatever its settings. 0 without an account.
+  // The largest command that this node has the memory for, whatever its settings. 0 if `account` is null.
   [[nodiscard]] std::size_t command_bytes_max() const;
 };
 [[nodiscard]] std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAccount>& account);
 
-// The largest request for a node with this much memory. A request is copied up to five times on its way into the store.
+// The largest request for a node with this much memory. It is only a small fraction of the memory, because a request is
+// copied up to five times on its way into the store.
 constexpr std::uint64_t request_bytes_for(std::uint64_t memory) {
   return std::max(memory / 16, std::uint64_t{2} << 20);
 }

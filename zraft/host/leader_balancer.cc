@@ -15,8 +15,10 @@ namespace {
 
 constexpr Duration balancing_interval_min = Duration::seconds(1);
 constexpr Duration pause_after_failed_transfer = Duration::seconds(60);
-constexpr std::uint32_t tolerated_part = 16;  // a difference of up to 1/16 of a node's count moves no leader
-// A step closes only 1/16 of the gap, because several nodes may choose the same target before it reports a new count.
+// A node moves no leader to another node that leads at most 1/16 fewer groups.
+constexpr std::uint32_t tolerated_part = 16;
+// One balancing step moves only 1/16 of the difference between the leader counts of two nodes. Several nodes may choose
+// the same target before it reports a new count.
 constexpr std::size_t steps_for_gap = 16;
 constexpr std::size_t transfers_in_step_max = 16;
 constexpr std::size_t members_in_step_max = 256;
@@ -25,7 +27,8 @@ bool is_clearly_less(std::uint32_t other, std::uint32_t own) {
   return other < own && own - other > std::max<std::uint32_t>(own / tolerated_part, 1);
 }
 
-// Only groups of version 14 move, because an older member does not learn whether a client has chosen it as the leader.
+// Leaders move only in groups of version 14 or later, because an older member does not learn whether a client has
+// chosen it as the leader.
 bool may_move(Group& group) {
   const raft::Core& core = group.node().core();
   const auto* const role = std::get_if<raft::Leader>(&core.role());
@@ -36,7 +39,8 @@ bool may_move(Group& group) {
          core.log().membership_index() <= core.commit();
 }
 
-// True if the follower could lead at once. A target must, because the group accepts no writes during a transfer.
+// True if the follower could lead at once. The target of a transfer must be able to, because the group accepts no
+// writes during the transfer.
 bool is_up_to_date(const raft::Core& core, const raft::Progress& progress) {
   return progress.state() == raft::Progress::State::replicate && core.commit() <= progress.match() &&
          !progress.is_full() && (core.is_quiesced() || progress.pace().keeps_up());
@@ -72,7 +76,8 @@ std::optional<std::uint32_t> LeaderBalancer::count() const {
   return takes_part ? std::optional(own.groups.load()) : std::nullopt;
 }
 
-// Only one shard of a node takes a step in each interval, so that beats report the new counts before the next step.
+// Only one shard of a node takes a step in each interval. So the beats (periodic messages between hosts) report the new
+// leader counts before the next step.
 bool LeaderBalancer::claim_step(Instant seen) {
   return shard_.host.leaders->next_step.compare_exchange_strong(seen, next_check_);
 }

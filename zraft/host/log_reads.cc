@@ -10,7 +10,8 @@ namespace zraft::host {
 namespace {
 
 constexpr std::uint64_t disk_readers_max = 4;  // concurrent disk reads, shared by all connections
-// An archive needs the entries themselves and cannot use a snapshot, so reading them from disk always pays.
+// Old entries are normally read from disk only if that is cheaper than a snapshot of the state. An archive (a
+// continuous backup) needs the entries themselves, so the state is declared to be infinitely large.
 constexpr std::uint64_t unlimited_state_bytes = UINT64_MAX;
 
 net::Reply no_longer_in_log(raft::Index after) {

@@ -27,7 +27,7 @@ class MachineRules {
   };
   using Checked = MoveOnlyFunction<void(Result<>)>;
   // An asynchronous check that queries the state machine. The member itself calls `then`, so `then` must not destroy
-  // it.
+  // the member.
   using Check = MoveOnlyFunction<void(Instant deadline, Checked then)>;
 
   [[nodiscard]] static std::unique_ptr<MachineRules> of(Member member);

@@ -15,9 +15,12 @@ using node::Obstacle;
 using node::Resource;
 
 constexpr Duration stalled_after = Duration::seconds(30);
-constexpr Duration leader_stalled_after = Duration::seconds(3);  // the whole group waits for a leader
+// A leader's state machine counts as stalled sooner, because the whole group waits for it.
+constexpr Duration leader_stalled_after = Duration::seconds(3);
 constexpr Duration election_time_min = Duration::seconds(10);
-constexpr std::int64_t election_timeouts = 15;  // a voter with priority 0 campaigns only after ten timeouts
+// A member reports `no_leader` only after this many election timeouts. The number is above ten, because a voter with
+// priority 0 campaigns only after ten timeouts.
+constexpr std::int64_t election_timeouts = 15;
 constexpr Duration disk_warning_pause = Duration::seconds(60);
 
 // Describes the refused writes: those of `bytes` or more, or those of any size if `bytes` is 0.
@@ -201,7 +204,8 @@ void MemberCondition::on_disk_short() {
   member_.shard.say(LogLevel::warning, member_.entry, ": " + found.why);
 }
 
-// Records that the leader's disk is short of space. A no_space reply with Data comes from the state machine instead.
+// Records that the leader's disk is short of space if the reply is no_space. Ignores a no_space reply with a Data body,
+// because that comes from the state machine, not from the disk.
 void MemberCondition::on_forwarded(const net::Reply& reply) {
   if (reply.error.code != Code::no_space || std::holds_alternative<net::Data>(reply.body)) return;
   leaders_refusal_ = {.at = now(), .puts = member_.rules.usage().puts};

@@ -24,8 +24,8 @@ using net::name_in;
 
 bool is_unready(const net::PeerStatus& row) { return row.is(MemberRole::loading, MemberRole::damaged); }
 
-// True if `row` is a founder that is still in its first term. Only the founder can begin the first election, so its
-// group has had none.
+// True if `row` is the status of a founder (the member that has started its group alone) that is still in its first
+// term. Only the founder can begin the first election, so its group has had none.
 bool is_unelected_founder(const DesiredGroup& desired, const net::PeerStatus& row) {
   return row.last != raft::Index{} && desired.rules->first_term(row) == row.term;
 }
@@ -55,8 +55,9 @@ Wait wait_for_twin(const std::string& address) {
   return {For::answer, "another node with its name answers at " + address, "Stop that node, or rename this one"};
 }
 
-// Returns an id for this node's member: the high bits of the node's first id, and 40 random low bits. If the group
-// later lists the id as removed, the high bits show that this node was a member.
+// Returns an id for this node's member. Its low 40 bits are random. Its high bits come from first_id_of(), a hash of
+// the group id and the node's name. If the group later lists the id as removed, the high bits show that this node was a
+// member.
 raft::NodeId id_in(raft::GroupId group, const DesiredGroup& desired, raft::NodeId random) {
   constexpr std::uint64_t random_bits = (std::uint64_t{1} << 40) - 1;
   return {(client::first_id_of(group, desired.node).value & ~random_bits) | (random.value & random_bits)};
@@ -66,7 +67,8 @@ Join join_as(const DesiredGroup& desired, const net::PeerStatus& row, const raft
   return {.start = start_of_joiner(row, self.id, desired.node + "@" + address_in(self.peer)), .through = row};
 }
 
-// Returns the next step towards replacing `lost` with a new member that has this node's own id.
+// Returns the next step towards replacing `lost`, the member that the group lists for this node. The new member gets an
+// id that this node has drawn itself.
 Step step_over(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& row,
                const raft::Member& lost) {
   const raft::Membership& now = row.membership;
@@ -99,7 +101,7 @@ Step step_over(const DesiredGroup& desired, const Survey& survey, const net::Pee
     return Wait{For::answer, "the group lists it as " + lost.peer + ", and that address does not lead to this node",
                 "Stop this node if it is a second one with that name. If it has moved, correct its own address"};
   }
-  // The creator of a restored group starts the other members itself, with the ids that the founder lists.
+  // The client that restores a group starts the other members itself, with the ids that the founder lists.
   const bool is_restored = is_founder && !is_blank(row) && !row.membership.notes.contains({});
   const auto runs = [&](raft::NodeId id) { return runs_elsewhere(survey, row.group_id, id); };
   if (is_restored && raft::is_quorum(now, runs)) return Wait{};
@@ -121,8 +123,8 @@ Step step_into(const DesiredGroup& desired, const Survey& survey, const net::Pee
   for (const raft::NodeId id : {id_in(row.group_id, desired, survey.own_id), survey.own_id}) {
     const raft::Member* const own = row.membership.find(id);
     if (own == nullptr) continue;
-    // Joins as a learner only after the change is committed. Otherwise the learner would keep the entries of a leader
-    // whose change is rolled back.
+    // A learner joins only after the membership that lists it is committed. If that change were rolled back, the
+    // learner would keep the entries of the leader that made it.
     const bool is_sure = row.membership.is_voter(own->id) || row.membership_index <= row.commit;
     return is_sure ? Step(join_as(desired, row, *own)) : Wait{};
   }
@@ -266,16 +268,17 @@ Step step_of_candidate(const DesiredGroup& desired, const Survey& survey) {
 
 // --- with a member ---
 
-// True if `row` shows that the group goes on without `member`, which may never be notified. False for a voter of a
-// group that a recovered group has replaced: the voter campaigns, and its host then marks it as removed on disk
-// (raft/lineage.h).
+// True if `row` shows that the group goes on without `member`, which may never be notified. One case returns false: a
+// recovery has replaced the group, and `member` is a voter that can campaign. When it campaigns, it is told to stop,
+// and its host marks it as removed on disk (raft/lineage.h).
 bool is_left_out(const net::PeerStatus& member, const net::PeerStatus& row) {
   const bool campaigns = member.membership.is_voter(member.self) && !member.is(MemberRole::incomplete);
   return client::was_left_out(member, row) && (row.group_id == member.group_id || !campaigns);
 }
 
-// True if the group lists another member for this node, and has never used `member`. False if `member` is the
-// designated successor of the listed member, because an operator's change may be about to put it in place.
+// True if the group lists another member for this node, and has never used `member`. False if the id of `member` marks
+// it as the replacement of the listed member (client::successor_of()), because an operator's change may be about to put
+// it in place.
 bool is_superseded(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& member,
                    const net::PeerStatus& row) {
   const bool decides = row.is(MemberRole::leader) || is_unelected_founder(desired, row);
@@ -285,8 +288,9 @@ bool is_superseded(const DesiredGroup& desired, const Survey& survey, const net:
          !client::is_successor(member.self, listed->id, true) && !client::is_successor(member.self, listed->id, false);
 }
 
-// True if the creator of the group has started fewer members than a quorum, and the other nodes are empty. The group is
-// then stuck: it has no founder, so only a leader could give those nodes members.
+// True if the client that creates the group has started fewer members than a quorum, and the other nodes are empty. The
+// group is then stuck: only a founder or a leader could give those nodes members, but it has no founder and cannot
+// elect a leader.
 bool is_half_created(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& member) {
   const auto is_unelected = [&desired](const net::PeerStatus& row) {
     return !has_seen_election(*desired.rules, row) && !is_unelected_founder(desired, row);
@@ -340,8 +344,8 @@ Step step_of_member(const DesiredGroup& desired, const Survey& survey, const net
     return Wait{For::choice, rival.peer + " has begun the cluster again, without the data of this node",
                 "See zraft health", rival};
   }
-  // Gives way if no member has any data, which happens when the founder has lost its disk or has given way. Learners
-  // are checked too, because after an election a learner may still have the data.
+  // Destroys this member (GiveWay) if no member has any data. That happens when the founder has lost its disk, or has
+  // destroyed its own member. Learners are checked too, because after an election a learner may still have the data.
   const auto is_empty = client::has_no_log_to_lead;
   const auto is_gone = [&survey](const raft::Member& voter) {
     return std::ranges::count(survey.without, voter.peer) != 0 ||
@@ -417,7 +421,7 @@ net::StartPeer start_of_joiner(const net::PeerStatus& through, raft::NodeId id, 
   return {through.group, through.group_id, through.backend, id, std::move(peer), std::move(others), through.version};
 }
 
-// The status has an empty membership, so that nobody mistakes a candidate for a member.
+// The status has an empty membership, so that nobody mistakes this node for a member.
 net::PeerStatus candidate_of(const DesiredGroup& desired, bool is_founding) {
   net::PeerStatus status;
   status.group = desired.group;
@@ -436,8 +440,8 @@ bool has_seen_election(const FormingRules& rules, const net::PeerStatus& member)
   return rules.first_term(member).value_or(first_entries.term) < member.term;
 }
 
-// A complete log that ends in the first term is blank too, because in that term a founder appends only the membership
-// changes of its first members.
+// A log that starts at index 1 and ends in the first term is blank too. In that term, a founder appends only the
+// membership changes of its first members.
 bool is_blank(const net::PeerStatus& member) {
   return member.last <= first_entries.index ||
          (member.first == raft::Index{1} && member.last_term == first_entries.term);

@@ -45,21 +45,23 @@ using client::first_entries;
 using client::is_candidate;
 
 // How long a node waits before a step that the late answer of a slow node could prove wrong. The wait also reveals
-// members of an earlier group that the DesiredGroup does not name, because they connect to this node at least once a
-// second.
+// members of an earlier group, even if the DesiredGroup does not name them: such members connect to this node at least
+// once a second.
 constexpr Duration forming_delay = Duration::milliseconds(1'100);
 
 // The input of next_step(): what a node knows after one round of queries.
 struct Survey {
-  Statuses others = {};                                // the members and candidates on other nodes
+  // The statuses of the members and candidates on other nodes. A candidate is a node that wants the group and has no
+  // member yet (candidate_of()), not a Raft candidate.
+  Statuses others = {};
   std::vector<std::string> without = {};               // the peers that answered, but have no member
   std::optional<net::PeerStatus> member = {};          // this node's own member, if it has one
   std::optional<directories::PeerKey> destroyed = {};  // the last member that an operator has destroyed here
   bool may_begin_again = false;                        // a new group was requested after that destruction
-  // The address of a node that connects to this one as if it had a member, but does not answer queries.
+  // The address of a node that connects as if this node had a member, but does not answer queries.
   std::string silent_caller = {};
   std::string calling_etcd = {};            // the address from which an etcd member has just connected
-  std::map<std::string, Statuses> at = {};  // the rows of `others`, by the address that was queried
+  std::map<std::string, Statuses> at = {};  // the statuses in `others`, by the address that was queried
   std::set<std::string> used_at = {};       // the addresses at which a group of this name was seen in use
   Duration uptime = forming_delay;          // of this node
   raft::GroupId new_id = {1};               // a random id for the group, in case this node founds it
@@ -76,7 +78,7 @@ struct Found {
 struct Replace {
   net::ChangeMembers change = {};
   net::PeerStatus through = {};  // the member that decides on the change
-  std::string lost_peer = {};    // the peer under which the group lists this node
+  std::string lost_peer = {};    // the NAME@HOST:PORT under which the group lists this node
   raft::NodeId id = {};          // the id of this node's new member, once the change has succeeded
   bool needs_delay = false;      // wait for forming_delay: the group's creator may yet start the listed member
 };
@@ -98,7 +100,7 @@ struct Wait {
     group,            // other nodes must create the group, because this node never founds it
     addition,         // an operator must add a member for this node
     second_addition,  // like `addition`, but the group has removed an earlier member of this node
-    replacement,      // an operator must replace the member, because the leader has a version before 14
+    replacement,      // an operator must replace the member; a leader before version 14 cannot do it
     leader,           // this node gets no vote until the others have elected a leader
     choice,           // an operator must choose between this member's data and another group
     removed,          // this member was removed. This value and the later ones are logged at once
@@ -115,12 +117,12 @@ struct Formed {};  // the member of this node knows a leader
 // The result of next_step(). An Error means that the node cannot get a member.
 using Step = std::variant<Found, Replace, Join, GiveWay, Wait, Formed, Error>;
 
-// Hooks with which a front end adapts the rules of forming, if it stores its own facts about the group and its members.
-// The default implementations are the rules of the library.
+// Hooks that adapt the rules at the top of this file. A front end overrides them if it stores its own facts about the
+// group and its members. The default implementations are the rules of the library.
 class FormingRules {
  public:
   virtual ~FormingRules() = default;
-  // False if the member belongs to a group that only has the same name.
+  // False if the member belongs to an unrelated group with the same name.
   [[nodiscard]] virtual bool is_own_group(const net::PeerStatus& /*member*/) const { return true; }
   [[nodiscard]] virtual bool is_own_member(const raft::Membership& membership, const raft::Member& member,
                                            const std::string& node) const;
@@ -139,12 +141,13 @@ class FormingRules {
 struct DesiredGroup {
   std::string group = {};
   std::string backend = {};
-  std::string node = {};                     // the name of this node
-  std::string address = {};                  // at which the other nodes reach this node
-  raft::Membership first = {};               // the first membership, if this node founds the group
-  raft::NodeId self = {};                    // this node's id in `first`
-  std::vector<std::string> addresses = {};   // of the other nodes
-  std::uint64_t cluster_id = 0;              // only candidates with the same id count; 0 if this node never founds
+  std::string node = {};                    // the name of this node
+  std::string address = {};                 // at which the other nodes reach this node
+  raft::Membership first = {};              // the first membership, if this node founds the group
+  raft::NodeId self = {};                   // this node's id in `first`
+  std::vector<std::string> addresses = {};  // of the other nodes
+  // The node founds a group only with nodes that report the same cluster id. 0 if this node never founds one.
+  std::uint64_t cluster_id = 0;
   bool needs_all = false;                    // if false, a majority of the voters is enough to found the group
   bool keeps_ids = false;                    // if false, the founder replaces the ids in `first` with new ones
   raft::Position last = {};                  // the end of the data that this node brings; 0 if it has none

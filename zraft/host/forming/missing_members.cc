@@ -13,7 +13,8 @@ namespace zraft::host {
 namespace {
 
 constexpr Duration survey_pause = Duration::seconds(1);
-constexpr Duration survey_pause_for_each = Duration::milliseconds(2);  // per member that the other nodes report
+// The pause between two polls is at least this long for each member that the other nodes report.
+constexpr Duration survey_pause_for_each = Duration::milliseconds(2);
 constexpr Duration turned_away_memory = Duration::seconds(30);
 constexpr std::size_t turned_away_max = 100'000;
 // The warning is delayed, because the creator of a group, or a program, may still be starting the members.
@@ -65,7 +66,7 @@ std::string MissingMembers::silent_peer() const {
   return {};
 }
 
-// A group that is being formed counts too, because its formation reports its own problem.
+// Also true while this node is still founding or joining the group, because `formations_` then reports the problem.
 bool MissingMembers::has_member_of(const std::string& group) const {
   return parts_.shards.has(group) || formations_.announced().contains(group);
 }

@@ -177,7 +177,8 @@ void Spares::add(const net::PeerStatus& leader, const std::string& spare) {
                           leader.membership.find(row.self) == nullptr &&
                           !raft::was_removed(leader.membership, row.self);
       if (is_new) return enlist(leader, {row.self, spare});
-      if (is_listed && row.peer == spare) return end_change(leader.group_id);  // the spare runs, or joins by itself
+      // The group lists the spare already. Its member runs, or will join by itself.
+      if (is_listed && row.peer == spare) return end_change(leader.group_id);
     }
     const raft::NodeId id = draw_own_id(host_.random, spare, loop_.now());
     if (client_->node_at(net::address_in(spare)) != net::name_in(spare)) {
@@ -214,8 +215,8 @@ void Spares::enlist(const net::PeerStatus& leader, const raft::Member& spare) {
 }
 
 // Requests the membership change. The leader refuses it if the members have changed, if a new voter has not caught up,
-// or if too few voters have answered lately. The last is normal in an idle group. The request wakes the group, so it is
-// repeated once, before the group is idle again.
+// or if too few voters have answered lately. Missing answers are normal in an idle group. The request wakes the group,
+// so a refused request is repeated once, before the group is idle again.
 void Spares::change(const net::PeerStatus& leader, const net::ChangeMembers& wanted, const std::string& news,
                     bool may_repeat) {
   changing_.insert(leader.group_id);

@@ -31,8 +31,9 @@ namespace zraft::host {
 [[nodiscard]] std::set<raft::NodeId> silent_members(const net::PeerStatus& leader, Duration election_timeout);
 
 struct Replacement {
-  std::vector<std::string> to_add = {};       // for step 1: the spares to try to add, in order
-  std::vector<raft::Membership> wanted = {};  // for step 2: one for each spare that is a learner and answers
+  std::vector<std::string> to_add = {};  // the spares to try to add as learners, in order
+  // The memberships in which a spare replaces the silent voter: one for each spare that is a learner and answers.
+  std::vector<raft::Membership> wanted = {};
 };
 // Returns the possible steps to replace `dead`. Empty if there is no spare, if a membership change is in progress, or
 // if the voters that answer are no majority.

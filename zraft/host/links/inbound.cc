@@ -126,8 +126,8 @@ Result<> Inbound::route(Result<net::PeerFrame> frame) {
 }
 
 // Moves the connection to the shard of its first message or request, because the later ones are likely for that shard
-// too. A client of the library works with one group. Another host opens a connection for each of its shards, and the
-// groups of that shard share a shard here too if both hosts have had the same number of shards.
+// too. A client of the library works with one group. Another host opens a connection for each of its shards. If both
+// hosts have had the same number of shards, the groups of one shard there are also on one shard here.
 void Inbound::place(std::size_t shard) {
   is_placed_ = true;
   if (shard == 0) return;
@@ -222,9 +222,9 @@ void Inbound::serve(net::Request&& request) {
                 }));
 }
 
-// Builds the Caller for the requests of this connection. Without names in certificates, the sender's claim to be a node
-// is trusted: whoever reaches the port can send Raft messages, and so can get all keys anyway. The common name of a
-// front end is cleared, because it has its node's certificate, which says nothing about its clients.
+// Builds the Caller for the requests of this connection. If certificates carry no names, a sender that claims to be a
+// node is trusted: whoever reaches the port can send Raft messages, and so can get all keys anyway. For a front end,
+// the common name is cleared. A front end presents its node's certificate, which says nothing about its clients.
 roles::Caller Inbound::caller_of(const net::Hello& theirs) const {
   const bool speaks_as_node = remote_.is_host || theirs.origin == net::Origin::node;
   if (link_->principal() == nullptr) {
@@ -278,7 +278,8 @@ void Inbound::watch(net::Request request, std::shared_ptr<const void> memory) {
   });
 }
 
-// A moved connection sends the answer after it has cancelled the watch, so no event follows the answer.
+// No event follows the answer. Even if the connection has moved to another shard, that shard cancels the watch before
+// it sends the answer.
 void Inbound::cancel_watch(std::uint64_t watch, std::uint64_t request) {
   with_watches([watch](LinkWatches* watches) {
     if (watches != nullptr) watches->cancel(watch);

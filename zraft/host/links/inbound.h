@@ -29,8 +29,8 @@ class Inbound final : public ServedLink {
   void turn_away(const net::TurnedAway& told);
   // Runs the task on the loop that holds the watches of this connection.
   void with_watches(LinkWatches::Task task);
-  // Returns the watches if they are on the host's loop. Null if the connection is closed, has moved, or is about to
-  // move.
+  // Returns the watches if they are on the host's loop. Null if the connection is closed, or if it has moved or is
+  // about to move to the loop of another shard.
   [[nodiscard]] LinkWatches* watches_here() { return is_open() && shard_ == 0 && !after_move_ ? &watches_ : nullptr; }
   // Called when the roles have changed. If the client has lost or gained rights, and has watches or is receiving a
   // snapshot, closes the connection, because those were admitted under the previous roles. The client then requests

@@ -21,7 +21,8 @@ constexpr std::size_t request_overhead_bytes = 600;
 constexpr std::size_t write_overhead_bytes = 200;  // per write in a batched request
 // If the budget for requests is larger than this, small requests are not worth counting.
 constexpr std::size_t plenty_for_requests = std::size_t{512} << 20;
-// This many small requests per connection are not counted, so that its sessions survive a flood from other clients.
+// This many small requests per connection need no memory reservation. So the connection's sessions survive a flood from
+// other clients.
 constexpr std::size_t free_requests = 4;
 
 std::size_t data_bytes_of(const net::RequestBody& request) {
@@ -63,8 +64,8 @@ Result<std::shared_ptr<const void>> take_from(const Options& options, bool is_wa
 
 std::size_t memory_of(const net::RequestBody& request) { return request_overhead_bytes + data_bytes_of(request); }
 
-// Watches may use only half of Options::request_memory, because they are long-lived. While at least half is free, a
-// request of any size is admitted.
+// Watches may use only half of Options::request_memory, because they hold their memory until they end. While at least
+// half is free, any other request is admitted, whatever its size.
 Result<std::shared_ptr<const void>> take_memory(const Options& options, const net::RequestBody& request,
                                                 std::size_t in_flight) {
   const std::shared_ptr<Options::RequestMemory>& memory = options.request_memory;

@@ -116,7 +116,7 @@ Inbound* Links::find(std::uint64_t link) const {
 }
 
 // First queries the shards one by one, starting at `first_shard`. If one has a group that was recovered from the
-// sender's group, its notice becomes the reason that is sent.
+// sender's group, the shard returns a text for the members of the former group. That text replaces `told.why`.
 void Links::turn_away(std::uint64_t link, net::TurnedAway told, std::size_t first_shard) {
   if (first_shard == moved_.size()) {
     access_.role_tracker().on_unknown_sender();

@@ -35,7 +35,7 @@ class ServedLink : protected node::LinkHandler {
   [[nodiscard]] const Remote& remote() const { return remote_; }
   [[nodiscard]] std::size_t owning_shard() const { return owning_shard_; }
 
-  // The next four functions have no effect once the connection is closed.
+  // queued_bytes(), send(), end_request() and refuse() have no effect once the connection is closed.
   [[nodiscard]] std::size_t queued_bytes() const { return link_ == nullptr ? 0 : link_->queued_bytes(); }
   void send(node::FrameKind kind, Pieces body);
   void end_request(net::Reply&& reply);             // answers a request that counts as in flight

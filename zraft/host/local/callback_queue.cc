@@ -42,8 +42,8 @@ void CallbackQueue::start_runner() {
   loop_.post([self = shared_from_this()] { self->check_blocked(0, 0); });
 }
 
-// Picks the callback to run next. While a callback blocks, the results of its own requests come first, and no event
-// starts while another event runs.
+// Picks the callback to run next. While a callback blocks, the results of the requests that it has made come first. An
+// event (a callback that is not the result of a request) never starts while another event runs.
 CallbackQueue::Place CallbackQueue::next() {
   if (running_.empty()) return waiting_.begin();
   const auto is_awaited = [this](const Waiting& one) {

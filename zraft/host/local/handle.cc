@@ -10,8 +10,8 @@ namespace zraft::host {
 namespace {
 
 constexpr std::chrono::seconds shard_close_timeout{1};  // how long leave() waits for the shard to end the proposals
-// Requests begin to wait at half of the limit. This leaves capacity for administrative requests. Also, the Proposer
-// treats a backlog near its own limit as an overload.
+// Requests begin to wait at half of the limit. This leaves capacity for administrative requests. It also keeps the
+// Proposer's backlog away from the Proposer's own limit, near which it reports an overload.
 constexpr std::size_t requests_before_wait = LocalMember::requests_max / 2;
 // The shortest time between two searches for waiting requests whose deadline has passed.
 constexpr Duration late_search_interval = Duration::milliseconds(50);
@@ -43,8 +43,8 @@ LocalMember::State::State(MemberHub& hub, std::string group, MemberCallbacks cal
 
 // --- the view ---
 
-// Retires the pipeline if the group was created again, because in the new group the id of the pipeline's session may
-// belong to another session.
+// Ends the Pipeline, which submits the proposals, if the group was created again. In the new group, the id of the
+// pipeline's session may belong to another session.
 void LocalMember::State::on_view(MemberHub::View view) {
   const std::lock_guard lock(mutex_);
   if (closed_) return;

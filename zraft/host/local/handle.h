@@ -78,9 +78,10 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   };
   struct Callers {
     std::uint64_t first = 0;
-    std::vector<Done<Proposed>> each;  // an element is null if it was refused early, or is already queued
-    std::size_t bytes = 0;             // of the commands whose callbacks are not queued yet
-    std::uint64_t asked_in = 0;        // CallbackQueue::current() of the last proposal made in a callback
+    // The callback of each proposal. Null if it is already queued, or if the proposal was refused early.
+    std::vector<Done<Proposed>> each;
+    std::size_t bytes = 0;       // of the commands whose callbacks are not queued yet
+    std::uint64_t asked_in = 0;  // CallbackQueue::current() of the last proposal made in a callback
     Instant deadline;
     Errors errors = Errors::in_order;
   };
@@ -147,7 +148,8 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   const std::string group_;
   const bool hears_failures_;
   const std::shared_ptr<CallbackQueue> queue_;
-  // A copy of the value in `view_`, which needs no lock, because a program may read it before each proposal.
+  // A copy of the program version in `view_`. It can be read without the lock, because a program may read it before
+  // each proposal.
   std::atomic<std::uint32_t> program_version_ = 0;
   std::atomic<std::size_t> requests_out_ = 0;  // the requests whose callbacks have started, and their bytes
   std::atomic<std::size_t> bytes_out_ = 0;
@@ -169,8 +171,9 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   std::size_t bytes_in_ = 0;
   std::deque<Waiting> waiting_;
   Instant waiting_watched_ = Instant::never();  // when a timer next checks the deadlines in `waiting_`
-  std::shared_ptr<Pipeline> pipeline_;          // null until the first proposal to the current incarnation of the group
-  std::vector<Batch> inbox_;                    // the newest batches, which the pipeline has not taken yet
+  // Null until the first proposal, and reset when the group is created again.
+  std::shared_ptr<Pipeline> pipeline_;
+  std::vector<Batch> inbox_;  // the newest batches, which the pipeline has not taken yet
   bool is_inbox_posted_ = false;
   bool is_shard_watched_ = false;
   std::uint64_t gathering_ = 0;  // while not 0, new proposals collect in `inbox_` to form a larger batch

@@ -122,8 +122,8 @@ void LocalRoute::call(std::size_t shard, MoveOnlyFunction<void(Host&, Answer)> c
   run_at(shard, memory_of(net::GetStatus{}), std::move(call), way_back(shard, std::move(answer), /*is_query=*/false));
 }
 
-// A front end's request that no member serves by itself counts against `at_host_` until it is answered, because the
-// host may post it on to any shard.
+// A front end's request counts against `at_host_` if the host serves it rather than a member. It counts until it is
+// answered, because the host may post it on to any shard.
 void LocalRoute::serve(net::Request&& request, net::Requesters requesters, Answer answer) {
   const LocalPort::Facts& node = port_->facts();
   const bool is_query = std::holds_alternative<net::Query>(request.body);

@@ -82,7 +82,8 @@ Result<> MemberHub::start_threads() {
   made->thread.emplace(std::move(*thread));
   threads_ = std::move(made);
   seams_ = {.loop = threads_->loop.get(), .network = threads_->network.get(), .pool = threads_->pool.get()};
-  seams_.loop->post(node_.adopt_thread);  // the loop's thread calls the log sink, so it works for the node
+  // The loop's thread calls the log sink, so it is marked as a thread that must not wait for the node.
+  seams_.loop->post(node_.adopt_thread);
   return {};
 }
 

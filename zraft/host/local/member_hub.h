@@ -79,7 +79,7 @@ class MemberHub {
   void adopt_thread(bool runs_shard = false) const;  // marks the calling thread as one that works for the node
   [[nodiscard]] bool is_shard_thread() const;
   [[nodiscard]] bool is_callback_thread() const;
-  [[nodiscard]] bool is_own_thread() const;  // true on a callback thread, and on an adopted thread
+  [[nodiscard]] bool is_own_thread() const;  // true on a callback thread, and after adopt_thread()
   // Refuses proposals from now on, and waits for those in progress. Returns how many have not ended.
   [[nodiscard]] std::size_t drain(Deadline deadline);
   // Ends the work of all handles. Afterwards the hub does not use the node.

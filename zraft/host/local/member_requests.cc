@@ -73,8 +73,8 @@ void MemberRequests::end(const std::string& why) {
   while (!open_.empty()) open_.extract(open_.begin()).mapped()({Code::stopped, why});
 }
 
-// Ends the calls of ensure_group() if the state machine cannot run. Failures with other codes come from the disk, and
-// the node repairs those.
+// Ends the calls of ensure_group() if the state machine cannot run, which the codes bad_request, unsupported and
+// stopped show. Failures with other codes come from the disk, and the node repairs those.
 void MemberRequests::on_view(const GroupView& view) {
   tell_hosts(view, *client_);
   can_run_ = {};

@@ -12,7 +12,8 @@
 namespace zraft::host {
 namespace {
 
-// With 1,024 proposals in flight, several batches of this size keep more threads busy than a single batch would.
+// The most proposals in a batch. With, say, 1,024 proposals in flight, four such batches keep more threads busy than a
+// single large batch would.
 constexpr std::size_t batch_count_max = 256;
 constexpr std::size_t batch_bytes_max = std::size_t{32} << 10;
 constexpr Duration deadlines_apart_max = Duration::milliseconds(1);  // between the proposals of one batch
@@ -35,8 +36,8 @@ std::shared_ptr<const Error> unanswered(const std::string& why) {
 
 }  // namespace
 
-// The part of a handle that runs on the loop of one shard, for one incarnation of the group. If the group later moves
-// to another shard, the pipeline stays, and its requests only take a longer route.
+// The part of a handle that submits the proposals, on the loop of one shard. A group that is created again gets a new
+// pipeline. If the group only moves to another shard, the pipeline stays, and its requests take a longer route.
 struct LocalMember::State::Pipeline : std::enable_shared_from_this<Pipeline> {
   Pipeline(std::shared_ptr<State> its_handle, std::size_t its_shard, Random its_random)
       : handle(std::move(its_handle)),
@@ -448,8 +449,8 @@ CallbackQueue::Callback LocalMember::State::take_callers(Ended& ended, std::uint
   return series;
 }
 
-// Posts the proposals that have collected in the inbox. Also ends the gathering `number`, unless a later gathering has
-// begun.
+// Posts the proposals that have collected in the inbox. Also stops collecting them, unless pass_on() has meanwhile set
+// `gathering_` to a value above `number`.
 void LocalMember::State::end_gathering(std::uint64_t number) {
   const std::lock_guard lock(mutex_);
   if (gathering_ <= number) gathering_ = 0;

@@ -20,8 +20,9 @@ namespace {
 
 constexpr std::size_t group_name_bytes_max = 128;
 constexpr std::size_t undone_max = 1'000;
-// How long a StartPeer is refused after an UndoPeer. A later StartPeer does not belong to the creation that was undone.
-// It comes from a node that completes the group, because the undo has not reached all members.
+// How long a StartPeer is refused after an UndoPeer. A StartPeer that arrives after this time does not belong to the
+// creation that was undone. It comes from a node that starts its missing member, because the undo has not reached all
+// members.
 constexpr Duration undo_memory = Duration::seconds(30);
 // The highest index at which a restored log may start, so that an index never overflows.
 constexpr raft::Index first_index_max{std::uint64_t{1} << 62};
@@ -62,7 +63,7 @@ std::vector<raft::Record> end_of_sessions(raft::GroupId group, const raft::Snaps
 }
 
 // True if the member has nothing beyond its initial log. For a restored member, `began` is the last index of that log.
-// Its term is ignored: only that member can become the first leader, and its log grows if it does.
+// The term of a restored member is ignored: only that member can become the first leader, and its log grows if it does.
 bool may_be_undone(const net::PeerStatus& member, std::optional<raft::Index> began) {
   const raft::Position first = began ? raft::Position{member.term, *began} : client::first_entries;
   return client::check_deletion(member, {}, first).has_value();
@@ -167,7 +168,8 @@ Result<std::optional<directories::CatalogueEntry>> Creations::entry_of(const aut
     return fail(Code::bad_request, "invalid request: the group id or the member id is zero");
   }
   if (Result<> good = body.membership.valid(); !good) return fail(good);
-  // In the membership, both the id and the address must match this member, or neither if it joins later.
+  // The membership must list this member with both its id and its address. If the member joins later, the membership
+  // must contain neither.
   const auto is_other = [&body](const raft::Member& member) {
     return (member.id == body.self) != (member.peer == body.peer);
   };
@@ -231,8 +233,8 @@ void Creations::begin(const directories::CatalogueEntry& entry, const raft::Memb
                       MoveOnlyFunction<void(MemberRow&)> then) {
   MemberRow& member = table_.add(entry);
   member.waiting.emplace_back([answer = std::move(answer)](const Error& how) mutable { answer(reply_of(how)); });
-  // Only the import of an etcd cluster has a staged snapshot to adopt. The membership of such a group has a note with
-  // an empty member id.
+  // Only the import of an etcd cluster prepares a snapshot in advance, which is now moved into the member's directory.
+  // The membership of such a group is recognised by a note under the member id 0.
   if (!membership.notes.contains({})) return then(member);
   const auto adopt = [&files = shard_.seams.snapshot_files, entry] {
     return snapshots::adopt_staged(files, entry.group, entry.group_id, snapshots::snapshot_directory_of(entry.log));

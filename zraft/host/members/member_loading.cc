@@ -44,7 +44,8 @@ Result<> load_members(ShardContext& shard, MemberTable& table, std::map<raft::Gr
   for (MemberRow* const member : table.listed()) {
     const directories::CatalogueEntry& entry = member->entry;
     raft::Recovered log = std::move(logs.extract(entry.log).mapped());
-    const auto newest = directories::check_entries(entry, log);  // the log itself does not interpret memberships
+    // Finds the newest membership here, because the log itself does not interpret memberships.
+    const auto newest = directories::check_entries(entry, log);
     if (member->is<members::Removed>()) {
       member->kept = {.entries = storage::last_entries(log),
                       .last_write = storage::last_write(storage::last_entries(log), log.base.last),

@@ -42,7 +42,8 @@ node::Node::Options node_options(const ShardContext& shard, const directories::C
   options.core.replication = settings.replication;
   options.core.quiesce_after = std::max(settings.quiesce_after, Duration{});
   // Members of a group must draw different timeouts, even if their hosts have the same seed. And a member that starts
-  // again must not repeat the numbers of its attempts, because their answers may still arrive (P37).
+  // again must not repeat the random numbers that identify its ReadIndex attempts, because answers to the earlier
+  // attempts may still arrive (P37).
   options.core.seed = settings.seed + shard.members_ended;
   for (const std::uint64_t mixed_in : {entry.self.value, entry.group_id.value}) {
     options.core.seed = Random(Random(options.core.seed).next() + mixed_in).next();

@@ -332,7 +332,7 @@ void MemberTable::forget_roles(const std::string& group) {
 }
 
 // Reports the group's view to the program. If a member of the same group runs here, reports that member's view instead.
-// Does not report the end of a removed member that has a successor.
+// Does not report the end of a removed member if this node has another member of the group.
 void MemberTable::tell_view(const MemberRow& member) {
   const std::string& name = member.entry.group;
   if (!shard_.seams.on_view || (member.kept && member.is<members::Ending>() && !ids_of(name).empty())) return;
@@ -362,8 +362,8 @@ void MemberTable::save(MemberRow& member) {
 void MemberTable::delete_data(MemberRow& member) {
   const directories::CatalogueEntry& entry = member.entry;
   if (!member.waiting.empty()) shard_.say(LogLevel::info, entry, " and its data were destroyed");
-  // Clears the roles only when the last member of `_roles` on this node is deleted: a removed member may have a
-  // successor.
+  // Clears the roles only when the last member of `_roles` on this node is deleted: a new member may already have
+  // replaced a removed one.
   if (entry.group == roles::roles_group && ids_of(entry.group).empty()) {
     shard_.events.roles_read({.group = entry.group_id});
   }

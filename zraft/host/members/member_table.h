@@ -58,7 +58,8 @@ struct MemberRow {
 
 class MemberTable {
  public:
-  // The id includes the member's log, because a successor may have the same PeerKey as a member that is still ending.
+  // The second part is the id of the member's log. It is needed because a new member may have the same PeerKey as a
+  // member that is still ending.
   using Id = std::pair<directories::PeerKey, raft::GroupId>;
   using Running = std::vector<std::pair<directories::PeerKey, Group*>>;
 

@@ -13,7 +13,8 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::int64_t timeouts_until_removed = 10;  // election timeouts without a leader, after a notice of removal
+// After a notice of removal, the member counts as removed if it hears no leader for this many election timeouts.
+constexpr std::int64_t timeouts_until_removed = 10;
 // The longest pause between two requests, in election timeouts. Each request keeps an idle group awake for a few
 // timeouts.
 constexpr std::int64_t timeouts_between_asks_max = 32;
@@ -21,7 +22,8 @@ constexpr std::int64_t timeouts_between_asks_max = 32;
 // A membership index beyond any real one. If a request names it, no leader replies that the sender was removed.
 constexpr raft::Index future_membership{UINT64_MAX};
 
-// The term of a failed member may not be durable, so the request names none.
+// Sends a pre-vote request, to wake `other`. The request names no term, because the term of a failed member may not be
+// durable.
 void ask_for_leader(node::Transport& transport, raft::NodeId self, raft::NodeId other, raft::Index membership) {
   if (other == self) return;
   transport.send(

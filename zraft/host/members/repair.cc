@@ -18,7 +18,8 @@ namespace {
 constexpr Duration pause_min = Duration::seconds(1);
 constexpr Duration pause_max = Duration::seconds(10);
 constexpr Duration gap_timeout = Duration::seconds(10);
-constexpr std::uint64_t term_step_max = std::uint64_t{1} << 32;  // the same as in raft::Core
+// A message whose term is further ahead than this is forged or corrupt. raft::Core has the same limit.
+constexpr std::uint64_t term_step_max = std::uint64_t{1} << 32;
 
 // The newest membership in the log.
 raft::LogWindow::Placed newest_membership(const raft::Recovered& recovered) {
@@ -112,8 +113,8 @@ void Repair::receive(const raft::Message& message, const std::string& host, cons
     if (!led_since_) led_since_ = loop_.now();
     if (gap_timeout <= loop_.now() - *led_since_) return give_up_gap();
   }
-  // If the rest of the snapshot is damaged at the sender, restarts the member: the chunks received so far may have
-  // repaired its own snapshot.
+  // If the remaining chunks are damaged at the sender, restarts this member: the chunks received so far may have
+  // repaired this member's own snapshot.
   if (snapshots_->is_stuck()) return retry_soon();
   // Switches to this sender, because the previous source may be down, or have no snapshot that reaches the log.
   snapshots_->learn(message.from, address);
@@ -138,7 +139,7 @@ void Repair::fetch(const raft::Message& message, const std::string& address) {
       snapshots_ = snapshots_of(shard_, entry_, {.complete = {}, .damaged = damaged_, .index_min = snapshot_min_});
     }
     snapshots_->learn(from, address);
-    // On success and on failure: start again and check the files.
+    // Whether the fetch succeeds or fails, the member starts again, which checks its files.
     const auto fetched = [this](const Result<raft::SnapshotMeta>&) { retry_soon(); };
     snapshots_->fetch({.from = from, .last = {}, .term = term}, while_alive(lifetime_, fetched));
   };

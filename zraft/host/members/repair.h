@@ -66,12 +66,13 @@ class Repair {
   std::vector<raft::Position> damaged_;  // the positions of the damaged snapshots
   bool lacks_snapshot_ = false;
   raft::Index snapshot_min_;
-  std::optional<Instant> led_since_;        // since when a leader has been heard while no member sends a snapshot
-  std::optional<raft::NodeId> last_heard_;  // the last sender of a message; a gap in the log may hide all memberships
-  Duration pause_;                          // before the next attempt
-  Instant next_;                            // the earliest time of the next attempt
-  bool is_writing_ = false;                 // a write to the log is in progress, such as the new term before a fetch
-  std::unique_ptr<node::GroupLog> log_;     // `log_` and `snapshots_` are created when a fetch begins
+  std::optional<Instant> led_since_;  // since when a leader has been heard while no member sends a snapshot
+  // The sender of the last message. ask() contacts it too, because a gap in the log may hide all memberships.
+  std::optional<raft::NodeId> last_heard_;
+  Duration pause_;                       // before the next attempt
+  Instant next_;                         // the earliest time of the next attempt
+  bool is_writing_ = false;              // a write to the log is in progress, such as the new term before a fetch
+  std::unique_ptr<node::GroupLog> log_;  // `log_` and `snapshots_` are created when a fetch begins
   std::unique_ptr<snapshots::PeerSnapshots> snapshots_;
   std::unique_ptr<node::Transport> transport_;
   std::unique_ptr<RemovalProbe> probe_;
