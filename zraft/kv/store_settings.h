@@ -12,7 +12,7 @@ namespace zraft::kv {
 // By default, the history may take 1 / history_share of the quota, in addition to the data.
 constexpr std::uint64_t history_share = 4;
 
-// When the store compacts its history by itself.
+// Says when the store compacts its history without a request from a client.
 struct Retention {
   enum class By : std::uint8_t {
     quota,      // when the history outgrows its share of the quota
@@ -41,11 +41,11 @@ struct StoreSettings {
 
 // Marks the settings that have the same meaning as the corresponding flags of etcd. Available since group version 11.
 struct EtcdRules {
-  // If true, `chosen_quota` limits the minimum size that an etcd database would have with the same data and history; 0
-  // means no such limit. `default_quota` then limits the memory, as if no quota were chosen.
+  // If true, `chosen_quota` works like etcd's quota: it limits the size that an etcd database would need at least for
+  // the same data and history (0: no limit). The store's memory is then limited separately, by `default_quota`.
   bool quota = false;
   // If true, a retention by age or by revisions keeps a revision until the latest time at which etcd would drop it.
-  // With the retention `off`, a store without a chosen quota still compacts when its memory is full.
+  // With the retention `off` and a `chosen_quota` of 0, the store then still compacts when its memory is full.
   bool retention = false;
   static void list(auto& self, auto& fields) { fields(self.quota, self.retention); }
   friend bool operator==(const EtcdRules&, const EtcdRules&) = default;

@@ -11,7 +11,8 @@ constexpr std::size_t connection_bytes = std::size_t{6} << 10;
 constexpr std::size_t tls_connection_bytes = std::size_t{24} << 10;    // in addition to connection_bytes
 constexpr std::size_t http2_connection_bytes = std::size_t{24} << 10;  // in addition to connection_bytes
 
-// The error text for a connection or a watch that is ended to free memory (node::Allowance::surplus).
+// The error text for a connection or a watch that is ended because the node's key-value stores have grown and need its
+// memory (node::Allowance::surplus).
 constexpr const char* stores_need_memory = "the stores need its memory; give this node more, or use another node";
 
 }  // namespace zraft::net

@@ -27,9 +27,11 @@ namespace zraft::net {
 
 class Forwarder {
  public:
-  using Answer = MoveOnlyFunction<void(Reply)>;  // also gets early replies
-  using Confirm = MoveOnlyFunction<Result<>()>;  // checks whether a held request may still be sent; null allows it
-  using Sender = std::uint32_t;                  // identifies the local member that forwards a request
+  // Gets the final reply, and before it any partial results of a batch (node::Reply::early_from).
+  using Answer = MoveOnlyFunction<void(Reply)>;
+  // Checks whether a request that was held back by a backlog may still be sent. A null function allows it.
+  using Confirm = MoveOnlyFunction<Result<>()>;
+  using Sender = std::uint32_t;                         // identifies the local member that forwards a request
   enum class Lane : std::uint8_t { entries, control };  // control: only for small requests that must not wait
 
   static constexpr std::size_t backlog_max = std::size_t{512} << 10;  // a link with more queued bytes has a backlog
@@ -49,7 +51,7 @@ class Forwarder {
   void send(Sender sender, Lane lane, Request&& request, Answer answer, Confirm confirm = nullptr);
   // Call with the replies that arrive on the link. Errors: corrupt.
   [[nodiscard]] Result<> take(const SharedBytes& body);
-  void release();  // sends held requests; call it when a link has sent some bytes
+  void release();  // sends the requests that a backlog has held back; call it when a link has sent some bytes
   // Ends the requests of this member with timeout_unknown_outcome, in a later task.
   void give_up(Sender sender, const std::string& why);
 
@@ -67,7 +69,7 @@ class Forwarder {
     Confirm confirm;
   };
 
-  // A link on which this host acts as a client, for a host before version 12.
+  // A link on which this host acts as a client, because a host before version 12 accepts requests only from clients.
   struct AsClient final : node::LinkHandler {
     explicit AsClient(Forwarder& its_owner) : owner(its_owner) {}
     void on_frame(node::FrameKind kind, const SharedBytes& body) override;

@@ -22,10 +22,12 @@ namespace zraft::net {
 namespace {
 
 constexpr std::size_t small_max = std::size_t{64} << 10;
-// A connection counts as small up to the total memory limit divided by this, and at most up to small_max.
+// count_memory() never closes a small connection. A connection is small if its memory is at most `small_max`, and at
+// most the limit of all inbound connections divided by `small_share`.
 constexpr std::size_t small_share = 4'096;
-// Socket buffers count towards the limit of a cgroup. So the kernel accepts only `few_unsent_bytes` per inbound
-// socket if the node has less than `little_memory` or, without a MemoryAccount, if `inbound_bytes_max` is below this.
+// Socket buffers count towards the memory limit of a cgroup. So if memory is scarce, the kernel is told to accept only
+// `few_unsent_bytes` per inbound socket. Memory is scarce if the node's limit (node::MemoryAccount) is below
+// `little_memory`. If there is no MemoryAccount, it is scarce if `inbound_bytes_max` is below `low_limit_bytes`.
 constexpr std::size_t low_limit_bytes = std::size_t{64} << 20;
 constexpr std::int64_t little_memory = std::int64_t{5} << 29;  // 2.5 GiB, compared with the memory limit of the node
 constexpr int few_unsent_bytes = 32 << 10;
@@ -367,7 +369,8 @@ void TcpConnection::on_address_checked(bool is_good) {
   if (input.empty() || give(input)) count_memory();
 }
 
-// Passes plain input to take(), or holds it during the address check. Returns false if the connection is closed.
+// Passes decrypted or plain input to take(). While check_address() resolves the names in the peer's certificate,
+// buffers the input instead. Returns false if the connection is closed.
 bool TcpConnection::give(BytesView input) {
   if (held_) {
     held_->append(input);
@@ -381,9 +384,9 @@ bool TcpConnection::give(BytesView input) {
 
 std::size_t TcpConnection::small_bytes() const { return std::min(small_max, shared_->bytes_max / small_share); }
 
-// Updates the memory count of an inbound connection. Above the total limit, closes the largest inbound connection, but
-// never a small one. A leader with more memory may send an entry that alone exceeds the limit, and would resend it for
-// ever. So one such frame at a time is exempt.
+// Updates the memory count of an inbound connection. Above the total limit, closes the largest inbound connection,
+// unless it is within small_bytes(). One large incomplete frame from another host at a time is not counted. A leader
+// with more memory may send an entry that alone exceeds the limit, and would otherwise resend it for ever.
 void TcpConnection::count_memory() {
   if (!is_inbound_ || is_closed()) return;
   const std::size_t input = memory();

@@ -59,7 +59,8 @@ struct TcpConnections {
   std::vector<TcpConnection*> senders;
   std::size_t inbound = 0;  // number of open inbound connections
   std::size_t inbound_bytes = 0;
-  std::size_t evicted_bytes = 0;          // of connections that will be closed for their memory; not in `inbound_bytes`
+  // The bytes of the connections that are about to be closed to free memory. `inbound_bytes` does not include them.
+  std::size_t evicted_bytes = 0;
   std::set<TcpConnection*> large;         // inbound connections that use much memory
   const TcpConnection* exempt = nullptr;  // the connection whose incomplete frame is not counted; see count_memory()
   node::Allowance::Charge charge{settings.inbound_bytes_max};
@@ -134,8 +135,8 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   // Call before queueing `size` bytes. Returns false if the connection will be closed for lack of memory; the bytes
   // must then not be queued.
   [[nodiscard]] bool may_grow(std::size_t size);
-  // Applies `dead_after` to an inbound connection, which otherwise survives minutes without a network. Requires:
-  // is_open().
+  // Makes an inbound connection fail once the peer is unresponsive for `dead_after`. Without this call, the connection
+  // survives a network outage of minutes. Requires: is_open().
   void use_short_timeout();
   // While the input is paused, the connection reads almost nothing, so the other side must wait. Requires: is_open().
   void pause_input(bool is_paused);

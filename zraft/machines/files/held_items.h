@@ -11,7 +11,7 @@
 
 namespace zraft::machines {
 
-// Holds a reference to each of its items.
+// A list of reference-counted map items, which keeps each item alive by holding one reference to it.
 class HeldItems {
  public:
   HeldItems() = default;

@@ -137,8 +137,8 @@ class RecordReader {
     return false;
   }
 
-  // True if the item is valid as part of the state before the first change. Such items must be older than all changes,
-  // and the changes must be in order, so that the revisions of each key stay sorted.
+  // True if the item is valid as part of the state before the first change. Such an item must be older than all
+  // changes. Together with the order that begin_change() checks, this keeps the revisions of each key sorted.
   [[nodiscard]] bool may_precede_changes(const CowMap::NewItem& item) const {
     const bool is_possible = item.create_revision != 0 && item.create_revision <= item.revision && item.writes != 0;
     return is_possible && std::cmp_less(item.revision, numbers_.compacted.value);

@@ -205,8 +205,9 @@ class BlockReader {
     return false;
   }
 
-  // Tries to correct the damaged block of records that starts at the offset `begin`, by trying the parity on each range
-  // of 4 KiB that the block overlaps. The block's length is known, unless the damage is in its head.
+  // Tries to correct the damaged block of records that starts at the offset `begin`. The parity can correct one range
+  // of 4 KiB, so this function tries each such range that the failed read has covered. That read covered the whole
+  // block, unless the damage is in the block's head, which holds its length.
   bool correct_block(std::uint64_t begin) {
     const std::uint64_t end = std::max(offset_, begin + block_head_size);
     parity_ = Parity::of(*unverified_, {0, file_size_});

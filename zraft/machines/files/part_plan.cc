@@ -14,8 +14,9 @@ namespace {
 using PartRecords = std::span<const PartRecord>;
 
 constexpr std::size_t name_digits = 16;
-constexpr std::uint64_t record_overhead = 10;  // the usual size of the numbers of a record
-constexpr std::uint64_t listing_overhead = 2;  // the usual size of a record's numbers in the table
+constexpr std::uint64_t record_overhead = 10;  // the usual bytes of a record in a part, besides key and value
+// the usual bytes of a record's entry in the file `table`, besides the key
+constexpr std::uint64_t listing_overhead = 2;
 constexpr std::uint64_t small_parts_in_one = 4;
 constexpr std::uint64_t waste_divisor = 2;
 constexpr std::uint64_t tidy_waste_divisor = 20;
@@ -44,8 +45,8 @@ Run written_run(PartRecords records) {
   return run;
 }
 
-// Returns the run for the live records of an earlier part. `size` is the size of that part, without the parity that a
-// new part would have too.
+// Returns the Run for the records of an earlier part that the store still has. `size` is the size of that part, without
+// the parity that a new part would have too.
 Run run_of_part(PartRecords records, PartName name, std::uint64_t size) {
   if (records.size() == name.records) return {.records = records, .bytes = size, .shared = name};
   Run run{.records = records};
@@ -54,7 +55,7 @@ Run run_of_part(PartRecords records, PartName name, std::uint64_t size) {
     run.bytes += bytes_of(record);
     listing += listing_overhead + record.item->key().size();
   }
-  if (listing * 2 > run.bytes) return run;  // rule 1
+  if (listing * 2 > run.bytes) return run;  // rule 1 of part_plan.h: listing the records costs too much
   run.shared = name;
   run.waste = size - std::min(size, run.bytes);
   return run;
@@ -213,7 +214,8 @@ PartPlan plan_parts(PartRecords records, const PartRules& rules, bool has_large_
   const std::uint64_t small_bytes = rules.part_bytes / small_parts_in_one / (is_frequent ? small_parts_in_one : 1);
   runs = joined(runs, std::min(small_bytes, free_bytes / small_parts_in_one));
   for (Run& run : runs) {
-    if (run.shared && !writer.share(run.shared->text())) run = written_run(run.records);  // rule 4
+    // Rule 4 of part_plan.h: a part that the writer cannot share is written again.
+    if (run.shared && !writer.share(run.shared->text())) run = written_run(run.records);
   }
   std::vector<PlannedPart> parts;
   for (const Run& run : joined(runs, 0)) {

@@ -35,8 +35,10 @@ namespace zraft::machines {
 struct PartRules {
   std::size_t part_bytes = 0;
   std::shared_ptr<ValueDisk> disk = {};  // null before group version 11, when all values stay in memory
-  bool is_tidy = false;                  // rule 2 uses the factor 1.05, and rewrites as much as fits on the disk
-  bool may_protect_keys = false;         // true since group version 12, where the parity also covers the keys
+  // If true, the snapshot frees as much disk space as possible: rule 2 above uses the factor 1.05, and rewrites as much
+  // as fits on the disk.
+  bool is_tidy = false;
+  bool may_protect_keys = false;  // true since group version 12, where the parity also covers the keys
 
   // True if parts without large values also get a parity block. False for tiny parts, where the block would be too much
   // overhead.
@@ -72,7 +74,7 @@ struct PlannedPart {
 
 struct PartPlan {
   std::vector<PlannedPart> parts;  // sorted by revision
-  bool leaves_waste = false;       // rule 2 has left parts for the next snapshot to rewrite
+  bool leaves_waste = false;       // parts with many obsolete records remain for the next snapshot to rewrite (rule 2)
 };
 
 // Returns all records, sorted by revision. Within a revision, items are sorted by key, and changes keep their order.

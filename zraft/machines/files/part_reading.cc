@@ -192,7 +192,7 @@ Result<> read_part(node::SnapshotReader& reader, ListedPart part, const Restorin
 }
 
 struct SortedItem {
-  std::uint64_t head = 0;  // eight bytes of the key
+  std::uint64_t head = 0;  // the eight bytes of the key that the current round of sort_by_key() compares
   std::size_t at = 0;      // index in the list of all items
   friend auto operator<=>(const SortedItem&, const SortedItem&) = default;
 };
@@ -283,7 +283,8 @@ Result<> read_changes(std::span<ListedPart> parts, const Restoring& restoring, V
   for (ListedPart& part : parts) {
     if (Result<> read = read_part(reader, std::move(part), restoring, take); !read) return read;
   }
-  values.set_numbers(numbers, std::move(values.moments()));  // replaying the changes has counted them twice
+  // Resets the history's totals: they already included the changes, and the replay above has added them again.
+  values.set_numbers(numbers, std::move(values.moments()));
   return {};
 }
 

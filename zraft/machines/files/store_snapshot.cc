@@ -22,7 +22,8 @@ constexpr std::uint16_t settings_file_version_of_etcd = 2;
 constexpr std::size_t settings_file_bytes_max = 1024;
 constexpr std::uint64_t small_waste_bytes = std::uint64_t{64} << 10;
 constexpr std::uint16_t accounts_file_version = 1;
-constexpr std::size_t accounts_file_bytes_max = std::size_t{256} << 20;  // above the limits of accounts and tokens
+// more than the largest allowed accounts and tokens need
+constexpr std::size_t accounts_file_bytes_max = std::size_t{256} << 20;
 
 Result<> write_unless_empty(node::SnapshotWriter& writer, const char* file, BytesView bytes) {
   if (bytes.empty()) return {};
@@ -110,7 +111,8 @@ node::SnapshotTask snapshot_of_store(MemoryStore& store, std::size_t part_bytes)
   return [values = store.values().copy(), leases = store.leases().all(), settings = std::move(settings),
           accounts = std::move(accounts), has_parts = store.version() >= versions::v10,
           rules](node::SnapshotWriter& writer) mutable -> Result<> {
-    // Frees the memory here, and not on the thread that destroys the task.
+    // Moves the map into a local, so that the thread that runs the task frees it, not the thread that destroys the
+    // task.
     VersionedMap here = std::move(values);
     Result<> ok = write_unless_empty(writer, accounts_file_name, accounts);
     if (ok && here.has_history()) {

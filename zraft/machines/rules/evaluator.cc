@@ -266,8 +266,8 @@ kv::PutResult Evaluator::carry_out(const kv::PutOperation& put) {
   return result;
 }
 
-// Deletes the range in batches, so each visit must see the earlier deletions. That holds because only stores that read
-// their own writes receive ranges of more than one key.
+// Deletes the range in batches, so each visit() must see the deletions of the earlier batches. A store without
+// revisions may delay deletions until the end of the entry, but such a store is only asked to delete single keys.
 kv::DeleteResult Evaluator::carry_out(const kv::DeleteOperation& erase) {
   kv::DeleteResult result;
   for (bool has_more = true; std::exchange(has_more, false);) {

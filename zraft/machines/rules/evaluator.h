@@ -24,8 +24,8 @@
 namespace zraft::machines {
 
 constexpr std::size_t result_bytes_max = std::size_t{32} << 20;  // KvStore::result_limit() may set a lower limit
-// An entry copies its changes for watches up to about this size. Beyond this size, a store with a history lists them on
-// demand instead.
+// The changes of one log entry are copied into events for watches, up to about this total size. If they are larger and
+// the store has a history, the store lists them from its history on demand instead.
 constexpr std::size_t copied_changes_bytes_max = std::size_t{4} << 20;
 
 // An Evaluator runs one log entry or one query.
@@ -65,7 +65,7 @@ class Evaluator {
   [[nodiscard]] Result<node::Applied> finish(Bytes&& result);
 
  private:
-  // What the chosen operations will do.
+  // What a transaction will do, worked out before it runs from the branches that its comparisons select.
   struct Plan {
     std::vector<bool> path = {};  // whether the comparisons hold, for each transaction in the order in which they run
     std::size_t step = 0;         // the next position in `path`
@@ -75,7 +75,8 @@ class Evaluator {
     std::size_t ranges = 0;
     std::size_t large_ranges = 0;  // the number of ranges that return items, not only a count
     bool has_written = false;
-    // Results of the limited ranges that precede the first write. The size check reads these ranges early.
+    // Results of the ranges that have a limit and precede the first write. The check of the result size reads these
+    // ranges before the transaction runs.
     std::vector<kv::RangeResult> read_early = {};
     std::size_t next_read = 0;
   };

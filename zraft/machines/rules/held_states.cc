@@ -11,8 +11,8 @@
 namespace zraft::machines {
 namespace {
 
-// The estimated memory that one change copies: after a freeze, the first change below a node of the tree copies that
-// node.
+// The estimated memory that one change costs while a frozen copy shares the store's tree: the first change below a
+// shared node copies that node.
 constexpr std::uint64_t copied_bytes_of_change = 4096;
 constexpr std::uint64_t tree_bytes_of_key = 32;
 
@@ -124,8 +124,9 @@ void HeldStates::on_command(ClusterTime time) {
       return time.ns - held.used.ns >= (held.state == nullptr ? keeping_time : idle_timeout).ns;
     });
     while (costs_too_much()) holds_.pop_front();
-    // Ends the holds that are not frozen yet if they keep too much history. Kept changes cost extra memory only once
-    // they are compacted. The limit is generous, because the request that uses the hold may delete the whole store.
+    // A hold that has no frozen copy yet (kv::Hold::Step::keep) stops the store from freeing its history. Ends such
+    // holds if too much history is in memory. The kept changes cost extra memory only once they are compacted. The
+    // limit is generous, because the request that uses the hold may delete the whole store.
     const std::uint64_t unfreed = store_.values().unfreed_bytes();
     std::erase_if(holds_, [unfreed, allowed = store_bytes() + history_bytes_max](const Held& held) {
       return held.state == nullptr && unfreed > allowed + 2 * held.bytes;

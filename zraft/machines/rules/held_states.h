@@ -29,7 +29,8 @@ namespace zraft::machines {
 class HeldStates {
  public:
   static constexpr std::size_t holds_max = 256;
-  // Idle timeout of a frozen hold, in case its reader has died.
+  // A hold keeps a frozen copy of the store for one reader. It ends if it is not read for this long, because the reader
+  // may have died.
   static constexpr Duration idle_timeout = Duration::seconds(150);
   static constexpr Duration keeping_time = Duration::seconds(15);
 

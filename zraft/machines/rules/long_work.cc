@@ -18,7 +18,8 @@
 namespace zraft::machines {
 namespace {
 
-constexpr std::uint64_t steps_of_change = 8;  // the cost of a change, or of a search in the tree
+// The estimated cost of a change, or of a search in the tree, in steps. One step is the visit of one key in a range.
+constexpr std::uint64_t steps_of_change = 8;
 
 std::uint64_t keys_in(const MemoryStore& store, Keys keys) {
   return keys.is_one_key() ? 1 : static_cast<std::uint64_t>(store.values().count(keys, store.revision()));
@@ -74,8 +75,8 @@ void LongWork::add_steps(const MemoryStore& store, const kv::Txn& operations, st
   }
 }
 
-// The encoded size of a condition or a write, in bytes, is more than half of its cost in steps. So a small command
-// cannot be long, and need not be decoded.
+// True if the command would block the event loop for too long. Each encoded byte of a condition or a write costs less
+// than two steps. So a command of at most `steps_max_ / 2` bytes is within the limit, and need not be decoded.
 bool LongWork::is_long_native(BytesView command) const {
   if (command.size() <= steps_max_ / 2) return false;
   const auto decoded = kv::decode_command(command);
@@ -199,7 +200,8 @@ std::vector<Bytes> LongWork::ends_of_leases(ClusterTime now, ClusterTime since) 
   return commands;
 }
 
-// Each task drops its state on the worker, so that the loop need not free the memory that only this state holds.
+// Each returned task drops its reference to the held copy of the store on the worker. The event loop then need not free
+// the memory that only this copy holds.
 node::FrozenQuery LongWork::freeze_hold(const kv::Hold& hold) {
   if (hold.step == kv::Hold::Step::release) {
     return [state = holds_.release(hold.id)]() mutable -> Result<node::Queried> {

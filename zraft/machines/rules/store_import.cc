@@ -127,7 +127,8 @@ void StoreImport::set_first(const kv::ChangeOfKey& change, const Located& value)
   first_.exchange(item);
 }
 
-// Adds the placeholder before `change`, which is the first change of its key in the compacted revision.
+// `change` is the first change of its key in the compacted revision, so the item that it replaced is gone. Adds a
+// placeholder for that item to `first_`, from which the store derives the key's create revision and write count.
 void StoreImport::prepare_first(const kv::ChangeOfKey& change) {
   kv::MvccKeyValue before{.key = change.now.key,
                           .create_revision = compacted_ - 1,
@@ -158,8 +159,8 @@ bool StoreImport::end_history() {
 
 bool StoreImport::record(const kv::ChangeOfKey& change, const Located& value) {
   const kv::MvccKeyValue& item = change.now;
-  // forget() records a VersionedMap::Moment before each new revision, because the history is measured and compacted
-  // only at these samples.
+  // Calls forget() before each new revision, so that it can record a sample of the history's size
+  // (VersionedMap::Moment). The history is measured and compacted only at these samples.
   if (item.mod_revision > store_->revision()) store_->forget({}, 0);
   store_->values().begin_change(kv::number_of(item.mod_revision));
   if (change.is_deletion) return store_->erase(item.key).value();

@@ -48,7 +48,8 @@ class ChangeLog {
 
   ChangeLog() = default;
   ChangeLog(ChangeLog& other);  // shares the chunks; each log adds later changes to new chunks
-  // Makes an empty log that keeps the items of `of` alive. The new log reads no chunk, so `of` may fill its last chunk.
+  // Selects the constructor that makes an empty log which only keeps the items of `of` alive. The new log shares the
+  // chunks of `of` but never reads them, so `of` may go on adding changes to its last chunk.
   struct OnlyItems {
     const ChangeLog& of;
   };

@@ -64,8 +64,8 @@ class CowMap {
    public:
     [[nodiscard]] std::uint64_t revision() const { return revision_; }
     [[nodiscard]] std::uint64_t owner() const;  // 0: none
-    // The revision in which the key was created, and the number of writes since then. An item without a Past counts as
-    // the first write of its key.
+    // The revision in which the key was created, and the number of writes since then. Only items made with `keeps_past`
+    // store these numbers; any other item counts as the first write of its key.
     [[nodiscard]] std::uint64_t create_revision() const { return has_past_ ? past().create_revision : revision_; }
     [[nodiscard]] std::uint64_t writes() const { return has_past_ ? past().writes : 1; }
     [[nodiscard]] bool is_deletion() const { return is_deletion_; }
@@ -110,7 +110,7 @@ class CowMap {
       std::uint64_t create_revision = 0;
       std::uint64_t writes = 0;
       const Item* previous = nullptr;
-      const Item* mark = nullptr;  // the newest older item whose depth is a multiple of 64
+      const Item* mark = nullptr;  // a shortcut for at(): the newest older item whose `depth` is a multiple of 64
       std::uint64_t mark_revision : 56 = 0;
       std::uint64_t depth : 8 = 0;  // number of previous items, modulo 256
     };
@@ -175,8 +175,8 @@ class CowMap {
                                    std::shared_ptr<const void> buffer = {});
   std::optional<std::uint64_t> erase(BytesView key);
 
-  // The result of exchange(), which replaces put() in a store with a history. The caller owns `before`, and drops it
-  // when no reader needs it.
+  // The result of exchange(). A store with a history calls exchange() instead of put(). The caller owns `before`, and
+  // drops it when no reader needs it.
   struct Exchanged {
     const Item* now;
     const Item* before;  // null: the key is new

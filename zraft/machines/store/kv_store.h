@@ -79,7 +79,7 @@ struct Growth {
 // The space that a write needs.
 struct Demand {
   Growth growth = {};          // may be negative
-  std::uint64_t database = 0;  // the database_bytes() of the written items, for a quota by etcd's rules
+  std::uint64_t database = 0;  // the database_bytes() of the written items, for kv::EtcdRules::quota
 };
 
 class KvStore {
@@ -116,7 +116,7 @@ class KvStore {
   [[nodiscard]] virtual kv::Revision revision() const { return 1; }    // the revision of the last change
   [[nodiscard]] virtual kv::Revision compacted() const { return -1; }  // the oldest readable revision; -1: all
 
-  // Returns the owner number of the lease, or nullopt if the lease does not exist.
+  // Returns the number that the lease's keys get as KvItem::owner, or nullopt if the lease does not exist.
   [[nodiscard]] virtual std::optional<std::uint64_t> owner_of(std::int64_t /*lease*/) const { return std::nullopt; }
   // Returns the limit that a write with this demand would exceed, or Limit::none.
   [[nodiscard]] virtual kv::Limit limit_for(const Demand& /*demand*/) const { return kv::Limit::none; }

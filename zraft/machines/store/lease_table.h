@@ -25,8 +25,9 @@ namespace zraft::machines {
 
 // This limit must be equal at all members, or their answers would differ.
 constexpr std::size_t leases_max = 1'000'000;
-constexpr std::int64_t lease_bytes = 128;           // the size of one lease, as the quota counts it
-constexpr std::uint64_t lease_database_bytes = 26;  // a lease's minimum size in etcd's database: element, id, record
+constexpr std::int64_t lease_bytes = 128;  // the size of one lease, as the quota counts it
+// A lease's minimum size in etcd's database: the element of a leaf page, the id as its key, and the record.
+constexpr std::uint64_t lease_database_bytes = 26;
 constexpr Duration checkpoint_interval = Duration::seconds(300);  // as in etcd
 
 class LeaseTable {
@@ -43,7 +44,8 @@ class LeaseTable {
   // Renews the lease. Returns its time to live in seconds, or 0 if there is no such lease.
   std::int64_t renew(std::int64_t lease, kv::Renewal index, ClusterTime time = {});
   // Like renew(), but changes no replicated state: the time to live starts at the latest time passed to count_from().
-  // Returns kv::Renewed::needs_command if the lease has a checkpoint, or due() has listed it since its last renew().
+  // Returns kv::Renewed::needs_command if the renewal must go through the log. That is so if the lease has a
+  // checkpoint, or if due() has returned the lease since its last renew().
   [[nodiscard]] std::int64_t restart(std::int64_t lease) const;
   void checkpoint(const kv::CheckpointLeases::Running& running, ClusterTime time);
   bool end(std::int64_t lease);  // removes the lease; returns false if there is no such lease
@@ -92,8 +94,9 @@ class LeaseTable {
   // The leases, ordered by when due() must check them. A renewal or a new leader can only extend a lease, so its
   // position is not updated until due() reaches it.
   std::set<std::pair<ClusterTime, std::int64_t>> by_due_;
-  ClusterTime now_;           // the latest time passed to count_from(), on the table's clock
-  Duration ahead_;            // how far the table's clock is ahead of the cluster time
+  ClusterTime now_;  // the latest time passed to count_from(), on the table's clock
+  // The table keeps its own clock, which never goes backwards. It is this far ahead of the cluster time.
+  Duration ahead_;
   std::uint64_t digest_ = 0;  // a sum over the leases, so their order does not matter
 };
 

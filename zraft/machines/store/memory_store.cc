@@ -17,11 +17,12 @@
 namespace zraft::machines {
 namespace {
 
-constexpr std::size_t leases_copied_quickly = 10'000;  // also applies to tokens
+// With more leases or more tokens than this, the store reports that copying it for a snapshot is slow.
+constexpr std::size_t leases_copied_quickly = 10'000;
 constexpr std::size_t account_bytes_copied_quickly = std::size_t{1} << 20;
 constexpr Duration free_interval = Duration::seconds(1);
-// The history counts with only this fraction of its size towards the cost of a snapshot. A snapshot in parts sorts and
-// lists all keys, but only counts the earlier changes of the history.
+// The estimated cost of a snapshot includes the history's size divided by this number. The history is cheaper than the
+// keys: a snapshot sorts and lists all keys, but only counts the changes that earlier snapshots have written.
 constexpr std::uint64_t history_work_divisor = 32;
 // How long compacted changes are kept for lagging watches ("spared", see quota.h). The time is limited because these
 // changes keep the files of their values open, and a deletion at the compacted revision keeps all deleted items.
@@ -75,8 +76,9 @@ void MemoryStore::begin_entry(const node::LogEntry& entry) {
   }
 }
 
-// Detects a restore from a backup when the index of the previous entry is unknown: a restore skips more indexes than a
-// history of ten minutes can span.
+// Compacts the history up to `entry` if the group was restored from a backup. Used when the index of the previous entry
+// is unknown, so the gap is measured from the oldest readable revision. A restore skips more indexes than the ten
+// minutes of history (history_age) can span.
 void MemoryStore::compact_if_restored(std::uint64_t entry) {
   const std::uint64_t oldest = kv::number_of(std::max<kv::Revision>(compacted(), 0));
   const bool is_restored = values().has_history() && entry >= oldest + raft::indexes_skipped_min;
@@ -154,7 +156,8 @@ std::optional<ClusterTime> MemoryStore::next_freeing() const {
     const bool is_long = values().unfreed_bytes() > quota_.history_bytes(values()) + long_backlog_bytes;
     return is_long ? ClusterTime{last_freed_.ns + backlog_interval.ns} : soon;
   }
-  if (disk_->has_waste()) return soon;  // only a new entry allows the snapshot that frees the disk
+  // Disk space waits for a snapshot to free it, and a new snapshot needs a new log entry.
+  if (disk_->has_waste()) return soon;
   if (!spares_too_much() || (!values().can_free_compacted(0) && !values().can_free_replaced())) return std::nullopt;
   return std::max(soon, ClusterTime{spared_since_.ns + sparing_time.ns});
 }
@@ -363,8 +366,9 @@ std::optional<BytesView> MemoryStore::first_owned(std::uint64_t owner, BytesView
   return key == keys->second.end() ? std::nullopt : std::optional<BytesView>(*key);
 }
 
-// Before group version 10, a negative lease id shared the owner number of the id that differs only in the sign bit.
-// Keys attached at that time still have that number. If a lease with the positive id exists, they belong to that lease.
+// A key refers to its lease by an owner number (kv::owner_of_lease()). Before group version 10, a negative lease id
+// shared that number with the positive id that differs only in the sign bit. Keys attached at that time still have the
+// shared number. If a lease with the positive id exists, these keys belong to that lease.
 std::vector<std::uint64_t> MemoryStore::owners_of(std::int64_t lease, std::uint16_t version) const {
   const std::uint64_t own = kv::owner_of_lease(lease, version);
   const std::uint64_t earlier = kv::owner_of_lease(lease, versions::v5);

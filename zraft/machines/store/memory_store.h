@@ -75,13 +75,13 @@ class MemoryStore final : public KvStore {
   [[nodiscard]] std::uint64_t changed_keys() const { return puts_ + deletions_; }  // since the start or restore
   void begin_history(raft::Index entry);  // does nothing if the store already has a history
   [[nodiscard]] const node::LogEntry& entry() const { return entry_; }
-  // 0 if the term began before the restored snapshot.
+  // The cluster time at which the current term began, or 0 if it began before the restored snapshot.
   [[nodiscard]] ClusterTime term_began() const { return term_began_; }
   [[nodiscard]] bool is_counted() const { return is_counted_; }
   [[nodiscard]] std::size_t count_owned_by(std::uint64_t owner) const;
   // The first key of this owner that is not before `from`.
   [[nodiscard]] std::optional<BytesView> first_owned(std::uint64_t owner, BytesView from) const;
-  // Returns the owner numbers that the keys of a lease may have, in a group of this version.
+  // Returns the values of KvItem::owner that the keys of a lease may have, in a group of this version.
   [[nodiscard]] std::vector<std::uint64_t> owners_of(std::int64_t lease, std::uint16_t version) const;
   [[nodiscard]] kv::StoreUsage usage() const;
   [[nodiscard]] std::vector<Bytes> root_users() const;

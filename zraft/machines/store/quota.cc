@@ -14,8 +14,8 @@ using Moment = VersionedMap::Moment;
 
 constexpr std::uint64_t moments_in_limit = 64;
 constexpr std::uint64_t etcd_default_quota = std::uint64_t{2} << 30;
-// With a chosen quota, the store may use this multiple of the default quota in memory. The extra memory is what the
-// default leaves for other uses.
+// If an operator has set a quota, the store's memory limit is this multiple of the default quota. The extra memory is
+// what the default leaves for other uses.
 constexpr std::uint64_t chosen_memory_factor = 2;
 constexpr std::size_t alarms_max = 64;  // so that the alarms fit into the file `settings`
 constexpr Duration moment_interval = Duration::seconds(1);
@@ -41,8 +41,9 @@ void add_moment(VersionedMap& values, ClusterTime time, std::uint64_t limit) {
   if (is_new && is_due) moments.push_back({.time = time, .revision = numbers.revision, .bytes = numbers.bytes});
 }
 
-// True if a write that adds `growth` bytes stays within `limit` (0: no limit). If `counted` includes history, even a
-// write that only replaces a value is checked, because with the retention off it grows the history permanently.
+// True if a write that adds `growth` bytes keeps `counted` within `limit` (0: no limit). `counted` is the size `data`,
+// plus some history if the retention is off. A write that does not grow the data is always allowed, unless `counted`
+// includes history: such a write still grows the history, which is then never compacted automatically.
 bool is_within(std::uint64_t limit, std::uint64_t counted, std::uint64_t data, std::int64_t growth) {
   const bool adds = growth > 0 || counted > data;
   return limit == 0 || !adds || counted + static_cast<std::uint64_t>(std::max<std::int64_t>(growth, 0)) <= limit;
@@ -109,7 +110,8 @@ kv::Limit Quota::limit_for(const Contents& contents, const Demand& demand) const
   return fits ? kv::Limit::none : kv::Limit::memory;
 }
 
-// Before group version 11, the store has one limit, which is either the chosen or the default quota.
+// Before group version 11, the store has only one limit. With kv::EtcdRules::quota, that limit is the default quota, so
+// no limit of the operator is reported.
 std::uint64_t Quota::chosen_limit() const {
   return !has_values_on_disk_ && etcd_rules_.quota ? 0 : settings_.chosen_quota;
 }
@@ -178,8 +180,9 @@ std::uint64_t Quota::history_limit(std::uint64_t data, std::uint64_t peak) const
   return is_only_in_memory && (retention.by == By::age || retention.by == By::revisions) ? UINT64_MAX : allowed;
 }
 
-// A chosen quota raises the memory limit only for the data. With the default retention, nobody has asked for a long
-// history, so the history must not take the memory of the node's other groups.
+// A quota that an operator has set raises the memory limit (chosen_memory_factor). With the default retention, only the
+// data may use that extra memory: nobody has asked for a long history, so the history must not take the memory of the
+// node's other groups.
 bool Quota::is_history_too_large(const Contents& contents, std::uint64_t peak) const {
   const std::uint64_t data = contents.data_bytes();
   if (history_bytes(contents.values) > history_limit(data, peak)) return true;
@@ -206,7 +209,8 @@ std::int64_t Quota::revisions_beyond_age() const {
   return settings_.retention.by == By::revisions ? static_cast<std::int64_t>(settings_.retention.amount) : 0;
 }
 
-// The data changes only with commands, so its size has been `bytes` ever since the last command.
+// Updates the peak sizes of the data in the current and the previous minute. The data changes only with commands, so
+// its size has been `bytes` ever since the last command.
 void Quota::note_data(std::uint64_t bytes, ClusterTime time) {
   data_peak_ = std::max(data_peak_, bytes);
   const Duration age = age_of(minute_began_, time);
@@ -217,7 +221,7 @@ void Quota::note_data(std::uint64_t bytes, ClusterTime time) {
 }
 
 // The changes of the compacted revision itself are kept. Before group version 11, the items that they replaced are kept
-// too, and so is the Moment that counts their size.
+// too, and so is the sample of the history (Moment) that counts their size.
 void Quota::compact(VersionedMap& values, kv::Revision revision) {
   if (revision > values.compacted()) values.compact(revision);
   std::deque<Moment>& moments = values.moments();
@@ -241,7 +245,8 @@ void Quota::forget(Contents& contents, ClusterTime time) {
   const std::deque<Moment>& moments = values.moments();
   if (const std::optional<Duration> age = age_limit()) {
     const auto is_old = [&](const Moment& moment) { return age_of(moment.time, time) >= *age; };
-    // A retention by revisions keeps old moments, so it needs a binary search; a linear search could be slow.
+    // A retention by revisions keeps samples beyond the age limit, so a linear search for the first younger sample
+    // could be slow.
     const auto young = retention.by == By::revisions ? std::ranges::partition_point(moments, is_old)
                                                      : std::ranges::find_if_not(moments, is_old);
     const kv::Revision oldest = young == moments.begin() ? 0 : std::prev(young)->revision - revisions_beyond_age();

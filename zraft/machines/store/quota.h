@@ -58,20 +58,22 @@ class Quota {
   // Returns the limit that the write would exceed, or Limit::none. Only this function decides whether writes are
   // refused, and whether reports say that they are.
   [[nodiscard]] kv::Limit limit_for(const Contents& contents, const Demand& demand) const;
-  // The usage as operators see it. The store refuses writes when `used` reaches `limit`. level() reports the nearer of
-  // the chosen quota and the memory limit.
+  // The usage as operators see it. The store refuses writes when `used` reaches `limit`. level() reports whichever
+  // limit is nearer: the quota that an operator has set, or the memory limit.
   struct Level {
     std::uint64_t used = 0;
     std::uint64_t limit = 0;  // 0: none
   };
   [[nodiscard]] Level level(const Contents& contents) const;
-  // Report separately the two limits that level() combines: the operator's limit on level().used, and the memory limit.
-  // A limit of 0 means none.
+  // chosen_limit() and memory_level() report the two limits that level() combines: the operator's limit on
+  // level().used, and the memory limit. A limit of 0 means none.
   [[nodiscard]] std::uint64_t chosen_limit() const;
   [[nodiscard]] Level memory_level(const Contents& contents) const;
-  // Returns the size of the history. It overestimates by at most the changes between two moments.
+  // Returns the size of the history. The size is only sampled (VersionedMap::Moment), so the result may be too high by
+  // the changes between two samples.
   [[nodiscard]] std::uint64_t history_bytes(const VersionedMap& values) const;
-  // Returns `spared_bytes_max`, or less if the settings allow only a smaller history.
+  // Returns how many bytes of the newest changes stay in memory after a compaction, for lagging watches. That is
+  // `spared_bytes_max`, or less if the settings allow only a smaller history.
   [[nodiscard]] std::uint64_t spared_bytes() const;
   // Compacts the history that is too old or too large. Call forget() before each command and after a compaction.
   void forget(Contents& contents, ClusterTime time);
@@ -87,12 +89,13 @@ class Quota {
   }
 
  private:
-  [[nodiscard]] bool counts_history() const;  // if true, a full store refuses writes instead of compacting
+  // True if the history counts towards the quota. A full store then refuses writes instead of compacting.
+  [[nodiscard]] bool counts_history() const;
   // The limits of counted_bytes() and counted_memory(). 0: none.
   [[nodiscard]] std::uint64_t size_limit() const;
   [[nodiscard]] std::uint64_t memory_limit() const;
-  // The size and the memory that count towards the limits: the data and, if counts_history(), the history beyond its
-  // share.
+  // The size and the memory that count towards the limits. The data always counts. If counts_history() is true, so does
+  // the history that exceeds its own allowance (kv::history_share).
   [[nodiscard]] std::uint64_t counted_bytes(const Contents& contents) const;
   [[nodiscard]] std::uint64_t counted_memory(const Contents& contents) const;
   [[nodiscard]] bool is_history_too_large(const Contents& contents, std::uint64_t peak) const;

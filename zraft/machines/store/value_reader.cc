@@ -10,14 +10,15 @@
 namespace zraft::machines {
 namespace {
 
-// A trial records at most this many bytes of missing values for its fetch.
+// A trial run of a request (begin_trial()) notes the values that are not in memory, for a worker to load. It notes at
+// most this many bytes of values.
 constexpr std::uint64_t missed_bytes_max = std::uint64_t{32} << 20;
 constexpr std::size_t values_of_list_min = 16;
 
 }  // namespace
 
-// Loads the values that a trial has missed. A later trial of the same request may miss other values, because the store
-// has changed. The new fetch then keeps the `earlier` fetch and its values.
+// Loads the values that a trial run of a request did not find in memory. A later trial of the same request may miss
+// other values, because the store has changed. The new fetch then keeps the `earlier` fetch and its values.
 class ValueReader::Fetch final : public node::Fetch {
  public:
   Fetch(Missed missed, std::shared_ptr<node::Fetch> earlier)

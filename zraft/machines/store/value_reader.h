@@ -24,13 +24,13 @@ namespace zraft::machines {
 class ValueReader {
  public:
   // Returns the value of the item. A small value is valid as long as the item's views. Set `is_sought` if a client has
-  // asked for this single key; a fetch then adds the value to the cache. Errors: those of read_values().
+  // asked for this single key; the fetch from end_trial() then also caches the value. Errors: those of read_values().
   [[nodiscard]] Result<Piece> read(const KvItem& item, bool is_sought = false) {
     return item.large == nullptr ? Piece{nullptr, item.value} : read_large(item, is_sought);
   }
 
-  // Begins a trial, in which read() never touches the disk. `fetched` is null, or the fetch that the previous trial of
-  // the same request returned, after it has run.
+  // Begins a trial run of a request, in which read() never touches the disk and only notes the values that are not in
+  // memory. `fetched` is null, or the result of end_trial() for the same request, after that fetch has run.
   void begin_trial(std::shared_ptr<node::Fetch> fetched = nullptr);
   // Begins the trial of a command. Until unpin(), the reader keeps the values that it finds, so that the command needs
   // no disk even if a snapshot moves them to disk before it runs.

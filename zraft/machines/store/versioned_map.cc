@@ -20,7 +20,7 @@ std::uint64_t bytes_of(const ChangeLog::Change& change) {
 }
 
 constexpr std::uint64_t old_item_bytes = 88;
-constexpr std::uint64_t tombstone_bytes = 104;  // with its slot in the tree
+constexpr std::uint64_t tombstone_bytes = 104;  // the memory of a tombstone with its slot in the tree, without the key
 
 // Returns the memory of a replaced item. A long key is shared between its items, so its full size is counted only for
 // the key's deletion.
@@ -125,8 +125,8 @@ void VersionedMap::add_change(const Item* now, const Item* before) {
   const ChangeLog::Change change{.revision = changing_, .now = now, .before = before};
   history_->log.add(change);
   history_->numbers.revision = kv::revision_of_number(changing_);
-  // A replaced deletion that is already compacted adds no key bytes: another member may have freed it, and all members
-  // must count the same bytes.
+  // If the change replaces a tombstone that is already compacted, the key's size is not counted. Another member may
+  // have freed that tombstone, and all members must count the same bytes.
   const bool may_be_freed =
       before != nullptr && before->is_deletion() && kv::revision_of_number(before->revision()) < compacted();
   history_->numbers.bytes += may_be_freed && !counts_unfreed_ ? change_bytes : bytes_of(change);

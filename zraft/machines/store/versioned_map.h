@@ -54,14 +54,15 @@ class VersionedMap {
   VersionedMap(VersionedMap&&) = default;
   VersionedMap& operator=(VersionedMap&&) = default;
   [[nodiscard]] VersionedMap copy();
-  // Returns a copy that serves only range reads: it has no moments, and its changes() is 0.
+  // Returns a copy that serves only range reads: its moments() is empty, and its changes() is 0.
   [[nodiscard]] VersionedMap frozen();
   // Like frozen(), but the copy can read all revisions from first_unfreed() on.
   [[nodiscard]] VersionedMap frozen_with_unfreed();
 
-  // Sets the revision of all changes until the next call. With `counts_unfreed`, a put after a compacted deletion adds
-  // the key's size to Numbers::bytes unless that deletion is already freed. The count then depends on what a member has
-  // freed, which breaks the invariant at the top of this file, but members before group version 10 count this way.
+  // Sets the revision of all changes until the next call. `counts_unfreed` selects how members before group version 10
+  // count Numbers::bytes: a put that replaces a compacted deletion adds the key's size, unless this member has already
+  // freed the deletion. The count then depends on what a member has freed, which breaks the invariant at the top of
+  // this file.
   void begin_change(std::uint64_t revision, bool counts_unfreed = false) {
     changing_ = revision;
     counts_unfreed_ = counts_unfreed;
@@ -127,8 +128,9 @@ class VersionedMap {
   // The part of freed_bytes() that was on the disk.
   [[nodiscard]] std::uint64_t freed_on_disk() const { return history_ == nullptr ? 0 : history_->freed_on_disk; }
   [[nodiscard]] bool can_free_compacted(std::uint64_t spared_bytes) const;
-  // Frees the items that at most `changes_max` changes of the compacted revision have replaced, once all earlier
-  // changes are freed. Watches then get these changes without their previous values, as in etcd.
+  // Frees the items that the changes of the compacted revision have replaced, for at most `changes_max` changes. Does
+  // nothing until all earlier changes are freed. Watches then get the changes of that revision without their previous
+  // values, as in etcd.
   void free_replaced(std::size_t changes_max);
   [[nodiscard]] bool can_free_replaced() const;
   // Returns the item that a watch reports as the previous value of the change, or null if there is none or it is freed.
@@ -156,7 +158,8 @@ class VersionedMap {
     this->visit({{}, kv::no_end}, first,
                 [&](const Item& item) { return item.revision() == kv::number_of(first) || visit(item); });
   }
-  // To restore a map, call add_first() for each item of the first state, then put() or erase() for each change.
+  // To restore a map, call add_first() for each item that visit_first_state() gave, then put() or erase() for each
+  // change.
   void add_first(const CowMap::NewItem& item);
   // Restores a deletion at the compacted revision. Use it instead of erase() if the snapshot omits the deleted item, as
   // visit_lasting_state() does.

@@ -16,7 +16,7 @@
 
 namespace zraft::net {
 
-// Whether a client that verifies nothing could complete a handshake with this server.
+// Checks that a client that verifies nothing could complete a handshake with a server that has these files and rules.
 [[nodiscard]] Result<> check_as_server(const TlsFiles& files, const TlsRules& rules);
 
 // Checks that two nodes with these files and rules accept each other. `host`: the name or address to which other nodes
