@@ -96,8 +96,8 @@ struct FrontEnd::World {
   std::optional<net::LoopThread> thread;
 };
 
-// Reports a problem until the service is released. A caller that has waited for a probe expects that clients are
-// served, and that the members list this node's client URLs.
+// Reports a problem while the service still holds back its gRPC clients (Service::release()). After a successful probe,
+// a caller expects that clients are served, and that the members list this node's client URLs.
 Health FrontEnd::World::health() const {
   Health health = group->health.now();
   if (api->is_held() && health.problem().empty()) health.leader = "this member is still starting";

@@ -37,11 +37,11 @@ class FrontEnd {
     std::shared_ptr<net::TlsContext> tls = {};  // for the clients; null: the certificates of the host
     AuthSettings auth = {};
     LogSink header_log = {};                           // gets each header field of HTTP/2; may be null
-    std::shared_ptr<node::MemoryAccount> memory = {};  // the node's memory account; null: memory is plentiful
+    std::shared_ptr<node::MemoryAccount> memory = {};  // tracks and limits the node's memory; null: memory is plentiful
     Duration election_timeout = Duration::seconds(1);  // the node's election timeout
     // If set, `metrics_listen` also serves the metrics of zraft and a dashboard, for a node that has no admin port.
     std::optional<http::NodeMonitor::Options> monitor = {};
-    bool shows_monitor_to_clients = false;  // `listen` serves these two as well
+    bool shows_monitor_to_clients = false;  // `listen` also serves zraft's metrics and the dashboard
   };
 
   // Serves until the result is destroyed. Requires: the host outlives the result. Errors: bad_request, io (listening).

@@ -129,7 +129,8 @@ Duration Credentials::renewal_interval() const {
   return Duration::seconds(static_cast<std::int64_t>(settings_.token_seconds)) / renewals_in_lifetime;
 }
 
-// The lifetime includes two extra renewal intervals, so a token used just before it expires lasts until its renewal.
+// Returns the lifetime of a simple token: the configured time plus two renewal intervals. Tokens are renewed only once
+// per interval, so the extra time keeps a token that was used at the last moment valid until its renewal.
 Duration Credentials::lifetime() const { return renewal_interval() * (renewals_in_lifetime + 2); }
 
 std::optional<std::string> Credentials::draw_token(kv::LogIn& login) const {

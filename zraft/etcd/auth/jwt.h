@@ -19,7 +19,7 @@ class Jwt {
  public:
   struct Claims {
     std::string user = {};
-    std::uint64_t revision = 0;   // the revision of the rights when the token was issued
+    std::uint64_t revision = 0;   // etcd's auth revision when the token was issued
     std::int64_t not_before = 0;  // in seconds since 1970
     std::int64_t expires = INT64_MAX;
     std::string password = {};  // a digest of the user's salted password hash; empty in tokens issued by etcd

@@ -20,7 +20,9 @@ namespace {
 
 constexpr std::int64_t few_keys = 4;
 
-enum class Source : std::uint8_t { own_revision, before, after };  // the revision at which the bulk is read
+// The revision at which an operation's bulk (the key-value pairs that it returns) is read: the revision that its range
+// names, the one before the transaction, or the one after the transaction.
+enum class Source : std::uint8_t { own_revision, before, after };
 using Sources = std::map<const kv::Operation*, Source>;
 
 // Returns the range that reads the bulk of an operation. Requires: the operation is not a nested transaction.
@@ -51,7 +53,8 @@ void flatten(const std::vector<kv::Operation>& branch, std::vector<const kv::Ope
   }
 }
 
-// Maps each operation whose bulk can be read from the history to its first possible Source. Omits all other operations.
+// Maps each operation to the first Source, in the order of the enum, from which its bulk can be read. Omits operations
+// that have no bulk, or whose bulk is not in the history.
 Sources sources_of(const kv::Txn& request) {
   Sources sources;
   for (const auto* branch : {&request.then, &request.otherwise}) {

@@ -15,7 +15,8 @@
 
 namespace zraft::etcd {
 
-// Returns a transaction that changes the store exactly as `request` does, but leaves out the bulk.
+// Returns a transaction that changes the store exactly as `request` does, but leaves out the bulk: the key-value pairs
+// that its operations return.
 [[nodiscard]] kv::Txn without_bulk(const kv::Txn& request);
 
 // True if the bulk of either branch may have more than a few keys.

@@ -16,7 +16,8 @@
 namespace zraft::etcd {
 namespace {
 
-// Short, to learn a new member's address before the member can fail.
+// The first pause before the members are asked for their addresses again. It is short, so that this node learns a new
+// member's address before that member can fail.
 constexpr Duration address_pause_min = Duration::milliseconds(100);
 constexpr Duration address_pause_max = Duration::seconds(5);
 
@@ -108,7 +109,7 @@ std::string ClientUrls::text() const {
   return lines;
 }
 
-// A node that listens on all addresses is reached at the host in its peer name. A node that listens only on loopback
+// If a node listens on all addresses, its URL gets the host of its peer address. A node that listens only on loopback
 // gets no URL, unless its peer address is loopback too.
 std::string ClientUrls::url_of(const raft::Member& member) const {
   const auto found = addresses_.find(member.id);

@@ -102,7 +102,8 @@ void list_alarms(GroupClient& group, pb::AlarmType type, const Reply<pb::AlarmRe
     }
     reply(answer);
   };
-  // A member with a full disk may be unable to serve a read through the leader.
+  // If this member has only a local alarm, the read is local too: with a full disk, the member may be unable to serve a
+  // read through the leader.
   const bool has_own = alarm_of(group) != Health::Alarm::none && group.reads().alarms().empty();
   const kv::RevisionQuery query = group.query_of_alarms();
   has_own ? group.read_here(nullptr, query, then) : group.read(nullptr, query, then);

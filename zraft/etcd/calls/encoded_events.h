@@ -20,7 +20,7 @@ class EncodedEvents {
 
   EncodedEvents(const WatchHub::Page& page, bool with_previous);
 
-  // Returns the encoded events of the run. The bytes are valid as long as this object.
+  // Returns the encoded events of `run`, a range of the page's changes. The bytes are valid as long as this object.
   [[nodiscard]] BytesView bytes(WatchHub::Run run) const {
     return BytesView(bytes_).substr(starts_[run.begin], starts_[run.end] - starts_[run.begin]);
   }

@@ -16,15 +16,16 @@ namespace {
 // A client retries a stream that ends with this code, and is then checked anew.
 const Status roles_changed{Status::Code::unavailable, "etcdserver: permission denied: the client's roles have changed"};
 
-// True if the gate must have the store check the user before the call begins. Other methods reach the store before they
-// do any work. AuthDisable is listed because host/store/store_users.cc assumes that its token belongs to root.
+// True if the store must check the user before the call begins. The other methods need no such check, because they
+// reach the store before they do any work. AuthDisable is listed because host/store/store_users.cc assumes that a token
+// in that request was already checked to be root's.
 bool needs_store_first(const roles::Right& right) {
   return right.name.starts_with("Cluster/") || right.name.starts_with("Maintenance/") || right.name == "Auth/UserAdd" ||
          right.name == "Auth/UserChangePassword" || right.name == "Auth/AuthDisable";
 }
 
-// True for the calls on a lease whose JWT this front end must check against the user's current password. The store
-// refuses an outdated JWT for keys, but lets root use any lease.
+// True for the lease calls for which this node must check that the user's password has not changed since the JWT was
+// issued. The store refuses an outdated JWT for keys, but lets root use any lease.
 bool names_lease(const roles::Right& right) {
   return right.name == "Lease/LeaseRevoke" || right.name == "Lease/LeaseTimeToLive";
 }

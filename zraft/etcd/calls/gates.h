@@ -10,7 +10,8 @@
 
 namespace zraft::etcd {
 
-// Wraps each method that needs a gate. Also makes streams end when their client loses a right.
+// Wraps the methods that need a gate: a check of the client's rights before the call begins. Also makes streams end
+// when their client loses a right.
 // Requires: each method has a row in roles/rights_table.h.
 void add_gates(Methods& methods, ServedGroups groups);
 

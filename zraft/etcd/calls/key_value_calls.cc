@@ -53,8 +53,9 @@ void freeze_and_send(const LargeAnswers& large, const std::shared_ptr<Answers>& 
   });
 }
 
-// Runs a request without its bulk (bulk.h), and then sends the bulk from the history. For example, this retries a
-// request that the store refused for its large result, and so did not apply. Requires: the roles are already checked.
+// Runs a request without its bulk, which is the key-value pairs that it returns (bulk.h). Then reads the bulk from the
+// history and sends it. One use is to retry a request that the store did not apply because its result was too large.
+// Requires: the client's roles are already checked.
 void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
                       Shape shape) {
   const auto held = std::make_shared<HeldState>(large.group);
@@ -94,8 +95,9 @@ void answer_later(const LargeAnswers& large, Way way, const std::shared_ptr<Answ
   freeze_and_send(large, answers, held, std::move(request), std::move(result), shape);
 }
 
-// Sends a range whose first page is cut, or must wait for the client. Most ranges fit into one page, so no state was
-// held before the first page. If a compaction has freed the revision since, the range runs again.
+// Sends a range that needs more than one page, or whose first page must wait for the client. Most ranges fit into one
+// page, so the first page was read without protecting its revision from compaction (HeldState). If a compaction has
+// freed that revision since, the range runs again.
 void continue_range(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers,
                     const kv::RangeOperation& range, kv::TxnResult first) {
   auto& page = std::get<kv::RangeResult>(first.results.at(0).what);
@@ -203,8 +205,9 @@ bool is_serializable(const pb::TxnRequest& request, bool has_leader) {
 template <class Message, class Send>
 void run_transaction(const LargeAnswers& large, Way way, kv::Txn operations, const Reply<pb::TxnResponse>& reply,
                      Send send) {
-  // From group version 12 on, the store itself limits a result to what fits into memory. Single keys then do not count
-  // as much bulk, because most are small, and reading them one by one from the history is slow.
+  // From group version 12 on, the store itself limits a result to what fits into memory. may_have_much_bulk() then
+  // ignores operations on single keys, because most keys are small, and reading them one by one from the history is
+  // slow.
   if (!large.has_room_for_bulk && may_have_much_bulk(operations, !large.group.status().store_has(versions::v12))) {
     return run_sparingly(large, way, reply.answers(), std::move(operations), Shape::transaction);
   }

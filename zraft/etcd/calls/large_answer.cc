@@ -360,7 +360,7 @@ void LargeAnswer::send_sorted() {
        !list.keys.empty() && bytes < shared_.reads.page_bytes() && page.then.size() < keys_per_page_max;
        list.keys.pop_front()) {
     bytes += list.keys.front().size;
-    // With `page_bytes`, the store does not limit the size of the result.
+    // Sets `page_bytes` because the store then does not limit the size of the whole result.
     page.then.emplace_back().what.emplace<kv::RangeOperation>(
         kv::RangeOperation{.keys = {.key = std::move(list.keys.front().key)},
                            .revision = list.bulk.range.revision,
@@ -379,7 +379,8 @@ void LargeAnswer::send_sorted() {
   });
 }
 
-// The two passes can differ in size only if the group was replaced by another with the same name.
+// The first pass has measured the list, and the second pass sends it here. The two sizes can differ only if the group
+// was replaced by another with the same name.
 void LargeAnswer::send_page(BytesView encoded) {
   std::size_t& left = lists_[at_].size;
   if (encoded.size() > left) return fail({.code = Status::Code::aborted, .text = "the group was replaced"});

@@ -31,8 +31,8 @@ struct LargeAnswers {
   node::Allowance kept_bytes;  // memory for cached pages; beyond this limit, pages are read again
   // Memory for data that cannot be paged, such as keys to sort; when it runs out, the call fails.
   node::Allowance sorted_bytes;
-  // False if the node has too little memory for the largest result that the store can return. Requests that may have
-  // much bulk then run without their bulk from the start.
+  // False if the node has too little memory for the largest result that the store can return. Requests that may return
+  // many keys then run without returning them, and the keys are read from the history afterwards (bulk.h).
   bool has_room_for_bulk = true;
 };
 

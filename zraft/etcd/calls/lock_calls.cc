@@ -41,8 +41,8 @@ void fill_place(elections::CampaignResponse& answer, const Bytes& name, Candidat
   leader.set_lease(place.lease);
 }
 
-// Records the user of the call's token, because a waiting call may outlive its token. The user must still keep the
-// right while the call waits.
+// Records which user the call's token belongs to, because the token may expire while the call waits. The user's right
+// to the lock is still required during the wait.
 void prove_user(GroupClient& group, const std::shared_ptr<Answers>& answers, const node::Lifetime& call,
                 node::Task then) {
   if (answers->token().empty()) return then();

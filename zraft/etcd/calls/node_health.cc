@@ -25,15 +25,16 @@ std::string unsuitability_of(const net::PeerStatus& member) {
 
 }  // namespace
 
-// A damaged log raises no alarm: a liveness probe would stop the node, which could not start again.
+// A damaged log raises no alarm. An alarm would make a liveness probe stop the node, and the node could not start again
+// with that log.
 Health::Alarm alarm_of(const GroupClient& group) {
   if (!group.status().has_member()) return Health::Alarm::none;
   const net::PeerStatus& member = group.status().member();
   if (member.has_different_data) return Health::Alarm::corrupt;
   const node::Obstacle obstacle = member.condition.obstacle;
   if (node::is_of_full_log(obstacle)) return Health::Alarm::no_space;
-  // Takes the store's alarms from reads().alarms() and not from the status, because the port's own writes update that
-  // list sooner.
+  // Ignores Obstacle::alarm in the status, and takes the store's alarms from reads().alarms() instead. Writes through
+  // this node's etcd port update that list sooner than the status.
   const bool lacks_space =
       !member.condition.can_write && node::is_lack_of_space(obstacle) && obstacle != node::Obstacle::alarm;
   return lacks_space || !group.reads().alarms().empty() ? Health::Alarm::no_space : Health::Alarm::none;
@@ -64,7 +65,8 @@ Health NodeHealth::now() {
   const net::PeerStatus& member = group_.status().member();
   if (health.leader.empty()) caught_up_ = member.self;
   if (caught_up_ != member.self) health.local_reads = "this member has not caught up with a leader since its start";
-  // A member learns the version of its group from the log.
+  // Whether the group suits this API depends on its version. A member learns the version from the log, so the check
+  // waits until the member has caught up.
   const std::string why = caught_up_ == member.self ? unsuitability_of(member) : "";
   if (!why.empty()) health.member = health.local_reads = why;
   if (!member.problem.empty() || member.is(net::MemberRole::incomplete) || member.is_joining())

@@ -44,7 +44,7 @@ class NodeMetrics {
   const std::vector<CountedMethod> methods_;
   const std::shared_ptr<HealthCounts> health_counts_ = std::make_shared<HealthCounts>();
   std::vector<Then> waiting_;                    // the requests that share the collection in progress
-  const node::MemoryAccount* memory_ = nullptr;  // the account that the port's memory is charged to
+  const node::MemoryAccount* memory_ = nullptr;  // tracks the node's memory, including that of the etcd port
   std::uint64_t round_ = 0;
   std::map<raft::NodeId, node::Histogram> round_trips_;
   Instant next_measurement_;

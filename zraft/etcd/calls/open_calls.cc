@@ -23,8 +23,8 @@ bool stays_closed(const google::protobuf::Message& request) {
          static_cast<const etcdserverpb::LeaseTimeToLiveRequest&>(request).keys();
 }
 
-// Runs a call as root, unless stays_closed() is true for its request. Only the first request decides this, so a later
-// open request cannot make an earlier one that is still in progress run as root.
+// Runs a call as root, unless stays_closed() is true for its request. Only the first request decides this. Otherwise a
+// client could send a request that needs rights, and make it run as root by sending an open request right after it.
 class OpenCall final : public Call {
  public:
   OpenCall(std::shared_ptr<Answers> answers, std::unique_ptr<Call> behind)

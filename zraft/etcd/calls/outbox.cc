@@ -10,9 +10,10 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr std::size_t outbox_window = std::size_t{256} << 10;     // answers wait once the transport holds this much
-constexpr std::size_t outbox_part_bytes = std::size_t{64} << 10;  // size of a copied part
-constexpr std::size_t outbox_tight_bytes = std::size_t{4} << 10;  // window and part size under backpressure
+constexpr std::size_t outbox_window = std::size_t{256} << 10;  // answers wait once the transport holds this much
+// an answer that is copied to the transport goes in parts of this size
+constexpr std::size_t outbox_part_bytes = std::size_t{64} << 10;
+constexpr std::size_t outbox_tight_bytes = std::size_t{4} << 10;  // replaces both sizes above under backpressure
 constexpr std::size_t outbox_overhead = 200;                      // extra bytes counted for each answer
 constexpr std::size_t outbox_piece_overhead = 64;
 

@@ -43,11 +43,13 @@ class Outbox {
   const WatchHub& hub_;
   std::list<Pieces> waiting_;  // a list, because even an empty deque allocates
   std::size_t waiting_bytes_ = 0;
-  bool has_shared_ = false;   // the transport may hold shared pieces, which copied parts would overtake
+  // True if the transport may still hold pieces that it got without a copy. Copied parts must wait meanwhile, because
+  // they would overtake those pieces.
+  bool has_shared_ = false;
   bool is_in_parts_ = false;  // the first waiting answer is being sent in parts
   std::size_t piece_ = 0;     // index of the piece that is passed on next, within the first waiting answer
   std::size_t queued_at_check_ = 0;
-  bool has_passed_ = false;  // data went to the transport since the last check
+  bool has_passed_ = false;  // data went to the transport since the last check_stalled()
 };
 
 }  // namespace zraft::etcd

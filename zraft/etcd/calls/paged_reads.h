@@ -55,7 +55,7 @@ class PagedReads {
     Take take;
     Then<kv::Revision> then;
     kv::Revision revision = 0;
-    bool is_allowed = false;  // the rights are checked, and the state is frozen
+    bool is_allowed = false;  // the caller's rights are checked, and `held` is frozen
   };
   struct QueuedRead {
     std::shared_ptr<const Answers> caller;

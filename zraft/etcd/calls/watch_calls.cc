@@ -27,7 +27,7 @@ namespace {
 
 constexpr std::int64_t no_watch = -1;
 constexpr std::size_t unread_pages_max = 4;  // a stream's watches pause at this many unread pages
-// While the hub is short of memory, watches pause at this many unread bytes.
+// While the WatchHub is short of memory, a stream's watches pause at this many unread bytes.
 constexpr std::size_t unread_bytes_few = std::size_t{64} << 10;
 constexpr std::size_t fragment_bytes_max = std::size_t{1} << 20;  // response size if the client wants fragments
 constexpr Duration stall_time = Duration::seconds(10);
@@ -443,9 +443,10 @@ void OneWatch::send_progress(kv::Revision reached) {
   call_.send(response, reached);
 }
 
-// Called when this node stops. The client will resume at another node, after the last revision that it knows. An
-// unrequested progress notification may surprise the client, so this sends one only if that revision is compacted, or
-// in the older half of a history that has been compacted before.
+// Called when this node stops. The client will resume at another node, after the last revision that it knows. A
+// progress notification advances that revision, but may surprise a client that did not request it. So one is sent only
+// if the store has been compacted, and the client's revision is compacted or in the older half of the remaining
+// history.
 void OneWatch::on_farewell(kv::Revision reached, kv::Revision compacted) {
   const kv::Revision next = std::max(first, last_reported + 1);
   if (compacted > 0 && next.value - compacted.value < (reached.value - compacted.value) / 2) send_progress(reached);

@@ -32,8 +32,9 @@ void WatchShedder::check_later(node::Loop& loop) {
   });
 }
 
-// Counts the surplus down in a local variable. surplus() itself would lag, because a stream's own memory is freed only
-// after its final status has been sent.
+// Ends the largest streams until the watches have given back the surplus: the memory that the grown stores need. Counts
+// the surplus down in a local variable, because surplus() would lag: a stream's own memory is freed only after its
+// final status has been sent.
 void WatchShedder::shed() {
   std::size_t surplus = watches_.surplus();
   if (surplus == 0) return;

@@ -35,7 +35,7 @@ bool may_be_same(const std::string& url, const std::string& other) {
   return one && two && one->port == two->port && (one->host == two->host || is_name(one->host) || is_name(two->host));
 }
 
-// True if the group with this note was founded on the same etcd data that this node has.
+// True if the group that `note` describes was founded on the same etcd data that this node has.
 bool has_same_origin(const Candidacy& own, const ClusterNote& note) {
   if (!note.is_imported) return false;
   if (own.last.term != restored_term) return note.first_term != restored_term;
@@ -52,9 +52,9 @@ void set_public_id(raft::Membership& membership, raft::NodeId id, std::uint64_t 
   membership.notes[id] = encode(note);
 }
 
-// Stores the ids that clients see in the member notes of a founding or a replacement. Notes can hold an id only since
-// group version 14. A founder does not know the version until it has applied its log, so the ids go into the first
-// notes.
+// If the step founds a group or replaces a member, stores the member ids that clients see in the members' notes (etcd's
+// data about each member, group/notes.h). A note can hold an id only since group version 14. A founder does not know
+// the version until it has applied its log, so the ids go into the group's first membership.
 void keep_public_ids(Step& step) {
   if (auto* found = std::get_if<host::Found>(&step); found != nullptr && found->start.version >= versions::v14) {
     raft::Membership& first = found->start.membership;
@@ -70,8 +70,9 @@ class EtcdFormingRules final : public host::FormingRules {
  public:
   explicit EtcdFormingRules(Candidacy own) : own_(std::move(own)) {}
 
-  // A group without a cluster note was made by `zraft create` or `zraft restore`. Such a group counts as this node's
-  // even if it does not list the node, as after `zraft recover`. Otherwise two empty nodes would found a second group.
+  // A group whose membership has no ClusterNote (group/notes.h) was made by `zraft create` or `zraft restore`. Such a
+  // group counts as this node's even if it does not list the node, as after `zraft recover`. Otherwise two empty nodes
+  // would found a second group.
   [[nodiscard]] bool is_own_group(const net::PeerStatus& row) const override {
     if (row.membership.members.empty()) return false;
     const ClusterNote note = cluster_note_of(row);
@@ -114,7 +115,8 @@ class EtcdFormingRules final : public host::FormingRules {
     keep_public_ids(step);
     const auto* const wait = std::get_if<Wait>(&step);
     if (auto* why = std::get_if<Error>(&step)) {
-      if (own_.takes_commands) return Wait{For::choice, why->text, "See zraft health"};  // it may have other groups
+      // A node that accepts `zraft` commands waits instead of stopping, because it may run other groups.
+      if (own_.takes_commands) return Wait{For::choice, why->text, "See zraft health"};
       why->text =
           "this node was the only voter, and has lost its data. Restart a learner with --force-new-cluster, or restore "
           "a snapshot";
@@ -187,9 +189,9 @@ class EtcdFormingRules final : public host::FormingRules {
                 .addition = {"etcdctl", "member", "add", own_.self.name, urls}};
   }
 
-  // Adapts the advice for a node that has a member. A start script, such as Bitnami's, may delete the data at "cluster
-  // ID mismatch". So that text is left out if the rival cluster has the same id and no imported data: it began empty by
-  // accident.
+  // Adapts the reason and the advice of `wait` for a node that has a member. A start script, such as Bitnami's, may
+  // delete the node's data when it sees the text "cluster ID mismatch". So that text is left out if the other cluster
+  // has the same id and no imported data, which means that it began empty by accident.
   [[nodiscard]] Wait amend_for_member(Wait wait, const net::PeerStatus& member) const {
     if (own_.takes_commands) return wait;
     if (wait.what == For::removed) wait.advice.clear();  // the error of removal_of() has the advice
@@ -227,7 +229,7 @@ class EtcdFormingRules final : public host::FormingRules {
                   "Bring the data back, or restore a snapshot. To begin empty, move away " + own_.places +
                       ", and start this node again"};
     }
-    if (wait != nullptr && wait->what == For::choice) {  // the survey has found a group that is in use
+    if (wait != nullptr && wait->what == For::choice) {  // the other nodes have a group that is in use
       return Wait{For::choice, wait->why,
                   std::string("To join that group, start this node with ") +
                       (own_.takes_commands ? "initial_cluster_state = existing" : "--initial-cluster-state existing") +
@@ -255,8 +257,8 @@ class EtcdFormingRules final : public host::FormingRules {
       more += ". " + row.peer + " has other data, or another initial cluster or token";
       is_expected = is_expected || (!own_.has_data && own_member(row, own_.node) != nullptr);
     }
-    // If this node would found a cluster alone, it has probably lost its data. So it waits, even if the other cluster
-    // has never been used.
+    // A node that another cluster lists, and that would found a cluster alone, has probably lost its data. So it waits,
+    // even if the other cluster has never been used.
     if (is_expected && own_.members.size() == 1)
       step = Wait{For::choice, "another cluster has a member at this address"};
     if (is_expected) more += ". To join that cluster, start with --initial-cluster-state existing";

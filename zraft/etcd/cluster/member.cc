@@ -38,7 +38,7 @@ std::string address_of(const raft::Member& member) {
 
 Member member_of(const raft::Membership& membership, const raft::Member& member, std::string_view scheme) {
   MemberNote note = member_note_of(membership, member);
-  // The note's URLs may be outdated, because `zraft replace` changes a member's address but not its note.
+  // The stored peer URLs may be outdated, because `zraft replace` changes a member's address but not its MemberNote.
   if (address_of_urls(note.peer_urls).value_or("") != address_of(member)) {
     note.peer_urls = {net::to_text(net::Url{.address = address_of(member), .has_tls = scheme == "https://"})};
   }

@@ -14,8 +14,8 @@
 namespace zraft::etcd {
 namespace {
 
-// A connection counts as steady after this time. etcd uses five seconds, but zraft nodes may reconnect only once a
-// second.
+// A connection counts as steady after this time. That is one second less than in etcd, because zraft nodes may try to
+// reconnect only once a second.
 constexpr std::uint64_t steady_contact_ms = 4'000;
 constexpr std::uint64_t missing_share = 10;  // a learner may miss 1/10 of the log when it is promoted
 
@@ -31,8 +31,8 @@ std::optional<std::uint64_t> contact_ms(const net::PeerStatus& from, raft::NodeI
   return contact == from.contacts.end() ? std::nullopt : std::optional(contact->since_ms);
 }
 
-// True if the member is running. `here` may not have connected to a member yet that has just started, so a recent first
-// contact with the leader counts too.
+// True if the member is running. `here` is the member that received the request. It may not have connected yet to a
+// member that has just started, so a recent first contact of that member with the leader counts too.
 bool runs(raft::NodeId id, const net::PeerStatus& leader, const net::PeerStatus& here) {
   return id == here.self || contact_ms(here, id) ||
          contact_ms(leader, id).value_or(steady_contact_ms) < steady_contact_ms;

@@ -198,8 +198,8 @@ void MemberReconciler::compare(const net::PeerStatus& member) {
   });
 }
 
-// Reports a second cluster as a problem of this node. A forced clone of a member, such as one made for a test, only
-// causes a warning: this cluster still has all its members, so it stays ready.
+// Reports a second cluster with the same id as a problem of this node. A copy of a member that was forced to run alone,
+// for example for a test, only causes a warning: this cluster still has all its members, so it stays ready.
 void MemberReconciler::report_rivals(const net::PeerStatus& member, host::Statuses rows) {
   const auto is_copy = [&member](const net::PeerStatus& row) { return is_forced_copy(member, row); };
   const auto copy = std::ranges::find_if(rows, is_copy);
@@ -239,7 +239,8 @@ void MemberReconciler::configure_store(const net::PeerStatus& member) {
                 const Code code = reply.error.code;
                 const bool is_final = code == Code::unsupported || code == Code::bad_request;
                 if (is_final) options_.log(LogLevel::error, "cannot set quota and retention: " + reply.error.text);
-                // The store may deny the command if the version has risen meanwhile. The next round retries.
+                // The store may deny the command if the group's version has risen since the command was built. The next
+                // poll retries.
                 const auto* data = std::get_if<net::Data>(&reply.body);
                 const auto outcome = kv::decode_revision_outcome(data == nullptr ? BytesView() : BytesView(data->data));
                 const bool is_denied = outcome && std::holds_alternative<kv::Denied>(*outcome);

@@ -91,7 +91,9 @@ class MemberReconciler {
   std::string last_warning_;
   Instant warned_at_;
   std::optional<Instant> compared_at_;
-  raft::Index stamp_;                 // identifies the last status report of the host (net::AwaitStatus)
+  // The host's last answer to net::AwaitStatus: a number that changes with the member's role, leader, membership and so
+  // on. The next request passes it back, to wait for a change.
+  raft::Index stamp_;
   Instant started_at_ = loop_.now();  // when the member started
   bool has_ended_ = false;
   bool has_rival_ = false;

@@ -14,8 +14,8 @@ namespace {
 
 constexpr std::size_t pages_for(std::size_t bytes) { return (bytes + page_size - 1) / page_size; }
 
-// True if the leaf ends before the next item. A leaf grows onto further pages while much of its last page would stay
-// empty. Otherwise values of 4 KiB would take twice their size.
+// True if a leaf of `bytes` ends before the next item. If the item does not fit but much of the last page would stay
+// empty, the leaf grows onto further pages instead. Without that rule, values of 4 KiB would take twice their size.
 bool ends_leaf(std::size_t bytes, std::size_t next_item) {
   constexpr std::size_t waste_divisor = 16;
   const std::size_t free_bytes = pages_for(bytes) * page_size - bytes;

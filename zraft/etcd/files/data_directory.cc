@@ -157,8 +157,9 @@ class MemberFiles {
     return files;
   }
 
-  // Reads the members from the newest v2 store; newer etcd releases have no v2 store. Without a snapshot, the WAL has
-  // all membership changes. Like etcd, this function skips a damaged file, so more of the WAL is replayed.
+  // Reads the members from the newest *.snap file, which holds etcd's v2 store; newer etcd releases have no v2 store.
+  // If etcd has taken no snapshot, the list starts empty, because the WAL has all membership changes. Like etcd, this
+  // function skips a damaged file, so more of the WAL is replayed.
   [[nodiscard]] Result<MembersAt> v2_members(const WalReader& wal, const MembersAt& in_database) const {
     if (wal.snapshots().empty()) return MembersAt{};
     bool has_skipped = false;
@@ -249,8 +250,8 @@ Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSin
                          .minor_version = files->database.minor_version()};
 }
 
-// Loads the database, calls `on_loaded`, and replays the WAL.
 using OnLoaded = std::function<Result<>(const MemberFiles::Opened&, const machines::MemoryStore&)>;
+// Loads the database, calls `on_loaded`, and replays the WAL.
 Result<machines::StoreImport> read_store(const DataDirectory& directory, const MemberFiles::OnRead& on_read,
                                          const OnLoaded& on_loaded) {
   Result<MemberFiles::Opened> files = MemberFiles(directory, on_read).open();

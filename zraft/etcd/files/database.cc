@@ -46,7 +46,9 @@ class HistorySize {
       if (!is_done_) size_ -= std::exchange(newest_[std::hash<Bytes>()(item.key)], whole);
       return;
     }
-    const bool is_first = item.mod_revision == compacted_;  // a placeholder for the previous version may be needed
+    // In the compacted revision, the key's previous version is gone. The import may add an item without a value in its
+    // place (machines/rules/store_import.h), which needs space too.
+    const bool is_first = item.mod_revision == compacted_;
     std::int64_t more = std::int64_t{machines::change_bytes} + (is_first ? std::ssize(item.key) : 0);
     if (!is_first && (change.is_deletion || item.writes != 1)) more -= machines::quota_bytes(0, 0, false);
     const bool is_creation = !is_first && !change.is_deletion && item.writes == 1;

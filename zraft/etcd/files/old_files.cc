@@ -40,7 +40,7 @@ Result<> guard(const std::string& folder) {
   const std::string path = folder + guard_name;
   std::error_code error;
   if (fs::is_directory(path, error)) return {};
-  fs::remove(path, error);  // an etcd that was killed during its write test leaves a file here
+  fs::remove(path, error);  // etcd writes a file of this name to test the folder, and may leave it if killed
   fs::create_directories(path, error);
   if (error) return cannot_change(path, error);
   std::ofstream(path + "/README") << guard_text;

@@ -20,7 +20,7 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr int nested_messages_max = 300;  // each nested transaction adds two levels of messages
+constexpr int nested_messages_max = 300;  // protobuf's nesting limit; each nested transaction takes two levels
 
 bool parse_request(const Bytes& bytes, etcdfiles::Request& request) {
   google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(bytes.data()),
@@ -54,8 +54,9 @@ void change_guards(Guards& guards, const etcdfiles::Request& request) {
   if (alarm.action() == pb::AlarmRequest::DEACTIVATE) guards.alarms.erase({alarm.alarm(), alarm.memberid()});
 }
 
-// Compactions and lease grants run as the node, because etcd checks their user, if at all, before writing to its WAL. A
-// caller without a name has no right to any key, but may revoke a lease that has no keys.
+// Returns the caller as whom the request is replayed. Compactions and lease grants run as the node itself, not as a
+// user: if etcd checks their user at all, it does so before writing to its WAL. A caller without a name has no right to
+// any key, but may revoke a lease that has no keys.
 kv::Caller caller_of(const etcdfiles::Request& request) {
   if (request.has_compaction() || request.has_lease_grant()) return {.kind = kv::Caller::Kind::node};
   return {
@@ -110,7 +111,8 @@ bool names_range_without_keys(const kv::RevisionCommand& command) {
   return std::ranges::any_of(kv::needs_of(command).keys, is_without_keys, &kv::KeyUse::keys);
 }
 
-// True if etcd may store other permissions than the store would.
+// True if the command grants a permission, and etcd may record that grant differently than the store would. `is_early`:
+// the files may come from etcd 3.5 or earlier.
 bool is_disputed(const kv::RevisionCommand& command, const kv::AccountTable& table, bool is_early) {
   const auto* change = std::get_if<kv::ChangeAccounts>(&command);
   const auto* grant = change == nullptr ? nullptr : std::get_if<kv::GrantPermission>(&change->what);

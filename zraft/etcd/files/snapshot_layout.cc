@@ -21,7 +21,8 @@ namespace {
 constexpr std::uint32_t key_page_bytes = 1U << 20U;
 constexpr std::size_t part_items_max = 1000;
 
-// The time to live of a placeholder lease, which is in the file but not in the group. Nobody will renew it.
+// The time to live of a lease that record_of() invents for a key whose owner is not among the leases. Such a lease
+// exists only in the file, so nobody will renew it.
 constexpr std::int64_t seconds_of_stand_in = 5;
 
 constexpr std::size_t change_key_size = 17;

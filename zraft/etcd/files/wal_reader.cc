@@ -86,8 +86,9 @@ class SegmentScan {
     return true;
   }
 
-  // Fails if more than a torn write follows `end`, where the valid records stop. etcd writes entries, then a state,
-  // then syncs. So if an entry follows a state twice in the tail, the record at `end` was durable and is now corrupt.
+  // Fails if more than a torn write follows `end`, where the valid records stop. Each write of etcd is some entries,
+  // then a hard state, then a sync. So if the tail twice has a hard state followed by an entry, the record at `end` was
+  // synced, and has been corrupted since.
   Result<> check_tail(std::uint64_t end) {
     int writes = 0;
     for (std::uint64_t offset = end; offset < file_.size; offset += word_bytes) {

@@ -22,8 +22,9 @@ void AccountCopy::await(std::uint64_t changes, Then<void> then) {
   if (waiting_.size() == 1) read(/*asks_leader=*/false);
 }
 
-// Reads the accounts at this node first, and retries with a linearizable read if they are too old. The awaited change
-// count may come from the leader, and this node's member may lag.
+// Reads the users and roles at this node first, and retries with a linearizable read if they are older than await()
+// requires. That can happen because the required number of changes may come from the leader, and this node's member may
+// lag.
 void AccountCopy::read(bool asks_leader) {
   auto take = [this, life = lifetime_.watch(), asks_leader, asked_for = waiting_.size()](StoreAnswer answer) {
     if (life.is_over()) return;

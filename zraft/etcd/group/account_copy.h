@@ -29,10 +29,10 @@ class AccountCopy {
   [[nodiscard]] const kv::AccountTable& table() const { return table_; }
   void add_reader(Reader& reader) { readers_.insert(&reader); }
   void remove_reader(Reader& reader) { readers_.erase(&reader); }
-  // Calls `then` when the change count of table() has reached `changes`.
+  // Calls `then` once table() reflects at least `changes` changes of users and roles.
   void await(std::uint64_t changes, Then<void> then);
-  // Wraps the callback of a read of changes. The wrapper delays `then` until the readers have seen accounts that are at
-  // least as new as the answer.
+  // Wraps the callback of a read of watch events (kv::Changes). The wrapper delays `then` until each Reader has seen
+  // users and roles that are at least as new as those events.
   [[nodiscard]] Then<kv::RevisionAnswer> before(Then<kv::RevisionAnswer> then);
 
  private:

@@ -25,8 +25,8 @@ class Callers {
 
   // --- roles ---
 
-  // Fails if the node's guard would refuse the request now (Guard::refuse_early()). Otherwise returns the callback that
-  // logs the outcome for the audit, or null.
+  // Fails if the node's check of roles (Guard::refuse_early()) would refuse the request now. Otherwise returns the
+  // callback that writes the outcome to the audit log, or null.
   [[nodiscard]] Result<Audited> refuse_early(const Sender& sender, const net::RequestBody& request) const;
   // False if refuse_early() would neither refuse nor log a read or write of keys, so that the call can be skipped.
   [[nodiscard]] bool may_refuse_early(const Sender& sender) const;
@@ -38,7 +38,7 @@ class Callers {
       if (!life.is_over()) then(std::unexpected(std::move(why)));
     });
   }
-  // Asks the guard about a request that the port serves itself, such as a watch.
+  // Checks the caller's roles for a request that the etcd port serves itself, such as a watch.
   [[nodiscard]] Result<> decide(const Answers& caller, net::RequestBody request) const;
   void permit(const Answers& caller, const roles::Right& right, Then<void> then) const;
   [[nodiscard]] roles::RoleSubscribers& role_subscribers() { return role_subscribers_; }
@@ -54,9 +54,9 @@ class Callers {
   // True if a request about users failed only because this group does not support accounts.
   [[nodiscard]] bool lacks_accounts(const Status& why) const;
 
-  // Calls `send` with the message, signed by `who` if needed, and a callback. Older groups reject signed messages, and
-  // only authentication needs them. So a node that is unsure sends the message unsigned, and retries signed if the
-  // store denies it with `no_user`.
+  // Calls `send` with the message and a callback. If needed, the message is signed: it then names `who` as its caller.
+  // Older groups reject signed messages, and only authentication needs them. So a node that is unsure sends the message
+  // unsigned, and retries signed if the store denies it with `no_user`.
   template <class Value, class Send>
   void send_as(const kv::Caller& who, Bytes&& message, const Send& send, Then<Value>&& then) const {
     if (who.kind == kv::Caller::Kind::nobody) return send(std::move(message), std::move(then));
