@@ -27,7 +27,7 @@ namespace zraft::net {
 
 class Forwarder {
  public:
-  // Gets the final reply, and before it any partial results of a batch (node::Reply::early_from).
+  // Gets the final reply, and before it any partial results of a batch (Reply::is_early()).
   using Answer = MoveOnlyFunction<void(Reply)>;
   // Checks whether a request that was held back by a backlog may still be sent. A null function allows it.
   using Confirm = MoveOnlyFunction<Result<>()>;
