@@ -78,7 +78,8 @@ void OwnResults::Expected::keep(std::uint64_t at, BytesView result) {
   if (at < count_) results_.try_emplace(at, result);
 }
 
-// The results are copied, because the final reply repeats the results of early replies.
+// Copies the kept results instead of moving them. A request may get partial replies first (net::EarlyResults), and its
+// final reply needs the same results again.
 bool OwnResults::Expected::complete(net::Reply& reply) const {
   bool is_complete = true;
   visit_results(reply, [&](std::size_t at, Bytes& result) {

@@ -52,7 +52,8 @@ class OwnResults::Expected {
   Expected(const Expected&) = delete;
   Expected& operator=(const Expected&) = delete;
 
-  // Puts the kept results into the reply. Returns false if this member has not yet applied an omitted write.
+  // Fills in the results that the leader has omitted from the reply, from those that this member has kept. Returns
+  // false if one is missing, because this member has not yet applied its write.
   [[nodiscard]] bool complete(net::Reply& reply) const;
   // Stores the result of the write at position `at` in this request. Ignores a position beyond the request's last
   // write.

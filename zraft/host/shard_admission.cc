@@ -21,7 +21,7 @@ namespace {
 constexpr std::uint32_t call_timeout_ms_max = 3'600'000;  // an hour
 
 // Returns the principal whose rights apply: a request that a host forwards for a client does not get the host's rights.
-// Also clears `is_admitted` of a write unless the sender is a host.
+// Also clears a write's `is_admitted` ("the forwarder has checked it against its limits") unless the sender is a host.
 std::shared_ptr<const node::Principal> take_marks_of_forwarder(net::Request& request, const roles::Caller& caller) {
   const auto& sender = caller.sender();
   if (auto* write = std::get_if<net::SessionWrite>(&request.body); write != nullptr && sender != nullptr) {
@@ -52,8 +52,9 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   Result<KeyFinder> keys = group == nullptr ? KeyFinder() : group->keys();
   const bool concerns_keys = is_for_member(request.body) || std::holds_alternative<net::Watch>(request.body);
   if (group == nullptr && !caller.requesters().empty() && concerns_keys) keys = std::unexpected(not_here(name));
-  // A node without a member sends kv::Caller::lease_keys even to a group that is too old for them. Remove them before
-  // the guard checks the request, because the guard must see the bytes that take effect.
+  // kv::Caller::lease_keys are the key prefixes that limit which leases a client may use. A node without a member of
+  // the group sends them even if the group is too old for them. Remove them before the guard (access control) checks
+  // the request, because the guard must see the bytes that take effect.
   const bool is_too_old = group != nullptr && group->shared_machine()->version() < versions::v14;
   const bool is_of_node = caller.sender() != nullptr && caller.sender()->may_be_host;
   std::vector<kv::KeyPrefix> sent_prefixes;
@@ -126,9 +127,9 @@ void Shard::dispatch(Admitted&& call, const roles::Caller& caller) {
   pass_check(std::move(check), &Shard::execute, std::move(call), caller);
 }
 
-// Runs `check`, and then the step `next`. The member calls `go_on` in the middle of its own work, so a request that
-// destroys the member continues in a later task. Other requests continue at once, so that the rights cannot change
-// between the check and the registration of a watch.
+// Runs `check`, and then the step `next`. The member reports the result of the check in the middle of its own work. So
+// for a request that destroys the member, `next` runs in a later task. For other requests it runs at once, so that the
+// rights cannot change between the check and the registration of a watch.
 void Shard::pass_check(Result<MachineRules::Check> check, Step next, Admitted&& call, const roles::Caller& caller) {
   if (!check) return call.answer(reply_of(check.error()));
   if (*check == nullptr) return (this->*next)(std::move(call), caller);

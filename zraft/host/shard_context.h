@@ -38,8 +38,8 @@ struct ShardEvents {
   std::function<void(std::uint64_t link, net::TurnedAway)> turn_away;
   // Sends an event to the connection that set the watch. `shard` is the number of the calling shard.
   std::function<void(std::size_t shard, const WatchNotification&)> tell_watch;
-  // Reports the roles that this shard's member of `_roles` knows. The state `unknown` without hosts means that the
-  // member has stopped, and `off` that it was deleted.
+  // Reports the access roles that this shard's member of the group `_roles` knows. If that member has stopped, the
+  // report has the state `unknown` and no hosts. If the member was deleted, the report has the state `off`.
   std::function<void(roles::KnownRoles)> roles_read;
   std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read;  // reports the group's users with the role root
   std::function<void(const std::string& group, KeyFinder keys)> member_runs;

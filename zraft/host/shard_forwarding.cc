@@ -118,7 +118,8 @@ void Shard::forward(Group& group, Admitted&& call, const net::Requesters& client
   const bool is_write = std::holds_alternative<net::SessionWrite>(request.body) ||
                         std::holds_alternative<net::SessionWrites>(request.body);
   const bool restricts = group.rules().may_restrict(request.body);
-  // `answer` is null after the final reply, which may overtake an early reply that still waits for this member.
+  // The final reply may overtake a partial (early) reply that still waits for this member. So `answer` is set to null
+  // after the final reply, and the late partial reply is dropped.
   Forwarded pass_on = [answer = std::make_shared<Answer>(std::move(answer))](net::Reply&& reply) {
     if (*answer == nullptr) return;
     reply.is_early() ? (*answer)(std::move(reply)) : std::exchange(*answer, nullptr)(std::move(reply));

@@ -137,8 +137,9 @@ std::optional<std::string> Shard::notice_for(raft::GroupId former) const {
   return std::nullopt;
 }
 
-// Handles another host's notice that it rejects a member's messages. A notice that the group was recovered stops the
-// member here, but only if it comes from the address that the membership lists for the addressed member.
+// Handles another host's notice that it rejects the messages of a member here. If the notice says that the group was
+// recovered, that member stops for good. Such a notice counts only if it comes from the address that the membership
+// lists for the recipient of the rejected messages.
 void Shard::take_rejection(const net::TurnedAwayEvent& event) {
   const directories::PeerKey key{event.group, event.from};
   const MemberRow* const member = members_.find(key);

@@ -256,7 +256,8 @@ void Shard::on(Group& group, net::QueryChanges&& body, Instant deadline, Answer 
 
 void Shard::on(Group& group, net::ChangeMembers&& body, Instant deadline, Answer answer) {
   if (Result<> good = body.wanted.valid(); !good) return answer(reply_of(good.error()));
-  // Also accept notes if the membership has some already: a new leader's state machine may show an outdated version.
+  // Notes (a front end's data about each member) need version 10 of the group. A new leader's state machine may show an
+  // outdated version, so also accept notes if the membership has some already.
   const bool takes_notes = group.shared_machine()->version() >= versions::v10 ||
                            !group.node().core().membership().notes.empty() || !group.node().core().is_leader();
   if (!body.wanted.notes.empty() && !takes_notes) {
@@ -292,11 +293,11 @@ void Shard::on(Group& group, net::TransferLeadership&& body, Instant deadline, A
   group.transfer(target, /*is_chosen=*/true, deadline, reply_later(group, std::move(answer)));
 }
 
-// After a restart, a member without a snapshot has no state until a leader reports what is committed. The request then
-// waits four election timeouts, because a new group soon has a leader.
+// After a restart, a member without a snapshot has no state until a leader reports what is committed. Such a member
+// delays the request by four election timeouts before it tries to save, because a new group soon has a leader.
 void Shard::on(net::SaveSnapshot&& body, Instant, Answer answer) {
   if (body.is_current) {
-    // Posted, because the barrier is answered within the member's turn.
+    // The save is posted as a later task, because the member answers the read barrier in the middle of its own work.
     auto then = [this, name = body.group, answer = std::move(answer)](net::Reply reply) mutable {
       if (reply.error.code != Code::ok) return answer(std::move(reply));
       auto save = [this, name, answer = std::move(answer)]() mutable { save_snapshot(name, false, std::move(answer)); };
@@ -318,7 +319,8 @@ void Shard::save_snapshot(const std::string& name, bool tidies, Answer answer) {
     return answer(reply_of({Code::loading, group->entry().peer + " has no state yet, because there is no leader: a " +
                                                "majority of the members must run and reach each other"}));
   }
-  if (!tidies) group->snapshots().doubt_all_parts();  // the operator may be about to rely on this snapshot
+  // Make the save verify all parts that it reuses, because the operator may be about to rely on this snapshot.
+  if (!tidies) group->snapshots().doubt_all_parts();
   // Reply through the snapshot directory's task queue, so that the older snapshot has been removed by then.
   auto done = [answer = std::move(answer), tasks = group->snapshots().tasks(),
                life = watch()](Result<raft::SnapshotMeta> saved) mutable {
@@ -371,8 +373,9 @@ void Shard::on(Group& group, net::UpgradeGroup&& body, Instant deadline, Answer 
                        reply_later(group, std::move(go_on)));
 }
 
-// Raises the group's program version. Releases before version 11 cannot read that entry, so it is proposed only after
-// the upgrade to version 11, which stops them.
+// Raises the group's program version: the version of the application's own commands (Options::program_version).
+// Releases of zraft before version 11 cannot read that entry. So it is proposed only once the group has version 11,
+// which stops those releases.
 void Shard::upgrade_program(Group& group, Instant deadline, Answer answer) {
   const raft::Version version = group.shared_machine()->version();
   const std::uint32_t before = group.shared_machine()->program_version();
@@ -499,7 +502,8 @@ void Shard::write(Group& group, net::SessionWrites&& body, const Flow& flow, Ins
   raft::Batch batch = session::batch_of(write_of(body), std::move(body.commands), *limit);
   batch.shares_records = group.shared_machine()->version() >= versions::v13;
   if (body.omits_results) answer = without_large_results(std::move(answer));
-  // No larger window for a state machine that syncs, which stores the newest unacknowledged results with each batch.
+  // with_window() lets the session have more writes in flight. Skip it for a state machine that makes its own state
+  // durable (can_sync()), because such a machine stores the newest unacknowledged results with each batch.
   if (group.shared_machine()->version() >= versions::v11 && !group.node().saver().can_sync()) {
     answer = with_window(std::move(answer));
   }
@@ -510,8 +514,8 @@ void Shard::write(Group& group, net::SessionWrites&& body, const Flow& flow, Ins
 void Shard::on(Group& group, net::KeepAlive&& body, Instant deadline, Answer answer) {
   auto limit = group.limit_of(std::move(body.client));
   if (!limit) return answer(reply_of(limit.error()));
-  // A keep-alive overtakes queued writes, and the session would refuse writes that it has already acknowledged. So it
-  // acknowledges nothing while writes are queued.
+  // A keep-alive overtakes queued writes. If it acknowledged their sequence numbers, the session would refuse those
+  // writes. So a keep-alive acknowledges nothing while writes are queued.
   const std::uint64_t acknowledged = group.writes().is_empty() ? body.acknowledged : 0;
   group.keeper().keep_alive({body.session, acknowledged}, std::move(*limit), deadline,
                             reply_later(group, without_data(std::move(answer))));

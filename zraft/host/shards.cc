@@ -10,7 +10,7 @@
 
 namespace zraft::host {
 
-// Refuses a number of shards that would leave out existing groups.
+// Fails if the configured number of shards is out of range, or so low that a shard with groups on disk would not run.
 Result<> Shards::check_count() const {
   if (host_.seams.empty() || host_.seams.size() > directories::shards_max) {
     return fail(Code::bad_request, "the number of shards must be from 1 to " + std::to_string(directories::shards_max));
@@ -125,8 +125,9 @@ std::size_t Shards::claim(const std::string& group, raft::GroupId id) {
   return place.shard;
 }
 
-// Ends a request that hold_place() has counted; that count has kept the entry in `places_`. After the last such
-// request, keeps only the ids in `there`: those of the groups with this name that the shard still has.
+// Called when a request that hold_place() has counted ends. The count has kept the group's entry in `places_`. `there`
+// holds the ids of the groups with this name that the shard still has. After the last such request, all other ids are
+// forgotten, and the name is released if `there` is empty.
 void Shards::settle(const std::string& group, std::set<raft::GroupId> there) {
   const auto place = places_.find(group);
   if (--place->second.in_flight > 0) return;
@@ -167,7 +168,8 @@ void Shards::serve(const std::string& group, net::Request&& request, const roles
     number = shard_of(destruction->group_id);
   } else if (const auto* undo = std::get_if<net::UndoPeer>(&request.body)) {
     number = shard_of(undo->group_id);
-    // The StartPeer to undo may still arrive, and go to the shard of another group with this name. Notify all shards.
+    // An UndoPeer cancels a StartPeer, which may arrive after it. That StartPeer may go to the shard of another group
+    // with the same name. So if the group id is unknown here, send the UndoPeer to all shards.
     for (std::size_t other = 0; other < shards_.size() && !has(undo->group_id); ++other) {
       if (other != number) serve_at(other, request, caller, [](const net::Reply&) {});
     }

@@ -18,7 +18,7 @@ class Shards {
 
   Shards(HostContext& host, LocalPort& port) : host_(host), port_(port) {}
 
-  // Blocks. The events are called on the host's loop, except for tell_watch.
+  // Opens the shards, and blocks meanwhile. The callbacks in `events` run on the host's loop, except for tell_watch.
   [[nodiscard]] Result<> open(const ShardEvents& events);
   // Calls `loaded` once when all shards have loaded, or with an error for each shard that fails to load.
   void load(const net::Hello& hello, const Shard::Loaded& loaded);
@@ -37,7 +37,7 @@ class Shards {
   }
   [[nodiscard]] std::size_t shard_of(const std::string& group) const;  // 0 if there is no such group
   [[nodiscard]] std::size_t shard_of(raft::GroupId group) const;
-  // Returns the KeyFinder of the state machine of the request's group.
+  // Returns the KeyFinder, which tells the keys that a command or query touches, for the request's group.
   // Errors: not_found, loading. Both make a client try another node.
   [[nodiscard]] Result<KeyFinder> keys_of(const net::RequestBody& request) const;
 
@@ -61,7 +61,8 @@ class Shards {
   void ask(std::size_t shard, auto question, auto then) {
     at(shard, [question, then = to_host(shard, std::move(then))](Shard& there) mutable { then(question(there)); });
   }
-  [[nodiscard]] Answer answer_at_host(std::size_t from, Answer answer);  // like to_host(), also for early replies
+  // Like to_host(), for an Answer. The result may also be called with partial (early) replies before the final one.
+  [[nodiscard]] Answer answer_at_host(std::size_t from, Answer answer);
 
   // --- requests ---
   // Passes the request to the shard of `group`, the group that the request names.

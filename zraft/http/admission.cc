@@ -9,7 +9,7 @@
 namespace zraft::http {
 namespace {
 
-constexpr std::size_t tiny_request_bytes = 512;                  // the memory of a call covers a body up to this size
+constexpr std::size_t tiny_request_bytes = 512;                  // needs no ticket: a call's own memory covers it
 constexpr Duration admission_pause = Duration::milliseconds(1);  // the shortest time between two retries
 constexpr Duration silence_max = Duration::seconds(4);           // how long a silent request may keep others waiting
 constexpr std::size_t socket_bytes = std::size_t{128} << 10;     // Linux's default receive buffer
@@ -55,7 +55,7 @@ node::Allowance::Share Admission::take_for_socket(std::size_t request_bytes) con
 void Admission::await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry) {
   last_turn = std::max(last_turn, turn_) + 1;
   const auto added = waiting_.emplace(last_turn, std::move(retry));
-  // The new request is first in the queue. It may fit even though the request that it overtook does not, so retry now.
+  // If the new request is first in the queue, retry now: it may fit even though the request that it overtook does not.
   if (added == waiting_.begin()) bytes_.room()->notify();
   wait_for_room();
 }

@@ -57,8 +57,9 @@ class Admission {
   // Reserves the kernel memory that a socket needs while it is not read. Returns null if there is no memory; the caller
   // must then refuse the request.
   [[nodiscard]] node::Allowance::Share take_for_socket(std::size_t request_bytes) const;
-  // Queues a request. Calls `retry` in the request's turn, and again whenever memory is freed, until `retry` returns
-  // true. `retry` may call admit(). `last_turn`: the connection's last turn, initially 0; this call updates it.
+  // Queues a request. Once the request is first in the queue, calls `retry`, and again whenever memory is freed, until
+  // `retry` returns true. `retry` may call admit(). The queue is ordered by round numbers (turns), and a connection
+  // gets one request in each round. `last_turn` is the connection's latest round, initially 0; this call updates it.
   void await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry);
   [[nodiscard]] bool has_waiting() const { return !waiting_.empty(); }
 

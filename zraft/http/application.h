@@ -23,7 +23,7 @@ namespace zraft::http {
 // The limits exceed normal client use. A request above a limit is refused at once, with a text that names the reason.
 struct Limits {
   // At the limit, a new connection replaces the one that has been idle longest. If none is idle, the new connection is
-  // a spare connection, which answers only probes.
+  // a spare connection, which answers only health checks and /metrics.
   std::size_t connections = 10'000;
   // Memory for the connections themselves. When it is used up, the port acts as at the limit `connections`.
   node::Allowance connection_bytes = {};
@@ -33,9 +33,9 @@ struct Limits {
   // Limit for the unanswered requests and unread answers of all connections together. Above the limit, the connection
   // that uses the most memory is closed.
   node::Allowance memory_bytes = std::size_t{256} << 20;
-  // If set, unread answers get their own `unread_bytes`, and the application applies backpressure
-  // (ConnectionControl::has_room). While unread answers use more than half of that, a client that reads nothing for
-  // this time is disconnected.
+  // If set, unread answers count against `unread_bytes` instead of `memory_bytes`, and the application applies
+  // backpressure (ConnectionControl::has_room). While they use more than half of `unread_bytes`, a client that reads
+  // nothing for `stall_time` is disconnected.
   std::optional<Duration> stall_time = std::nullopt;
   std::optional<node::Allowance> unread_bytes = std::nullopt;  // nullopt: as much as `memory_bytes`
   // Timeouts, accurate to about `check_interval`.
@@ -72,9 +72,9 @@ struct HttpRequest {
   bool has_language = false;    // Accept-Language
   bool has_fetch_mode = false;  // Sec-Fetch-Mode
 
-  // True if a request without TLS may come from a web page. A page can suppress User-Agent and Referer, but cannot
-  // remove Accept-Language or add Sec-Fetch-Mode, which browsers send only with TLS or to localhost. The fetch() of
-  // Node.js sends both headers.
+  // True if a request without TLS may come from a web page. A page can suppress User-Agent and Referer, but it cannot
+  // remove Accept-Language. Nor can it add Sec-Fetch-Mode, which browsers send only with TLS or to localhost. The
+  // fetch() of Node.js sends both Accept-Language and Sec-Fetch-Mode, so it does not count as a page.
   [[nodiscard]] bool may_be_of_page() const { return names_browser || (has_language && !has_fetch_mode); }
 };
 

@@ -23,7 +23,7 @@ class Backlog {
 
   [[nodiscard]] std::size_t size() const { return shared_bytes_ + copied_bytes(); }
   [[nodiscard]] bool is_empty() const { return size() == 0; }
-  // The part of size() that is not shared. The maker of a piece accounts for its memory.
+  // The part of size() that is not shared with other answers. Whoever creates a shared Piece accounts for its memory.
   [[nodiscard]] std::size_t copied_bytes() const { return copied_before_tail_ + tail_.size() - sent_; }
 
  private:

@@ -76,9 +76,11 @@ std::size_t Connection::memory() const {
   return protocol_->memory() - (all_.application().limits().stall_time ? protocol_->unread_bytes() : 0);
 }
 
-// The second half of the memory is reserved for clients that keep up, so that a slow client does not delay them. Only a
-// large answer shows whether a client reads at all, so the last quarter is reserved for clients that have read a large
-// answer.
+// True if this connection may queue more output. How much of the port's memory for unread answers may be in use depends
+// on the client:
+//   - half, if the client has a backlog, so that a slow client does not delay those that keep up;
+//   - three quarters, if it keeps up, but has not read enough yet to show that it reads at all;
+//   - all of it, if it keeps up and has read `proof_of_reading_bytes`.
 bool Connection::has_room() const {
   const std::size_t quarters = unread_bytes_ >= small_backlog_bytes      ? 2
                                : written_bytes_ < proof_of_reading_bytes ? 3
@@ -129,7 +131,7 @@ bool Connection::end_input() {
 }
 
 std::optional<Duration> Connection::silence() const {
-  if (is_spare_) return std::nullopt;  // closing a spare connection would free no slot
+  if (is_spare_) return std::nullopt;  // a spare connection is above the limit, so closing it frees no slot
   return protocol_ == nullptr || is_finished_ ? std::optional(waited_) : protocol_->silence();
 }
 

@@ -51,7 +51,7 @@ class Connection final : public net::TcpConnection, public ConnectionControl {
   Connections& all_;
   const bool is_spare_;
   node::Allowance::Charge own_bytes_;
-  Duration age_;                        // counted only for a spare connection
+  Duration age_;                        // counted only for a spare connection (one above the port's limit)
   std::unique_ptr<Protocol> protocol_;  // null until the first bytes have arrived
   Bytes first_bytes_;                   // buffered until they suffice to choose the protocol
   bool is_finished_ = false;            // all output is sent; waiting for the client to close

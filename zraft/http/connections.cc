@@ -14,7 +14,9 @@ namespace {
 
 constexpr Duration time_to_leave = Duration::milliseconds(50);  // lets requests in transit arrive
 constexpr Duration look_pause = Duration::milliseconds(5);
-constexpr std::size_t last_spares_max = 4;  // limit when descriptors are scarce: the log and other nodes need them
+// The limit on spare connections (those accepted only for health checks and metrics) while file descriptors are scarce.
+// The log and the links to other nodes need the descriptors.
+constexpr std::size_t last_spares_max = 4;
 constexpr std::size_t large_write_bytes = std::size_t{256} << 10;
 constexpr std::size_t small_write_bytes = std::size_t{4} << 10;
 

@@ -58,8 +58,9 @@ void HttpSession::commit(const kv::Transaction& transaction, GroupRequests::Then
   });
 }
 
-// The group refuses a sequence number as bad_request if another node has acknowledged a later one. That node's clock is
-// then ahead of this node's clock, so the write is retried with a larger `ahead`.
+// A write's sequence number is this node's clock plus `ahead`. The group refuses the number as bad_request if another
+// node has acknowledged a later one. That node's clock is then ahead of this node's clock, so the write is retried with
+// a larger `ahead`.
 void HttpSession::write(Bytes command, Duration ahead, GroupRequests::Then<Result<client::Committed>> then,
                         const CallPtr& caller) const {
   const std::uint64_t number = numbers_->begin(ahead);

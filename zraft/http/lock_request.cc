@@ -60,9 +60,9 @@ void LockRequest::begin() {
   enter();
 }
 
-// Renews the session on a timer of its own, because the other steps may wait behind large writes. If the group was
-// recreated, a session of the old group still has its key for a while, so only the keep-alive may notice that the
-// session has ended.
+// Renews the session on a timer of its own, because the other steps may wait behind large writes. The renewal also
+// detects that the session has ended, which the lock's queue may not show: after the group was recreated, the key of an
+// old session stays in the queue for a while.
 void LockRequest::keep_alive_later() {
   loop_.wake_at(loop_.now() + keep_alive_interval, [weak = weak_from_this()] {
     const auto self = weak.lock();
@@ -99,8 +99,8 @@ void LockRequest::deny(const Error& why) {
   wake();
 }
 
-// Ends the request with the error. If the client has lost its role, the node first takes it out of the queue, in the
-// node's own name.
+// Ends the request with the error. If the client has lost its role, the node first removes the client from the lock's
+// queue. The node uses its own rights for that.
 void LockRequest::give_up(const Error& why) {
   if (why.code != Code::denied || requesters_.empty()) return end(refusal_of(why));
   denial_ = why;

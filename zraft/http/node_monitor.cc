@@ -16,7 +16,8 @@ namespace {
 
 constexpr Duration monitor_timeout = Duration::seconds(2);
 constexpr Duration cluster_age_max = Duration::milliseconds(500);
-// The cluster status is cached at least this long per member, because each member's status costs its node time.
+// The cluster status is cached for at least this time multiplied by the number of members, because each member's status
+// costs its node time.
 constexpr Duration cluster_age_for_each = Duration::microseconds(500);
 
 }  // namespace

@@ -13,8 +13,8 @@ namespace {
 constexpr std::string_view capitals = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 constexpr std::size_t shown_max = 100;  // characters of a name in an error
 
-// Returns the part of the path that matches the route's placeholder in capitals, or "" if the route has no placeholder.
-// Returns nullopt if the path does not match.
+// Matches `path` against a route such as "/v1/kv/KEY", where the word in capitals stands for any text. Returns that
+// text, or "" if the route has no such word. Returns nullopt if the path does not match.
 std::optional<std::string> match(std::string_view route, std::string_view path) {
   const std::size_t begin = route.find_first_of(capitals);
   if (begin == std::string_view::npos) return route == path ? std::optional<std::string>("") : std::nullopt;

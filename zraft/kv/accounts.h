@@ -121,8 +121,8 @@ struct Signed {
 [[nodiscard]] Bytes signed_by(const Caller& caller, BytesView message);
 [[nodiscard]] bool is_signed(BytesView bytes);
 [[nodiscard]] bool has_lease_keys(BytesView bytes);
-// Splits the bytes into the caller and the message. Bytes without a valid prefix are returned whole, with an anonymous
-// caller.
+// Splits the result of signed_by() into the caller, which is encoded as a prefix, and the message. Bytes without a
+// valid prefix are returned whole, with an anonymous caller.
 [[nodiscard]] Signed split_signed(BytesView bytes);
 
 // --- commands ---

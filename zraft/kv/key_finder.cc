@@ -42,8 +42,8 @@ std::vector<KeyAccess> keys_of_query(BytesView bytes) {
   return keys_in(decode_query(bytes), false, CountsLeases);
 }
 
-// A message with a second, nested signature counts as a change of accounts, because such a change could be hidden
-// behind that signature.
+// True if the command changes users or roles. A signature is the prefix that names the caller. A command with a second,
+// nested signature counts too, because such a change could be hidden behind that signature.
 bool changes_accounts(BytesView command) {
   const BytesView message = split_signed(command).message;
   return is_account_command(message) || is_signed(message);

@@ -7,8 +7,8 @@
 
 namespace zraft::kv {
 
-// Returns the finder for the key-value store. A message that names a lease counts as an access to all keys, because a
-// lease can own any key.
+// Returns the functions that tell which keys a command or query of the key-value store touches. A message that names a
+// lease counts as an access to all keys, because a lease can own any key.
 [[nodiscard]] KeyFinder key_finder();
 // Like key_finder(), but ignores leases. Use it for a message whose Caller has `lease_keys` (accounts.h), because the
 // store then checks the keys of the leases itself.

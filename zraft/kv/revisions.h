@@ -75,11 +75,12 @@ struct MvccKeyValue {
 //   2^53 to 2^63 - 1   leases with a negative id, since version 10 of the group
 //   above 2^63         leases with a positive id
 //
-// A negative lease id without its own owner number shares the number of the id that differs only in the sign bit.
+// The middle range is too small for all negative ids (has_own_number()). A negative id that does not fit shares the
+// number of the positive id that differs from it only in the sign bit.
 constexpr std::uint64_t lease_bit = std::uint64_t{1} << 63;
 constexpr std::uint64_t sessions_end = std::uint64_t{1} << 53;
-// The owner number of a negative lease id is the id XOR this mask. The ids that would collide with sessions, and so
-// have no number of their own, are then 0xda40... to 0xda5f..., which people are unlikely to choose.
+// The owner number of a negative lease id is the id XOR this mask. For the ids 0xda40... to 0xda5f..., the result would
+// be the number of a session, so they get no number of their own. People are unlikely to choose those ids.
 constexpr std::uint64_t negative_lease_mask = 0xda40'0000'0000'0000;
 
 constexpr bool has_own_number(std::int64_t lease) {
@@ -374,9 +375,9 @@ struct ReadChanges {
   KeyRange keys = {};
   bool wants_previous = false;
   std::uint32_t page_bytes = 0;
-  // If `passed` is unset, an answer never splits a revision, so a large revision may not fit. If it is set, the answer
-  // skips that number of changes of the revision `from`, and may end inside a revision. Builds before group version 10
-  // refuse a query that sets `passed`.
+  // `passed` continues a read inside a revision. If it is set, the answer skips that number of changes of the revision
+  // `from`, and may end inside a revision. If it is unset, an answer never splits a revision, so a large revision may
+  // not fit. Builds before group version 10 refuse a query that sets `passed`.
   std::optional<std::uint64_t> passed = {};
   // If `among` is not empty, only keys in its ranges are reported. The ranges ascend and do not overlap. Requires:
   // `passed` is set. Builds before group version 10 refuse `among`.

@@ -28,7 +28,9 @@ struct StoreUsage {
   std::uint64_t memory_bytes = 0;    // the part of the data and the history that is always in memory
   std::uint64_t held_bytes = 0;      // the memory in use at this member, including history not freed yet
   std::uint64_t deletion_bytes = 0;  // how much a deletion of all keys would add to `held_bytes`
-  bool has_chosen_quota = false;     // if true, the data may take twice the default quota in memory
+  // True if an operator has set a quota that does not follow etcd's rules, and the store keeps values on disk. The data
+  // may then take twice the default quota in memory.
+  bool has_chosen_quota = false;
   std::uint64_t counted_bytes = 0;   // the bytes that the quota limits
   std::uint64_t quota_bytes = 0;     // 0 if there is no quota
   std::uint64_t chosen_quota = 0;    // the limit of `counted_bytes` for Limit::quota; 0: none
@@ -40,7 +42,7 @@ struct StoreUsage {
   Limit reached_by_refused = Limit::none;  // the limit that the refused write would exceed now
   std::uint64_t refused_bytes = 0;
   std::uint64_t refused_index = 0;             // the log index of the refused write
-  std::optional<std::uint64_t> default_quota;  // nullopt if the group has no settings yet
+  std::optional<std::uint64_t> default_quota;  // nullopt before group version 10, which added this setting
   std::optional<std::uint64_t> revision;       // set if the store counts revisions instead of using log indexes
   std::optional<ClusterTime> upkeep_at;        // from this time on, applying a command would free memory
   std::optional<ClusterTime> lease_due;        // before this time, no lease is overdue or needs a checkpoint

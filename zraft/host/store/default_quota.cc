@@ -17,9 +17,11 @@ std::int64_t quota_within(std::int64_t room) {
   return std::max<std::int64_t>(std::min(room, room_max) / (parts + 1) * parts, 1);
 }
 
-// Returns the memory that this store may use at a member. Unaccounted memory beyond `usual` is considered temporary,
-// and counts as free. A member that is down or lags holds less of the store, and so reports too much free memory. The
-// result is therefore capped at `room.total`.
+// Returns the memory that this store may use at the member that has reported `room`.
+//
+// Unaccounted memory is what a process holds beyond the uses that it tracks, and a majority has `usual` bytes of it.
+// Any more is considered temporary, and counts as free. The result is capped at `room.total`, because a member that is
+// down or lags holds less of the store, and so reports too much free memory.
 std::int64_t room_for_store(const StoreSize& store, const node::Room& room, std::uint64_t usual) {
   const auto passing = static_cast<std::int64_t>(
       std::min<std::uint64_t>({room.lost, room.unaccounted - std::min(room.unaccounted, usual), room_max}));
@@ -29,7 +31,7 @@ std::int64_t room_for_store(const StoreSize& store, const node::Room& room, std:
 
 enum class Standing : std::uint8_t { counts, on_trial, too_small, overfull };
 
-// Decides whether a member with less memory than most voters lowers the quota (`counts`).
+// Classifies a member that has less memory than most voters. Only with the result `counts` does it lower the quota.
 //
 // A voter whose memory already matches the quota is never `too_small`: if the data does not fit, the store is full.
 Standing standing_of(const StoreSize& store, const node::Room& room, std::int64_t for_store, bool is_voter) {
@@ -45,9 +47,10 @@ Standing standing_of(const StoreSize& store, const node::Room& room, std::int64_
   return room.age == Age::lasting ? Standing::counts : Standing::on_trial;
 }
 
-// True if a member has too little free memory for the store, and far less than the quota assumes and the majority has.
-// This happens if its other stores take the memory, for example when it joins or restarts with less memory. A node that
-// fills up gradually is not overfull, because it lowers the quota in steps.
+// True if a member's memory for the store (`for_store`) is too little to hold the store, and is also far below both
+// what the quota assumes and what the majority has. This happens if the node's other stores take the memory, for
+// example when the member joins or restarts with less memory. A node that fills up gradually is not overfull, because
+// it lowers the quota in steps.
 bool is_overfull(const StoreSize& store, std::int64_t for_store, std::int64_t of_majority) {
   const std::int64_t own = quota_within(for_store);
   return own < quota_with_margin(store.needed) && std::cmp_less(quota_with_margin(own), store.quota) &&
@@ -60,7 +63,7 @@ DefaultQuota default_quota_for(const StoreSize& store, const raft::Membership& m
   if (membership.voters.empty()) return {};
   const auto report_of = [&room_of](raft::NodeId id) { return room_of(id).value_or(node::Room{}); };
   const std::uint64_t usual = raft::quorum_value(membership, [&](auto id) { return report_of(id).unaccounted; });
-  // The least value that a majority does not exceed.
+  // Applies `value_of` to the voters' reports, and returns the least value that a majority of them does not exceed.
   const auto of_majority = [&](const auto& value_of) {
     return -raft::quorum_value(membership, [&](auto id) { return -value_of(report_of(id)); });
   };

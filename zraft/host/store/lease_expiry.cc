@@ -68,8 +68,9 @@ void LeaseExpiry::check_leases() {
   });
 }
 
-// Waits for the writes in progress, by proposing a no-op write behind them, and then proposes `ends`. The longer the
-// no-op takes, the more renewals were delayed, so the longer the extra wait before that proposal.
+// Proposes `ends`, the commands that end leases, once the writes in progress are done. A no-op write behind those
+// writes shows when they are done. The writes may have delayed renewals, so an extra wait follows, which grows with the
+// time that the no-op took.
 void LeaseExpiry::await_writes(std::vector<Bytes> ends) {
   auto then = [this, life = leadership_->lifetime.watch(), began = loop_.now(),
                ends = std::move(ends)](const node::Reply& reply) mutable {

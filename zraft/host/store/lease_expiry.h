@@ -32,7 +32,8 @@ class LeaseExpiry {
   void begin_leadership();  // the member leads, and has applied an entry of its term
   void end_leadership();
   void on_applied();
-  void on_answering(raft::Index first);  // the entries from `first` on, or queries, are about to be answered
+  // Call just before the member answers queries, or the entries from index `first` on.
+  void on_answering(raft::Index first);
 
  private:
   struct Leadership {

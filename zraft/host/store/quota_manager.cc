@@ -40,7 +40,9 @@ std::int64_t StoreMemoryPool::total() const {
   return static_cast<std::int64_t>(static_cast<double>(first_total) * growth);
 }
 
-// If a store has a chosen quota, `left` is reduced to match: such a store may use twice the sum of its size and `left`.
+// Returns the pool's total and free memory. A store with values on disk and a quota set by an operator
+// (kv::StoreUsage::has_chosen_quota) may use twice the sum of its size and `left`. If there is such a store, `left` is
+// reduced so that the doubled sum still fits.
 node::Room StoreMemoryPool::now() const {
   const std::int64_t taken = used.load(std::memory_order_relaxed);
   const std::int64_t total = this->total();
@@ -130,7 +132,7 @@ void QuotaManager::count(std::uint64_t bytes, bool is_doubled, std::uint64_t cho
   set(unfilled_, claim - std::min(claim, bytes), &room_->unfilled);
 }
 
-// Also true if other stores had already taken the memory when the quota was chosen.
+// Also true if other stores had already taken the memory when the operator set the quota.
 bool QuotaManager::lacks_reserve() const {
   if (room_ == nullptr || usage_.chosen_quota == 0 || room_->stores < 2) return false;
   return claimed_ == 0 || std::cmp_less(room_->now().reserved, room_->unfilled.load());
@@ -143,8 +145,8 @@ void QuotaManager::warn_of_reserve() {
   say(LogLevel::warning, client::problem_of_reserve(member_.shard.options.name));
 }
 
-// Subtracts what the other stores of the node have reserved. A store with a chosen quota may use twice its default
-// quota, so the result is halved for such a store.
+// Subtracts from `room` what the other stores of the node have reserved. A store with values on disk and a quota set by
+// an operator (`has_chosen_quota`) may use twice its default quota in memory, so the result is halved for such a store.
 std::optional<node::Room> QuotaManager::without_reserve_of_others(std::optional<node::Room> room) const {
   if (!room || room->claimed <= claimed_) return room;
   const std::uint64_t reserved = std::min<std::uint64_t>(room->reserved, room_max);
@@ -223,9 +225,9 @@ void QuotaManager::tend() {
   if (wanted) {
     const std::uint64_t named = usage.default_quota.value_or(0);
     const std::uint64_t bytes = usage.data_bytes + usage.history_bytes;
-    // With a memory account and a history, set a quota even for a small store. The quota also limits results, which can
-    // be many times as large as the store. And it shows later leaders how much memory the members had, so the first
-    // leader waits for all their reports.
+    // Set a quota even for a small store if the node tracks its memory (node::MemoryAccount) and the store has a
+    // history. There are two reasons. The quota also limits results, which can be many times as large as the store. And
+    // the quota shows later leaders how much memory the members had, so the first leader waits for all their reports.
     const bool is_always_named = room_ != nullptr && room_->account != nullptr && usage.has_history;
     awaits_reports = is_always_named && named == 0 && !is_complete && loop_.now() - began_ < time_for_first_reports;
     const bool matters = named != 0 || (is_always_named && !awaits_reports) ||
@@ -233,7 +235,8 @@ void QuotaManager::tend() {
     const bool differs = std::max(*wanted, named) - std::min(*wanted, named) > named / quota_steps;
     if (matters && differs) return propose(kv::Configure{.default_quota = wanted});
   }
-  // Propose KeepHistory only if the store has a history. It would start one, and so change the readable revisions.
+  // Any command frees the memory that is due. Use KeepHistory only if the store has a history: otherwise that command
+  // would start a history, and so change the readable revisions.
   if (usage.upkeep_at && *usage.upkeep_at <= *now) {
     return usage.has_history ? propose(kv::KeepHistory{}) : propose(kv::Configure{});
   }

@@ -33,25 +33,27 @@ namespace zraft::host {
 
 // The memory for the stores of a host, shared by its shards.
 struct StoreMemoryPool {
-  // With an account, the total scales with the account's limit, and less is free while its reserve needs the memory.
+  // `its_account` tracks the node's memory and its limit. If it is given, the pool's total scales with that limit. The
+  // pool then also has less free while the node keeps memory back for a deletion of all keys (MemoryKind::reserve).
   explicit StoreMemoryPool(std::uint64_t quota_bytes, std::shared_ptr<const node::MemoryAccount> its_account = nullptr);
   [[nodiscard]] node::Room now() const;
-  // The memory limit that a node needs to hold all these stores with a safe margin. 0 without an account.
+  // The memory limit that a node needs to hold all stores of the pool with a safe margin. 0 if `account` is null.
   [[nodiscard]] std::uint64_t memory_needed() const;
   [[nodiscard]] std::int64_t total() const;
   [[nodiscard]] std::int64_t reservable() const { return total() / 8 * 7; }
 
   const std::shared_ptr<const node::MemoryAccount> account;
-  const std::int64_t first_limit;  // the account's limit at construction
+  const std::int64_t first_limit;  // the node's memory limit when the pool was created
   const std::int64_t first_total;
   std::atomic<std::int64_t> used = 0;
-  std::atomic<std::int64_t> doubled = 0;   // the part of `used` in stores with a chosen quota
-  std::atomic<std::int64_t> claimed = 0;   // the sum of the stores' reservations
+  std::atomic<std::int64_t> doubled = 0;   // the part of `used` in stores with kv::StoreUsage::has_chosen_quota
+  std::atomic<std::int64_t> claimed = 0;   // the memory that stores reserve for quotas set by an operator
   std::atomic<std::int64_t> unfilled = 0;  // the part of `claimed` that is not used yet
   std::atomic<int> stores = 0;             // the number of stores, not counting that of `_roles`
 };
 
-// Prepares a command that the node itself proposes to its store: signs it as the node's, if authentication is on.
+// Prepares a command that the node itself proposes to its store. If authentication is on, adds a prefix that names the
+// node as the caller.
 [[nodiscard]] Bytes from_node(const kv::StoreUsage& store, Bytes command);
 
 class QuotaManager {
@@ -66,7 +68,7 @@ class QuotaManager {
   [[nodiscard]] std::uint64_t quota() const;
   // The store's memory limit, or the default limit that the leader would set. 0 means no limit.
   [[nodiscard]] std::uint64_t memory_limit() const;
-  // True if the store has a chosen quota, and other stores of the node may take the memory that this quota needs.
+  // True if an operator has set the store's quota, and other stores of the node may take the memory that it needs.
   [[nodiscard]] bool lacks_reserve() const;
   [[nodiscard]] std::vector<raft::NodeId> too_small() const { return default_quota().too_small; }
   [[nodiscard]] std::uint64_t memory_needed() const { return room_ == nullptr ? 0 : room_->memory_needed(); }
@@ -96,7 +98,7 @@ class QuotaManager {
   node::Node& node_ = member_.node;
   StoreMemoryPool* const room_ = member_.shard.host.room.get();
   std::uint64_t bytes_ = 0;    // the bytes that this store has taken from `room_`
-  std::uint64_t doubled_ = 0;  // equals `bytes_` if the store has a chosen quota, and otherwise 0
+  std::uint64_t doubled_ = 0;  // equals `bytes_` if `usage_.has_chosen_quota`, and otherwise 0
   std::uint64_t claimed_ = 0;  // this store's parts of StoreMemoryPool::claimed and StoreMemoryPool::unfilled
   std::uint64_t unfilled_ = 0;
   std::uint64_t peak_bytes_ = 0;  // the size before the store shrank; counts until `peak_until_`

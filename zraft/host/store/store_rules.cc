@@ -92,7 +92,7 @@ class StoreRules final : public MachineRules {
 
  private:
   // Reports the store's root users to the host, but only once the store has applied the changes of users in its log.
-  // Until then, a restarted store may be older than the list that the host has saved.
+  // Until then, a restarted store may know an older list of root users than the one that the host has saved.
   void tell_roots() {
     if (!untold_roots_ || !users_.are_known()) return;
     member_.shard.events.roots_read(member_.entry.group_id, *std::exchange(untold_roots_, {}));

@@ -19,7 +19,7 @@ namespace {
 
 using Rank = kv::Needs::Rank;
 
-constexpr std::size_t denial_bytes_max = 32;  // so that large results are not decoded
+constexpr std::size_t denial_bytes_max = 32;  // a larger result is no denial, so it is not decoded
 
 kv::Caller caller_of(const node::Principal& client) {
   if (client.common_name.empty()) return {};
@@ -66,8 +66,9 @@ Error unknown_users() {
           "or use the certificate of root or of its node"};
 }
 
-// Returns the rights that the store must confirm before the request is served. Errors: denied.
-// A client's own signature is removed even while authentication seems to be off, because this member may lag.
+// Signs the request's command or query: adds a prefix that names `client` as the caller. A signature that the client
+// has sent is removed even while authentication seems to be off, because this member may lag.
+// Returns the rights that the store must confirm before the request is served, if any. Errors: denied.
 Result<std::optional<kv::Needs>> sign_for_store(const kv::StoreUsage& store, const node::Principal& client,
                                                 net::RequestBody& request) {
   if (const auto* writes = std::get_if<net::SessionWrites>(&request)) {
@@ -77,7 +78,8 @@ Result<std::optional<kv::Needs>> sign_for_store(const kv::StoreUsage& store, con
   const Message message(request);
   const kv::Signed sent = message.exists() ? kv::split_signed(message.bytes()) : kv::Signed();
   if (kv::is_signed(sent.message)) return fail(Code::denied, "only a node may send a request in the name of a user");
-  // A query needs only the right to read, so any reader could otherwise keep any lock alive.
+  // Only a node may renew leases by a query. A query needs only the right to read, so any reader could otherwise keep
+  // any lock alive.
   if (!client.may_be_host && !roles::is_write(request) && kv::is_renewing_query(sent.message)) {
     return fail(Code::denied, "only a node may renew leases by a query: send the command instead");
   }
@@ -232,8 +234,9 @@ Result<> StoreUsers::check_restrictions() const {
   return {};
 }
 
-// Before version 14, other members may not understand kv::Caller::lease_keys. In such a group, this member checks the
-// leases first, with a query.
+// Lets the request use only leases whose keys all lie within `prefixes`. The prefixes normally travel in
+// kv::Caller::lease_keys, which other members may not understand before version 14. In such a group, this member checks
+// the leases first, with a query.
 Result<MachineRules::Check> StoreUsers::limit_leases(const std::vector<kv::KeyPrefix>& prefixes, raft::Version version,
                                                      net::RequestBody& request) {
   if (version >= versions::v14) {
@@ -252,15 +255,17 @@ Result<MachineRules::Check> StoreUsers::limit_leases(const std::vector<kv::KeyPr
                   node::ReadMode::follower);
 }
 
-// The store also checks the reads that a node sends for its clients. Root may pass before the users are known, because
-// root always exists while authentication is on.
+// Refuses requests that depend on the users while this member does not know them yet. That includes the local reads
+// that a node sends for its clients, because the store checks those too. Root may pass before the users are known,
+// because root always exists while authentication is on.
 Result<MachineRules::Check> StoreUsers::admit(const node::Principal* sender, net::RequestBody& request) {
   const bool is_trusted = sender == nullptr || trusts(*sender);
   if (sender == nullptr || sender->common_name != kv::root_name) {
     const bool is_local = is_local_read(request);
     const bool needs_users = is_local || (!is_trusted && !is_open_to_all(request));
     const bool has_certificate = !is_trusted && !(sender->names.empty() && sender->common_name.empty());
-    // Requests for the member skip this check: a write goes on to the leader, and a read is checked where it is served.
+    // Reads, writes and session requests (is_for_member()) skip check_restrictions() here: a write goes on to the
+    // leader, and a read is checked where it is served.
     const bool lacks_restriction = needs_users && !is_for_member(request) && !check_restrictions();
     if (lacks_restriction || (needs_users && !are_known()) || (is_local && has_certificate && is_joining())) {
       return std::unexpected(unknown_users());

@@ -19,11 +19,13 @@ namespace zraft::host {
 
 // True if a command in this request may take a right away from a client.
 [[nodiscard]] bool may_restrict_users(const net::RequestBody& request);
-// Sets kv::Caller::lease_keys. Requires: the request has a command or a query.
+// Lets the request use only leases whose keys all lie within `prefixes`, by setting kv::Caller::lease_keys.
+// Requires: the request has a command or a query.
 void sign_lease_keys(const std::vector<kv::KeyPrefix>& prefixes, net::RequestBody& request);
 // Removes the key prefixes in kv::Caller::lease_keys from the request, and returns these prefixes.
 [[nodiscard]] std::vector<kv::KeyPrefix> take_lease_keys(net::RequestBody& request);
-// Returns the store's refusal of a lease, if the reply has one. The request has passed StoreUsers::limit_leases().
+// Returns an error if the reply says that the store has denied the use of a lease.
+// Requires: the request has passed StoreUsers::limit_leases().
 [[nodiscard]] Result<> verdict_on_leases(const net::Reply& reply, bool is_write);
 
 class StoreUsers {
