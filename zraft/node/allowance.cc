@@ -23,8 +23,9 @@ void Allowance::State::add(std::size_t bytes) {
   if (static_cast<std::int64_t>(bytes) < 0) room->notify();
 }
 
-// A long-lived MemoryKind (up to `watches`) must leave the reserve free. But it is not refused just because short-lived
-// kinds use the reserve's memory at the moment.
+// The kinds up to MemoryKind::watches are long-lived: waiting does not free their memory. They must leave
+// MemoryKind::reserve free. But if the other kinds temporarily use the reserve's memory, that does not shrink the
+// allowance of a long-lived kind.
 std::size_t Allowance::size() const {
   const Terms& terms = state_->terms;
   const MemoryAccount* const account = state_->account.get();

@@ -23,16 +23,16 @@ class Allowance {
  public:
   struct Terms {
     MemoryKind kind = MemoryKind::other;
-    std::int64_t eighths = 4;  // the size, in eighths of the memory that the others leave free
+    std::int64_t eighths = 4;  // the size, in eighths of the node's memory that all other users leave free
     std::size_t least = 0;     // the minimum size, even when memory is short
     std::size_t most = SIZE_MAX;
-    std::int64_t least_part = 128;  // a second minimum size: the limit of the account, divided by this
+    std::int64_t least_part = 128;  // a second minimum size: the node's memory limit, divided by this
   };
   using Share = std::shared_ptr<const void>;
 
   // Implicit, so that a number can serve as a fixed allowance.
   Allowance(std::size_t size = SIZE_MAX) : Allowance(nullptr, {.most = size}) {}
-  // Without an account, the size is `most`.
+  // `account` tracks the memory of the whole node. If it is null, the size is fixed at `terms.most`.
   Allowance(std::shared_ptr<MemoryAccount> account, Terms terms);
 
   [[nodiscard]] std::size_t size() const;
@@ -40,12 +40,13 @@ class Allowance {
   [[nodiscard]] const MemoryAccount* account() const { return state_->account.get(); }  // may be null
 
   // True if `amount` more bytes fit. `own`: the bytes that the requesting client already holds. One client gets at most
-  // seven eighths, so that it cannot lock out the others.
+  // seven eighths of the allowance, so that it cannot lock out other clients.
   [[nodiscard]] bool has_room(std::size_t amount, std::size_t own = 0) const;
   // Takes `amount` bytes until the returned Share is destroyed. Returns null unless has_room().
   [[nodiscard]] Share take(std::size_t amount, std::size_t own = 0) const;
-  // Connections and watches may use memory that histories and the reserve have yet to fill. Returns the bytes that they
-  // must give back because the stores have grown.
+  // Returns the bytes that the users of this allowance must give back because the key-value stores have grown. This
+  // happens to connections and watches, which may use memory that the stores' histories and MemoryKind::reserve do not
+  // need yet.
   [[nodiscard]] std::size_t surplus() const;
   // Returns the signal that is notified when more bytes may be available.
   [[nodiscard]] const std::shared_ptr<RoomSignal>& room() const { return state_->room; }

@@ -21,15 +21,16 @@ class ByteWindow {
   static constexpr std::size_t bytes_min = std::size_t{5} << 19;
   static constexpr std::size_t small_write_bytes = std::size_t{4} << 10;
 
-  // True if a write of this size may follow those in flight. The last write that is admitted may exceed the window.
-  // Medium and small writes may fill two and three windows, so that they need not wait until a larger write has left.
+  // True if a write of this size may follow those in flight. The last write that is admitted may exceed the window. The
+  // limit is twice the window for a medium write and three times for a small write, so that such writes need not wait
+  // until a larger write has left.
   [[nodiscard]] bool has_room_for(std::size_t bytes, std::size_t bytes_in_flight) const {
     const std::size_t windows = bytes <= small_write_bytes ? 3 : bytes <= medium_write_bytes ? 2 : 1;
     return bytes_in_flight < windows * (bytes_min + further_bytes_);
   }
 
   void on_sent(std::size_t bytes) { sent_bytes_ += bytes; }
-  // Call when writes have left the pipeline.
+  // Call when writes have left the pipeline. `delay`: the latency that even the smallest write has.
   void on_ended(Instant now, Duration delay) {
     const Duration period = now - counted_since_;
     if (period < std::max(delay, period_min)) return;

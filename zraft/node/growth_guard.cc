@@ -12,7 +12,7 @@ namespace {
 constexpr std::int64_t yield_pause_min = 10;
 constexpr std::int64_t yield_pause_max = 10'000;
 constexpr std::size_t small_log = std::size_t{1} << 20;  // a smaller log is not worth a second snapshot on a full disk
-constexpr std::size_t small_entry = 256;                 // covers entries such as the keep-alives of sessions
+constexpr std::size_t small_entry = 256;  // an entry up to this size counts as small, such as a session's keep-alive
 
 }  // namespace
 
@@ -22,7 +22,8 @@ bool GrowthGuard::has_room_for(std::size_t bytes) const {
 
 Result<> GrowthGuard::check(raft::EntryType type, BytesView data, BytesView command, std::size_t bytes) {
   if (has_room_for(bytes)) return {};
-  // Commands that add no data always pass. Only a LargeState can identify them; otherwise small entries pass.
+  // Commands that add no data always pass. Only a machine with a LargeState can identify them. For any other machine,
+  // small entries pass instead.
   if (member_.runner.has_large_state() ? !member_.runner.machine().adds_data(type, data, command)
                                        : bytes <= small_entry)
     return {};
@@ -62,7 +63,8 @@ GrowthGuard::Shortage GrowthGuard::shortage() const {
                  .disk = std::ranges::min({member_.log.disk(), member_.snapshots.disk(unsaved)}, {}, &Level::left)};
   found.disk.used = std::min(found.disk.used + unsaved, found.disk.limit);
   const Obstacle of_refused = is_recent ? obstacle_for(refused_->bytes) : Obstacle::none;
-  // A log that refuses entries is worse than a disk that is nearly full.
+  // Report the obstacle to the last refused write if small writes meet none, or if it is the worse one: disk_full,
+  // where the log refuses entries, is worse than disk_nearly_full.
   if (of_refused != found.obstacle && (found.obstacle == Obstacle::none || of_refused == Obstacle::disk_full)) {
     found.obstacle = of_refused;
     found.bytes = refused_->bytes;
@@ -71,7 +73,8 @@ GrowthGuard::Shortage GrowthGuard::shortage() const {
   return found;
 }
 
-// The next snapshot of a store writes the values of the log again, so they need disk space twice, maybe on two disks.
+// A key-value store's next snapshot writes the values that are in the log a second time. So these values need disk
+// space twice, and the log and the snapshots may be on different disks.
 Obstacle GrowthGuard::obstacle_to_growth(std::size_t bytes) const {
   if (!member_.runner.has_stopped() && member_.runner.has_large_state()) {
     const std::size_t unsaved = bytes + unsaved_bytes();
@@ -93,8 +96,9 @@ void GrowthGuard::note_refusal(std::size_t bytes) {
   refused_ = {.bytes = bytes, .since = goes_on ? refused_->since : now, .last = now};
 }
 
-// Refuses a write because the disk is nearly full. Returns `busy`, so that the client retries, as long as something may
-// help: first a new measurement and a snapshot, then another leader. After that it returns no_space.
+// Refuses a write because the disk is nearly full. Tries to get space: first by a new measurement of the disk and a
+// snapshot, then by a handover to another leader. Returns `busy` while these may still help, so that the client
+// retries. After that it returns no_space.
 std::unexpected<Error> GrowthGuard::refuse() {
   const Instant now = member_.loop.now();
   const raft::Index snapshot = member_.core.snapshot().last.index;

@@ -23,7 +23,7 @@ namespace zraft::node {
 
 // For how long shortage() uses the size of the last refused write, if no later write succeeds.
 constexpr Duration refusal_memory = Duration::seconds(120);
-// A wait of this length is no longer part of normal operation.
+// If writes are refused or stay uncommitted for this long, that is no longer normal operation.
 constexpr Duration long_wait = Duration::seconds(5);
 
 class GrowthGuard {

@@ -32,7 +32,8 @@ struct SnapshotNeeds {
   // Roughly the disk space that the state needs; set only if a snapshot can free disk space.
   std::optional<std::uint64_t> stored_bytes;
   bool has_waste = false;  // the last snapshot has left wasted disk space for the next snapshot to free
-  // The size of the values that no snapshot has yet, in percent of what may arrive while a snapshot is written.
+  // The size of the unsaved values, which are in no snapshot yet. It is in percent of the amount that may arrive while
+  // a snapshot is written.
   std::uint64_t unsaved_percent = 0;
   std::uint64_t unlogged_bytes = 0;  // the bytes of unsaved values that are not in the log
   std::uint64_t copied_bytes = 0;    // the bytes of unsaved values that were copied into memory of their own

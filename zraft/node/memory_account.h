@@ -56,22 +56,23 @@ class MemoryAccount {
   void add(MemoryKind kind, std::int64_t bytes);
   // Records a measurement of the process's total memory. The part beyond drawn() counts as `other`.
   void note_measured(std::uint64_t bytes);
-  // Ends a period of measurements. The minimum of `other` over the period then counts as long-lived, such as the
-  // fragmentation that a deletion of keys has left. Call this function and note_measured() on the same thread.
+  // Ends a period of measurements. The minimum of MemoryKind::other over the period then counts as long-lived: as
+  // memory that waiting does not free, such as the fragmentation after a deletion of keys. Call this function and
+  // note_measured() on the same thread.
   void end_period();
 
   // Returns the bytes that all users together may still take. Negative if they hold too much.
   [[nodiscard]] std::int64_t free() const;
-  // Like free(), but for the long-lived kinds, if the short-lived kinds release their memory. It does not change with
-  // the load.
+  // Returns the bytes that the long-lived kinds (MemoryKind::stores to `watches`) may still take. It assumes that the
+  // other kinds release their memory, so it does not change with the load.
   [[nodiscard]] std::int64_t free_for_long_lived() const;
-  // Like free_for_long_lived(), but for the stores, if connections and watches release their memory too
-  // (Allowance::surplus).
+  // Returns the bytes that MemoryKind::stores may still take. Unlike free_for_long_lived(), it assumes that connections
+  // and watches release their memory too (Allowance::surplus).
   [[nodiscard]] std::int64_t free_for_stores() const;
-  // Returns the unused part of the memory that is set aside for the stores. Connections and watches may not use it,
-  // because a snapshot fills it faster than they could give it back.
+  // Returns the unused part of the memory that is set aside for the stores. Connections and watches may not use this
+  // part, because a snapshot fills it faster than they could give it back.
   [[nodiscard]] std::int64_t promised() const;
-  // Returns the long-lived part of `other`, minus what an idle node holds.
+  // Returns the part of MemoryKind::other that waiting does not free (see end_period()), minus what an idle node holds.
   [[nodiscard]] std::int64_t unaccounted() const;
   // Returns the signal that is notified when free() may have risen.
   [[nodiscard]] const std::shared_ptr<RoomSignal>& room() const { return room_; }

@@ -26,7 +26,8 @@ constexpr std::uint8_t new_life_number = 8;
   return payload;
 }
 
-// Returns the random number of the entry, or nullopt if the payload is of another kind of entry.
+// Returns the random number in the entry with which a recovered group begins. Returns nullopt if the payload is of
+// another kind of entry.
 [[nodiscard]] inline std::optional<std::uint64_t> decode_new_life(BytesView payload) {
   Decoder from(payload);
   const bool is_new_life = from.u8() == new_life_number;

@@ -21,8 +21,8 @@ namespace zraft::node {
 
 class OldLogReads {
  public:
-  // Receives the entries. `news` is set if a read has failed, and with the code ok for the member's first successful
-  // read.
+  // Receives the entries. `news` holds the error if the read has failed. It holds the code ok for the member's first
+  // successful read, and for the first one after a failure. Otherwise it is nullopt.
   using Done = std::function<void(raft::OldEntries entries, const std::optional<Error>& news)>;
 
   // Requires: the loop, the worker and the log outlive this object. `done` must not destroy it.

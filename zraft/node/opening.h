@@ -19,13 +19,15 @@
 
 namespace zraft::node {
 
-constexpr std::uint64_t alias_bit = std::uint64_t{1} << 63;  // set in every alias, and in no real session id
+// An alias is the random id that a client uses until it knows the real id of its session. This bit is set in every
+// alias, and in no real id.
+constexpr std::uint64_t alias_bit = std::uint64_t{1} << 63;
 
 [[nodiscard]] constexpr bool is_alias(SessionId session) { return session.value >= alias_bit; }
 
 // The fields with which a write opens its session. Each write of the session has them, until one write is answered.
 struct Opening {
-  raft::Index after;  // an index that was committed before the client chose the alias
+  raft::Index after;  // an index that was committed before the client chose its provisional session id, the alias
   std::uint32_t timeout_ms = 0;
   friend bool operator==(const Opening&, const Opening&) = default;
 };

@@ -46,7 +46,8 @@ struct Outcome {
   }
 };
 
-// The outcome of an entry that has done more than give a result, without that result.
+// The Outcome of an entry that has more to report than a result, such as changes or a refusal. Its `result` is empty,
+// because results are stored separately.
 struct Effects : Outcome {
   raft::Index index;
 };
@@ -71,7 +72,7 @@ class Outcomes {
     raft::Index last;
     Instant begun;
     Duration time;            // the job ends with the first entry that finishes after `begun + time`
-    bool is_on_loop = false;  // the job runs on the loop, so it ends before a long entry (large_state.h)
+    bool is_on_loop = false;  // the job runs on the event loop, so it ends before a slow entry (large_state.h)
   };
 
   // Requires: the loop outlives the calls of add().

@@ -9,8 +9,9 @@ namespace zraft::node {
 namespace {
 
 constexpr std::size_t questions_max = 64;  // limit for the queries in one job, because answers may be large
-// Limits for fetching values from the disk: concurrent jobs, bytes per job, and trials per query. A query that needs
-// more bytes counts as long. So does a query that keeps missing values because the state changes.
+// Limits for fetching values from the disk: concurrent jobs, bytes per job, and trials per query. A trial runs the
+// query without reading the disk, to find the values that it misses. A query that needs more bytes is handled as a long
+// query. So is a query that keeps missing values because the state changes.
 constexpr std::size_t fetches_max = 2;
 constexpr std::uint64_t fetch_bytes_max = std::uint64_t{4} << 20;
 constexpr std::uint8_t trials_max = 3;

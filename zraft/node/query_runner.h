@@ -52,7 +52,7 @@ class QueryRunner {
     Answer answer;
     Instant deadline;
     Abandoned is_abandoned;
-    std::shared_ptr<Fetch> fetch = {};  // the values that the last trial of this query was missing
+    std::shared_ptr<Fetch> fetch = {};  // the values on the disk that the last run of this query was missing
     std::uint8_t trials = 0;
 
     [[nodiscard]] bool is_unwanted(Instant now) const {

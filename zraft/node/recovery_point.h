@@ -29,7 +29,8 @@ namespace zraft::node {
   const auto mark = std::ranges::find(membership.removed, zero[0]);
   if (membership.removed.end() - mark < 3) return std::nullopt;
   const raft::Position last{{mark[1].value ^ zero[1].value}, {mark[2].value ^ zero[2].value}};
-  // If the ids after the mark belong to real members, they decode to implausibly large numbers.
+  // An old recovery has stored only `mark`, without a position. The next two ids then belong to real members, and
+  // decode to implausibly large numbers.
   return last.term.value >> 36U == 0 && last.index.value >> 56U == 0 ? std::optional(last) : std::nullopt;
 }
 

@@ -29,7 +29,7 @@ class RoomHistory {
 
  private:
   std::int64_t total_ = -1;
-  std::int64_t former_ = 0;  // the last lasting total, or the largest total reported since then
+  std::int64_t former_ = 0;  // the last total that held for `lasts_after`, or the largest total reported since then
   std::uint64_t run_ = 0;
   Instant lasts_at_;
 };

@@ -17,7 +17,8 @@ RoomWaiter::~RoomWaiter() {
   loop_.cancel(timer_);
 }
 
-// A new signal causes one retry in any case, because it may have been notified since the caller's check.
+// The first wait for a signal always schedules a retry, because the signal may have been notified between the caller's
+// check for capacity and this call.
 void RoomWaiter::wait(const std::shared_ptr<RoomSignal>& signal) {
   is_waiting_ = true;
   const auto [entry, is_new] = signals_.try_emplace(signal);

@@ -25,7 +25,8 @@ void RoundTrip::measure() {
   });
 }
 
-// Old times are forgotten, because the majority may now include a member that is further away.
+// Records a measured round trip. Shorter times from old periods are forgotten, because the majority may now include a
+// member that is further away.
 void RoundTrip::note(Duration time) {
   if (time_ == Duration{} || round_trip_period <= loop_.now() - period_began_) {
     time_ = time_ == Duration{} ? time : shortest_in_period_;

@@ -20,8 +20,9 @@
 
 namespace zraft::node {
 
-// Maximum duration of a job, apart from its last entry or query. The loop also sends heartbeats and votes, which must
-// not wait for many large commands. A job on the worker delays only queries and a stop, so it may take longer.
+// Maximum duration of a job of the state machine, apart from its last entry or query. A job on the event loop is short,
+// because heartbeats and votes must not wait for many large commands. A job on the worker thread delays only queries
+// and a stop, so it may take longer.
 constexpr Duration batch_time_on_loop = Duration::milliseconds(2);
 constexpr Duration batch_time_on_worker = Duration::milliseconds(50);
 

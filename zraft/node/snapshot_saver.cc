@@ -14,7 +14,7 @@ constexpr std::uint64_t long_log = small_snapshot;
 constexpr std::uint64_t small_waste = std::uint64_t{4} << 20;  // less wasted disk space is not worth a snapshot
 constexpr std::uint64_t unpaced_percent = 15;
 constexpr Duration paced_time_max = Duration::seconds(4);
-// A member that needs a snapshot repeats its request sooner.
+// A member that needs a snapshot repeats its request within this time. After it, nobody counts as waiting any more.
 constexpr Duration asker_gone_after = Duration::seconds(10);
 constexpr Duration pause_for_snapshot_max = Duration::milliseconds(250);
 
@@ -129,9 +129,9 @@ bool SnapshotSaver::is_due(raft::Index index) const {
   return state_bytes <= small_snapshot || state_bytes <= log_bytes * 2;
 }
 
-// True if a new snapshot would free disk space. A snapshot may be up to 1.5 times as large as its state. The state must
-// also have shrunk since the last snapshot. Otherwise a state that underestimates its size would cause one snapshot
-// after another.
+// True if a new snapshot would free disk space. The newest snapshot counts as wasteful only if it is more than 1.5
+// times as large as the state, and the state has shrunk since that snapshot. Without the second condition, a state that
+// underestimates its size would cause one snapshot after another.
 bool SnapshotSaver::wastes_disk() const {
   if (needs_.has_waste) return machine_.applied() > snapshot_;
   if (!needs_.stored_bytes || !has_rules()) return false;
@@ -154,8 +154,8 @@ void SnapshotSaver::on_log_full() {
   machine_.pump_later();
 }
 
-// The budget for unsaved values is released at a steady rate, so that it suffices for a snapshot that takes nearly
-// twice as long as the last one.
+// While a snapshot is written, SnapshotNeeds::unsaved_percent may rise only at a steady rate. At that rate, it reaches
+// 100 after nearly twice the duration of the last snapshot.
 bool SnapshotSaver::is_ahead_of_snapshot() const {
   if (!is_saving_routinely() || needs_.unsaved_percent <= unpaced_percent || is_outrun()) return false;
   const auto percent = static_cast<std::int64_t>(needs_.unsaved_percent - unpaced_percent);

@@ -54,8 +54,8 @@ class SnapshotSaver {
   // disable snapshots.
   void on_log_full();
   // Writes a new snapshot because the newest one was lost, even if nothing was applied since. Retries until it
-  // succeeds. A machine that can sync needs the snapshot only for other members, so its retries end when replace() is
-  // no longer called.
+  // succeeds. Exception: a machine that can sync its own storage needs the snapshot only for other members, so for it
+  // the retries end when replace() is no longer called.
   void replace();
 
   // What the LargeState has reported after the last batch of entries. All zero if the machine has no LargeState.
@@ -70,7 +70,7 @@ class SnapshotSaver {
   [[nodiscard]] bool has_snapshots() const { return !no_snapshots_; }
   // False while a failed snapshot waits for its retry, or if the machine does not support snapshots.
   [[nodiscard]] bool may_save() const { return !no_snapshots_ && retry_timer_ == TimerId{}; }
-  // The memory besides the log that the state frees when all entries are in a snapshot.
+  // The memory that the state frees once all entries are in a snapshot. The memory of the log is not included.
   [[nodiscard]] std::uint64_t copied_bytes() const {
     return needs_.copied_bytes + (is_saving_ ? saved_needs_.copied_bytes : 0);
   }

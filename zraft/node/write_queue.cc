@@ -13,7 +13,8 @@ namespace zraft::node {
 namespace {
 
 constexpr std::size_t allowance_min = 4;
-constexpr std::size_t allowance_growth = 4;  // the most by which each applied command raises the allowance
+// Each applied command raises `allowance_`, the limit for unapplied entries, by at most this number.
+constexpr std::size_t allowance_growth = 4;
 // A command's cost in the FairQueue includes its time in the state machine: 1 ms counts as much as 100 KB.
 constexpr std::int64_t nanoseconds_for_byte = 10;
 constexpr std::int64_t command_cost_min = 64;
@@ -29,7 +30,7 @@ constexpr const char* too_many =
     "too many writes wait for the leader (requests_max, uncommitted_bytes_max), and nothing was written: send less";
 
 // True if even `allowance_min` commands of this cost take longer than unapplied_time_max. A write may then miss its
-// deadline although the allowance admits it.
+// deadline although the limit for unapplied entries admits it.
 bool is_slow(Duration cost) { return unapplied_time_max < cost * static_cast<std::int64_t>(allowance_min); }
 
 }  // namespace
@@ -102,8 +103,8 @@ void WriteQueue::propose_all(const Flow& flow, raft::EntryType type, raft::Batch
   keep({.flow = flow, .type = type, .deadline = deadline, .done = std::move(done), .batch = std::move(batch)});
 }
 
-// Adjusts the allowance, but always allows twice the last batch. Otherwise a machine with a slow commit() would never
-// get larger batches.
+// Adjusts the limit for unapplied entries to the machine's speed. The limit is at least twice the last batch, or a
+// machine with a slow commit() would never get larger batches.
 void WriteQueue::on_applied(std::size_t commands, Duration took) {
   forget_applied();
   if (commands > 0) {
@@ -121,8 +122,8 @@ void WriteQueue::on_applied(std::size_t commands, Duration took) {
   });
 }
 
-// Counts the next `count` indexes of the log as entries of this queue. If the node refuses the entries, the entries
-// that get these indexes count instead.
+// Records that the next `count` log indexes hold entries of this queue, so they count towards its limit for unapplied
+// entries. If the node refuses the entries, whichever entries get these indexes count instead.
 void WriteQueue::note_next_entries(std::size_t count, std::size_t bytes) {
   window_.on_sent(bytes);
   const raft::Index end = node_.runner().applied() + node_.unapplied();
@@ -151,9 +152,9 @@ std::size_t WriteQueue::room_for(std::size_t bytes) const {
   return allowance_ - std::min(allowance_, unapplied());
 }
 
-// Estimates, with a margin, when an entry that enters the log now is answered. After a single slow command the estimate
-// is capped, so that writes with long timeouts are not refused; after two it is not. An idle machine always gets a
-// write, because only a write corrects `cost_`.
+// Estimates, with a margin, when an entry that enters the log now is answered. If only the last batch was slow, the
+// estimate is capped, so that writes with long timeouts are not refused. If the last two were slow, there is no cap.
+// For an idle machine the estimate is now: it must get a write, because only a write corrects `cost_`.
 Instant WriteQueue::earliest_answer() const {
   if (unapplied() == 0) return loop_.now();
   const auto wait = [this](Duration cost) { return cost * static_cast<std::int64_t>(unapplied() + 1) * 3 / 2; };
@@ -204,8 +205,8 @@ void WriteQueue::enqueue(Waiting write) {
                     : waiting_.push(flow, bytes, std::move(write), of_machine);
 }
 
-// Refuses writes from the back of the queue, where the longest backlog ends. A write of the flow `after_all` may be at
-// the back too, but its caller has no backlog, so that write stays.
+// Refuses writes from the back of the queue, which holds the newest write of the caller with the longest backlog. A
+// write with the Flow `after_all` may be at the back too, but its caller has no backlog, so that write stays.
 void WriteQueue::refuse_excess() {
   std::vector<Waiting> spared;
   for (; is_overfull(); count_memory()) {
@@ -289,7 +290,8 @@ void WriteQueue::sweep() {
   const Instant earliest = earliest_answer();
   const auto is_late = [&](Waiting& write) { return is_too_late(write, earliest); };
   for (Waiting& write : waiting_.take_if(is_late)) refuse(std::move(write), too_late);
-  // Writes that arrived while the state machine was fast have low costs, and would stay ahead of all later writes.
+  // If commands have become much slower, queue the waiting writes again at the current cost. Otherwise they would keep
+  // their low costs, and stay ahead of all later writes.
   if (command_cost() <= lowest_command_cost_ * cost_rise_max) return;
   for (Waiting& write : waiting_.take_all()) enqueue(std::move(write));
 }

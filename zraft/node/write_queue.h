@@ -42,13 +42,13 @@ class WriteQueue {
   WriteQueue(WriteQueue&&) = delete;
   WriteQueue& operator=(WriteQueue&&) = delete;
 
-  // Like Node::propose() and propose_all(), but the write may wait here. A waiting write gets `busy` as soon as it
-  // cannot meet its deadline, unless Machine::outlives_deadline() holds for it. If too many writes wait, the newest
-  // write of the flow with the longest backlog gets `busy`.
+  // Like Node::propose() and propose_all(), but the write may wait here. `flow` identifies the caller; callers take
+  // turns. A waiting write gets `busy` as soon as it cannot meet its deadline, unless Machine::outlives_deadline()
+  // holds for it. If too many writes wait, the newest write of the caller with the longest backlog gets `busy`.
   void propose(const Flow& flow, raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {},
                Binding binding = {});
   void propose_all(const Flow& flow, raft::EntryType type, raft::Batch batch, Instant deadline, Done done);
-  // For Flow::kind.
+  // The values of Flow::kind, which says what kind of id Flow::caller is.
   enum Kind : std::uint8_t { session, link, handle, barrier };
   // A write of this flow enters the log after all writes that are already waiting. A full queue does not refuse it.
   static constexpr Flow after_all{.kind = barrier};

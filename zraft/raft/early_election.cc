@@ -30,7 +30,8 @@ bool Core::is_in_early_election() const { return early_election_ && now_ < early
 
 bool Core::competes_early() const { return is_in_early_election() && early_election_->competes && can_campaign(); }
 
-// Returns false, and begins no election, if this member's promise for a leader's lease still holds (thesis 6.4.1).
+// Begins an election that does not wait for the timers. Returns false, and begins none, while this member's promise for
+// a leader's lease still holds (thesis 6.4.1).
 bool Core::begin_early_election(NodeId gone) {
   if (now_ < config_.promised_until || (config_.lease_reads && is_protecting_leader())) return false;
   early_election_ = {.gone = gone, .end = now_ + config_.election_timeout};
@@ -50,7 +51,8 @@ void Core::on(const LookForLeader& /*input*/) {
   look_for_leader();
 }
 
-// Notes that `voter` has no leader. Repeats this member's request for a leader, because `voter` may have been down.
+// Notes that `voter` has no leader. Sends `voter` this member's own search for a leader again, because `voter` may have
+// been down the first time.
 void Core::note_leaderless(NodeId voter) {
   if (!leaderless_voters_ || !membership().is_voter(voter) || is_among(*leaderless_voters_, voter)) return;
   leaderless_voters_->push_back(voter);
@@ -72,7 +74,8 @@ bool Core::is_better_than(NodeId rival, const RequestPreVote& request) const {
   return request.proposed == Term{} || rank(rival, request.last) < rank(config_.self, log_.last());
 }
 
-// Called with each request for a pre-vote or for a leader. Returns true if this member campaigns instead of `rival`.
+// Called when `rival` requests a pre-vote or searches for a leader. Returns true if this member campaigns instead of
+// `rival`.
 bool Core::compete_with(NodeId rival, const RequestPreVote& request) {
   if (!competes_early()) return false;
   const auto* const role = std::get_if<Candidate>(&role_);

@@ -18,16 +18,18 @@ constexpr std::int64_t timeouts_without_service = 4;  // election timeouts after
 bool Core::can_serve(const Progress& progress) const { return can_vote(progress) && progress.pace().keeps_up(); }
 
 // True if this leader's state machine is far behind that of another voter, because it hangs or replays a long log. The
-// node refuses writes to keep the backlog of a slow machine short, so two consecutive rounds (pace.h) that each take
-// half the time limit count too.
+// lag is measured in rounds: a round ends when this machine has applied what the fastest one had at the round's start
+// (pace.h). One round that takes the time limit counts. Two consecutive rounds of half the limit count too, because the
+// node refuses writes to keep the backlog of a slow machine short.
 bool Core::is_late(const Leader& role) const {
   const Duration time_limit = config_.election_timeout * timeouts_without_service;
   return (role.pace.was_slow() ? time_limit / 2 : time_limit) <= role.pace.lag(now_);
 }
 
-// Chooses the target of a handover. Prefers a voter that can serve, then a log that is not full, then a high priority,
-// then a long log. After quiescence no voter has answered yet; drive_handover() waits for the answers. A voter with
-// priority 0 is chosen only if this leader's state machine is late.
+// Chooses the target of a handover. Prefers a voter for which can_serve() holds, then a log that is not full, then a
+// high priority, then a long log. When the group has just woken from idleness, no voter has answered yet;
+// drive_handover() waits for the answers. A voter with priority 0 is chosen only if this leader's state machine lags
+// (is_late).
 std::optional<NodeId> Core::successor(const std::function<bool(NodeId)>& is_allowed) const {
   const auto* role = std::get_if<Leader>(&role_);
   if (role == nullptr) return std::nullopt;
@@ -50,7 +52,7 @@ void Core::on(const Transfer& input) {
   if (role == nullptr) return refuse(Code::not_leader);
   if (role->handover) return refuse(Code::busy);
   const auto target = input.target ? input.target : successor();
-  // P70: the target must be able to lead.
+  // The target must be able to lead (P70 in test/pitfalls.md).
   const bool can_lead = target && *target != config_.self && std::ranges::binary_search(membership().voters, *target);
   if (!can_lead) return refuse(input.target ? Code::bad_request : Code::timeout);
   hand_over(*role, {.target = *target, .id = input.id, .is_named = input.target.has_value()});
@@ -98,7 +100,8 @@ void Core::drive_handover(Leader& role) {
 // - if the state machine lags that long behind the state machine of another voter.
 // - to a member with a higher priority, when it is up to date.
 void Core::give_way(Leader& role, const Tick& tick) {
-  if (tick.runs_long_query) role.pace = {};  // restarts the round, so the machine can catch up after the query
+  // After a long query, measure the lag anew, so that the state machine has time to catch up.
+  if (tick.runs_long_query) role.pace = {};
   role.pace.note(applied_, role.front, now_, config_.election_timeout);
   if (role.handover || now_ < role.handover_pause || !membership().is_voter(config_.self)) return;
   const auto best = successor();
@@ -114,9 +117,9 @@ void Core::give_way(Leader& role, const Tick& tick) {
 }
 
 // Hands over if the leader's disk stalls, because a leader answers a write only when the entry is durable in its own
-// log. If the others have committed entries that this disk has not stored for an election timeout, their disks work,
-// and one of them can lead without waiting for its own timeout. They must have been ahead for a while, or a group whose
-// disks are all slow would pass the leadership around.
+// log. If the other voters have committed entries that this disk has not stored for an election timeout, their disks
+// work. One of them can then lead without waiting for its own timeout. These voters must have been ahead for half an
+// election timeout, or a group whose disks are all slow would pass the leadership around.
 void Core::leave_stalled_disk(Leader& role) {
   if (role.handover || disk_answers() || commit_ <= promises_.durable()) return;
   if (role.pace.lag(now_) < config_.election_timeout / 2) return;
@@ -135,8 +138,8 @@ void Core::leave_office(Leader& role) {
   }
 }
 
-// P72: `admit` has checked the term, and only the leader that this member follows is obeyed. There is no pre-vote,
-// because the others still hear the leader and would refuse it (P73).
+// Obeys only the leader that this member follows; admit() has already checked the term (P72 in test/pitfalls.md). Skips
+// the pre-vote, because the other voters still hear the leader and would refuse it (P73).
 void Core::on(Follower& role, const Message& message, const TimeoutNow& body) {
   const bool may_stand = !is_removed_ && !hard_.is_incomplete && membership().is_voter(config_.self) && disk_answers();
   if (role.leader != message.from || !may_stand || applied_ < body.applied) return;

@@ -15,8 +15,8 @@
 
 namespace zraft::raft {
 
-// Returns the id that stands for the group `former` in the list of removed members. It is scrambled, because programs
-// may give both groups and members small ids.
+// A recovered group records the group `former`, whose place it takes, as an id in its list of removed members. Returns
+// that id. It is scrambled, because programs may give both groups and members small ids.
 [[nodiscard]] inline NodeId mark_of(GroupId former) { return {Random(former.value).next() | 1}; }
 
 [[nodiscard]] inline bool was_removed(const Membership& membership, NodeId id) {
@@ -28,8 +28,8 @@ namespace zraft::raft {
   return was_removed(membership, mark_of(former));
 }
 
-// Returns the id, for the list of removed members, that records that `founder` has started the group alone in this
-// term, while the other members were empty (replacement.cc).
+// Returns an id to store in the list of removed members. The id records that `founder` has started the group alone in
+// this term, while the other members had no log (replacement.cc).
 [[nodiscard]] inline NodeId founder_mark(NodeId founder, Term term) {
   constexpr std::uint64_t tag = 0xf0'04'de;
   return {(tag << 40U) | (Random(Random(founder.value).next() ^ term.value).next() >> 24U)};
@@ -44,8 +44,8 @@ namespace zraft::raft {
   return founder == membership.voters.end() ? NodeId{} : *founder;
 }
 
-// True if a member whose log ends in `last_term` may be missing a membership change by the founder, and so must not
-// campaign.
+// True if a member whose log ends in `last_term` must not campaign, because it may be missing a membership change by
+// the founder, the member that has started the group alone.
 [[nodiscard]] inline bool waits_for_founder(const Membership& membership, NodeId self, Term last_term) {
   const NodeId founder = founder_in(membership, last_term);
   return founder != NodeId{} && founder != self;

@@ -51,10 +51,11 @@ Code Core::may_append(Leader& role, std::size_t payload_size, std::size_t taken)
   return Code::ok;
 }
 
-// Returns how many of the first entries of `append` a full follower accepts anyway.
+// Returns how many of the first entries of `append` a follower accepts although its log is full.
 // Thesis 3.6.2: a new leader commits nothing until a majority has its first entry, and so all entries before it. After
-// a restart, nobody knows what is committed, so no snapshot can free memory for these entries. The log stays bounded:
-// they are in the leader's memory, and a member whose log is mostly committed accepts none of them.
+// a restart, nobody knows what is committed, so no snapshot can free memory for these earlier entries. The log still
+// stays bounded, because they all fit in the leader's memory. Also, a member whose log is mostly committed accepts no
+// command beyond its limit.
 std::size_t Core::count_exempt(Term term, const Append& append) const {
   const Index commit = std::max(commit_, std::min({append.commit, append.previous.index, log_.last().index}));
   const bool is_mostly_uncommitted = log_.bytes_after(commit) * 2 >= log_.bytes_after(snapshot_.last.index);
@@ -65,7 +66,8 @@ std::size_t Core::count_exempt(Term term, const Append& append) const {
   return static_cast<std::size_t>(std::ranges::find_if(append.entries, is_limited) - append.entries.begin());
 }
 
-// A follower's limit is above the leader's, so that only a follower whose snapshots lag or fail reaches it.
+// A follower's limit for the log size is above the leader's, so that only a follower whose snapshots lag or fail
+// reaches it.
 std::span<const Record> Core::acceptable_entries(const Append& append) {
   if (append.entries.empty() || shrink_log_to(config_.log_bytes_max + config_.uncommitted_bytes_max)) {
     return append.entries;

@@ -39,8 +39,9 @@ void Core::on(const OldEntries& input) {
   send(input.member, Append{.previous = *input.previous, .commit = commit_, .entries = input.entries});
 }
 
-// P32: detects a lost append by sending an empty one, which the member rejects if earlier entries are missing. If the
-// entries in flight came from memory and were dropped since, their term is unknown, so the leader probes again.
+// Detects a lost append by sending an empty one, which the member rejects if earlier entries are missing (P32 in
+// test/pitfalls.md). If the entries in flight came from memory and were dropped since, their term is unknown, so the
+// leader probes again.
 void Core::look_for_lost_message(Progress& progress) {
   if (!reads_old_log_ || progress.can_send(config_.replication)) return;
   const std::optional<Position> previous = progress.old_previous();

@@ -16,10 +16,10 @@ namespace zraft::raft {
 
 class Pace {
  public:
-  // Records that the member has applied the log up to `applied`, and the fastest member up to `front`. A round is short
-  // if it takes less than `limit`.
+  // Records that the member has applied the log up to `applied`, and the fastest member up to `front`. A round ends
+  // when the member reaches the `front` of the round's start. The member keeps up if its rounds take less than `limit`.
   void note(Index applied, Index front, Instant now, Duration limit) {
-    // The index falls if the member has restarted.
+    // `applied` is below `applied_` if the member has restarted.
     const bool is_in_time = began_ && now - *began_ < limit && applied_ <= applied;
     const Duration took = lag(now);
     applied_ = applied;

@@ -32,8 +32,9 @@ bool Core::drops_only_lost(const Reconfigure& input) const {
          input.wanted.find(input.lost) == nullptr && input.wanted.voters == others;
 }
 
-// True while a single-step change from three voters to two may be uncommitted. The other two voters may then continue
-// under the previous membership. So this member is not in every majority, which the rules for two voters require.
+// True while a single-step change from three voters to two may be uncommitted. The two other voters of the previous
+// membership may then still form a majority without this member. The rules for two voters do not apply then, because
+// they require that this member is in every majority.
 bool Core::may_have_third_voter() const {
   if (log_.membership_index() <= commit_ || membership().is_joint() || membership().voters.size() != 2) return false;
   return log_.membership_at(log_.membership_index() - 1).membership.voters.size() > 2;
@@ -83,8 +84,8 @@ void Core::replace_without_leader(const Reconfigure& input) {
   adopt(role, single_step(membership(), std::move(wanted)));
 }
 
-// Appends a membership without being the leader. The entry counts among the first entries of the group, which no leader
-// has sent, so it has their term.
+// Appends a membership before the group's first election, as the member that has started the group alone. The entry
+// counts among the group's first entries, which no leader has sent, so it has the same term as they do.
 void Core::append_as_founder(const Membership& wanted) {
   Bytes payload;
   encode(wanted, payload);
@@ -94,8 +95,9 @@ void Core::append_as_founder(const Membership& wanted) {
   tell(Event::Kind::adopts_membership, {}, position);
 }
 
-// Returns the log index of the newest membership that this member knows to be committed. Returns 0 if that is the
-// group's first membership, or if `other` is its only voter, because neither can show that `other` has an old disk.
+// Returns the log index of the newest membership that this member knows to be committed, for show_membership(). Returns
+// 0 if that membership cannot prove that `other` runs on an old copy of its disk: if it is the group's first
+// membership, or if `other` is its only voter.
 // A change begins only after the previous change is committed. So the next-to-last membership of the log is committed
 // even while the commit index is unknown, as after a restart.
 Index Core::membership_to_show(NodeId other) const {
@@ -114,8 +116,8 @@ void Core::show_membership(NodeId to) {
 }
 
 // True if the message proves that this member, the only voter, runs on an old copy of its disk. The only voter takes
-// part in every election and every commit, so it cannot otherwise have missed either. Such a member commits entries of
-// its own as soon as it starts, so no leader can repair it.
+// part in every election and every commit, so only an old disk explains why it has missed one. Such a member commits
+// entries of its own as soon as it starts, so no leader can repair it.
 bool Core::is_old_copy(const Message& message) const {
   if (!is_only_voter() || hard_.is_incomplete) return false;
   if (is_of_leader(message)) {

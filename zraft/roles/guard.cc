@@ -15,8 +15,8 @@ constexpr Right of_all_keys = right_of(Port::listen, "SessionWrites");
 
 using Way = net::Requester::Way;
 
-// Checks a request in which a front end has batched the writes of several clients. After a refusal, the front end sends
-// each write or renewal alone, so that each client gets its own verdict.
+// Checks a request in which a front end (the server for HTTP or etcd's API) has batched the writes of several clients.
+// After a refusal, the front end sends each write or renewal alone, so that each client gets its own verdict.
 Result<> check_shared(const KnownRoles& known, const net::Requesters& clients, const net::RequestBody& request) {
   for (const auto& client : clients) {
     const Rights rights = rights_of(known, *client);
@@ -50,7 +50,8 @@ Result<std::vector<kv::KeyPrefix>> check_alone(const Rights& rights, const node:
 
 }  // namespace
 
-// A node that has left `_roles` learns of changed roles too late, so its front ends treat the roles as unknown.
+// A node that has left the group `_roles`, which stores the roles, learns of their changes too late. So for the clients
+// of its front ends (HTTP and etcd's API), the roles count as unknown.
 Rights rights_of(const KnownRoles& known, const net::Requester& client) {
   if (known.has_left && client.way == Way::front_end) return {.kind = Rights::Kind::unknown};
   return rights_of(known, &client.certificate, client.way == Way::link_of_node);
@@ -86,8 +87,8 @@ Result<Verdict> Guard::admit(const Caller& caller, net::RequestBody& request, In
     if (!lease_keys) return refuse(caller, lease_keys.error(), now);
     verdict.lease_keys = std::move(*lease_keys);
     is_of_front_end ? open_sessions_to_admin(rights, request) : sign(rights, &client->certificate, request);
-    // While the roles are unknown, the client may be only a former admin. So it cannot declare the whole group
-    // destroyed, and the roles end only when every member of `_roles` has been destroyed.
+    // While the roles are unknown, the client may no longer be an admin. So it may not declare the whole group
+    // destroyed (`ends_group`). The roles then end only when every member of the group `_roles` has been destroyed.
     auto* const destruction = std::get_if<net::DestroyPeer>(&request);
     if (destruction != nullptr && rights.kind == Rights::Kind::repairs) destruction->ends_group = false;
   }

@@ -37,8 +37,9 @@ class Caller {
   Caller(std::shared_ptr<const node::Principal> sender, net::Requesters requesters, std::uint64_t link = 0)
       : sender_(std::move(sender)), requesters_(std::move(requesters)), link_(link), is_this_node_(false) {}
 
-  // The certificate of the other side of the connection, or of the front end. Null: the sender is a node without a
-  // certificate. `may_be_host` is set only if the sender has also introduced itself as a node.
+  // The certificate of the other side of the connection, or of the front end (the server for HTTP or etcd's API). Null:
+  // the sender is a node without a certificate. Principal::may_be_host is set only if the sender has also introduced
+  // itself as a node.
   [[nodiscard]] const std::shared_ptr<const node::Principal>& sender() const { return sender_; }
   [[nodiscard]] const net::Requesters& requesters() const { return requesters_; }
   [[nodiscard]] std::uint64_t link() const { return link_; }  // the number of the connection; 0: inside this process

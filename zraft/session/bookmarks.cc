@@ -19,12 +19,13 @@ namespace {
 constexpr BytesView bookmark_magic = "zraftbmk";
 constexpr std::uint16_t bookmark_format = 1;
 constexpr std::uint16_t format_with_journal = 2;
-// Sessions move to the journal once they take `small_sessions_bytes`, and bookmarks have stored `repeated_bytes_max` of
-// them in total. A write to the journal needs a sync, which costs about as much as storing that many bytes.
+// Each commit stores the sessions again, in its bookmark. They move to a journal file instead once they take
+// `small_sessions_bytes`, and all bookmarks together have stored `repeated_bytes_max` of them. A write to the journal
+// needs a sync, which costs about as much as storing `repeated_bytes_max`.
 constexpr std::size_t small_sessions_bytes = std::size_t{16} << 10;
 constexpr std::uint64_t repeated_bytes_max = std::uint64_t{256} << 10;
-// The journal starts over in its other file when it has outgrown both `small_journal_bytes` and `tables_in_journal`
-// times the size of the session table.
+// The journal alternates between two files. It starts over in the other file when it has outgrown both
+// `small_journal_bytes` and `tables_in_journal` times the size of the session table.
 constexpr std::uint64_t small_journal_bytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t tables_in_journal = 4;
 
@@ -33,8 +34,8 @@ std::unexpected<Error> failed_in(const char* function, const Result<T>& result) 
   return fail(result.error().code, std::string(function) + " of the state machine has failed: " + result.error().text);
 }
 
-// Encodes a bookmark. `sessions` is the encoded session table or, with a journal, the changes since the end of the
-// journal.
+// Encodes a bookmark, which the state machine stores with each commit. `sessions` is the encoded session table or, with
+// a journal, the changes since the end of the journal.
 Bytes bookmark_of(std::uint64_t owner, raft::Index index, const std::optional<JournalEnd>& journal,
                   BytesView sessions) {
   Bytes bytes;
@@ -101,7 +102,7 @@ Result<Stored> Bookmarks::load() {
   Result<Bookmark> bookmark = decode_bookmark(*bytes);
   if (!bookmark && bookmark.error().code != Code::corrupt) return fail(bookmark);
   if (!bookmark) return Stored{.doubt = breach("bookmark() returns other bytes than commit() has got")};
-  // Return an error, not a Stored::doubt: that would restore a snapshot over the state of another member.
+  // Return an error. Setting Stored::doubt instead would restore a snapshot over the state of another member.
   if (bookmark->owner != place_.owner && bookmark->index != raft::Index{}) {
     return fail(Code::wrong_owner,
                 "open() of the state machine has opened the state of another member or group: keep each state in "
@@ -125,14 +126,15 @@ Result<> Bookmarks::load_journal(Bookmark& bookmark) {
   return {};
 }
 
-// Called after a commit. Moves the sessions to the journal once bookmarks have repeated enough of them. A failed write
-// to the journal is no error: the next bookmarks just stay large.
+// Called after a commit. Moves the sessions from the bookmarks to the journal once storing them with each commit has
+// become too expensive. A failed write to the journal is no error: the next bookmarks just stay large.
 Result<> Bookmarks::write_journal_if_due(raft::Index index, SessionTable& table, BytesView sessions) {
   const bool is_due = sessions.size() >= small_sessions_bytes && repeated_bytes_ >= repeated_bytes_max;
   repeated_bytes_ = is_due ? 0 : repeated_bytes_ + sessions.size();
   if (!is_due || table.version() < versions::v12 || place_.journal.write == nullptr) return {};
   const bool goes_on = journal_ && journal_->size < std::max(small_journal_bytes, table.memory() * tables_in_journal);
-  // Sync before the other file is overwritten, so that no crash can bring back a bookmark that refers to that file.
+  // Sync the machine before the journal's other file is overwritten, so that no crash can bring back an old bookmark
+  // that refers to that file.
   if (Result<> synced = goes_on ? Result<>() : sync(); !synced) return synced;
   const JournalEnd other{.file = static_cast<std::uint8_t>(journal_ ? 1 - journal_->file : 0), .index = {}};
   const Result<JournalEnd> end = goes_on ? append_to_journal(place_.journal, *journal_, sessions, index)

@@ -32,8 +32,9 @@ Replies replies_of(const SessionTable& table) {
   return replies;
 }
 
-// Adds a write to `certain`, the replies that the table must have, if it is its session's oldest unacknowledged write.
-// Any other write may have been refused, because the results of earlier writes were too large.
+// `certain` lists the replies that the session table must have. Adds the record's write to it if that is the oldest
+// unacknowledged write of its session. Any other write may have been refused, because the results of earlier writes
+// were too large.
 void add_if_oldest(const raft::Record& record, Replies& certain) {
   if (record.type() != raft::EntryType::session) return;
   const auto entry = decode_entry(split(record.payload()).entry);

@@ -32,7 +32,8 @@ class SessionRecords final : public MachineStorage {
   node::StateMachine& machine_;
   const bool is_on_disk_;
   const bool has_commands_;
-  raft::Index restored_;  // durable() after restore(), until end_batch() checks it; 0 if it did not change
+  // The machine's durable() after restore(), kept until end_batch() checks it. 0 if restore() did not change durable().
+  raft::Index restored_;
 };
 
 }  // namespace zraft::session

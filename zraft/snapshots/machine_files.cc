@@ -46,7 +46,8 @@ struct JournalNote {
 
 std::string note_path_of(raft::GroupId log) { return storage::join(snapshot_directory_of(log), "journal"); }
 
-// Returns nullopt if the note does not exist or is torn.
+// Reads the note, a file that describes a valid prefix of the session journal (see write_noted_journal()). Returns
+// nullopt if the note does not exist or is torn.
 Result<std::optional<JournalNote>> read_journal_note(storage::Files& snapshot_files, raft::GroupId log) {
   const auto is_there = snapshot_files.exists(note_path_of(log));
   if (is_there && !*is_there) return std::nullopt;

@@ -25,9 +25,9 @@ constexpr const char* journals_directory = "sessions";
 [[nodiscard]] Result<> write_journal_file(storage::Files& files, raft::GroupId log, std::uint8_t file,
                                           std::uint64_t offset, BytesView bytes);
 
-// Like write_journal_file(), but also updates the journal's note. Only the bookmark in the state machine says how much
-// of the journal is needed, and a recovery cannot read the bookmark. So the note, the file `journal` beside the
-// member's snapshots, describes a prefix of the journal. After a crash, that prefix may omit the last writes.
+// Like write_journal_file(), but also updates the journal's note: the file `journal` beside the member's snapshots,
+// which describes a prefix of the journal. After a crash, that prefix may omit the last writes. A recovery needs the
+// note because it cannot read the bookmark in the state machine, which alone says how much of the journal is needed.
 // Layout: u8 file, u64 size, u32 checksum of that many bytes, u32 checksum of the note.
 [[nodiscard]] Result<> write_noted_journal(storage::Files& files, storage::Files& snapshot_files, raft::GroupId log,
                                            std::uint8_t file, std::uint64_t offset, BytesView bytes);

@@ -23,7 +23,8 @@ enum class MachineMark : std::uint8_t {
   restoring,  // a restore has begun, and may have replaced a part of the state
 };
 
-// True if `name` is that of the mark, of the journal's note (machine_files.h), or of their temporary files.
+// True if `name` is that of the file with the MachineMark, of the journal's note (machine_files.h), or of their
+// temporary files.
 [[nodiscard]] bool is_name_of_mark(const std::string& name);
 
 // `files` is the file system that holds the snapshots. A damaged mark counts as `restoring`. Errors: io.

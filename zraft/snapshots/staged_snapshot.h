@@ -26,8 +26,9 @@ namespace zraft::snapshots {
   return path.starts_with(staged_directory_of(""));
 }
 
-// Removes the staged snapshot in `directory`, and the directory too unless it has other entries. Does nothing if
-// `directory` is a symbolic link, is not a directory, or has no staged snapshot. Errors: io.
+// Removes the staged snapshot in `directory`, which is a snapshot written before its member exists. Removes the
+// directory too, unless it has other entries. Does nothing if `directory` is a symbolic link, is not a directory, or
+// has no staged snapshot. Errors: io.
 [[nodiscard]] inline Result<> remove_staged(storage::Files& files, const std::string& directory) {
   const auto type = files.type_of(directory);
   if (!type) return fail(type);

@@ -57,8 +57,8 @@ Result<std::optional<OldLog::Found>> OldLog::read_some(const Wanted& wanted) {
 
 // --- files ---
 
-// Tries the segment's name first and then its name as a spare, because a segment may be renamed to a spare at any time,
-// but never back.
+// Tries the segment's name first, and then the name that it has as a spare file that awaits reuse. This order is safe
+// because a segment may be renamed to a spare at any time, but never back.
 Result<> OldLog::open(std::uint64_t segment) {
   if (file_ != nullptr && file_number_ == segment) return {};
   const std::string spare = join(source_.directory, spare_name(segment));
@@ -109,8 +109,8 @@ Result<OldLog::Batch> OldLog::next_batch(Cursor& cursor) {
 
 // --- the first pass ---
 
-// Finds the segment where the first pass begins: the newest one at whose start the group's log ended before the bound.
-// An entry that did not exist at the start of a segment is in that segment or a later one.
+// Finds the segment where the first pass begins: the newest one at whose start the group's log ended before
+// `wanted.bound`. An entry that did not exist at the start of a segment is in that segment or a later one.
 Result<> OldLog::begin(const Wanted& wanted) {
   const auto names = files_.list(source_.directory);
   if (!names) return fail(names);
@@ -149,8 +149,8 @@ void OldLog::begin_after(raft::Position base) {
   ready_.clear();
 }
 
-// Continues the first pass. Returns true when it has reached the base of the log, or false after `passed_at_once`
-// bytes.
+// Continues the first pass, which notes the terms and file offsets of the entries. Returns true when it has reached
+// `wanted.base`, or false after `passed_at_once` bytes.
 Result<bool> OldLog::pass_on_to(const Wanted& wanted) {
   for (std::uint64_t bytes = 0; term_at(wanted.base.index) != wanted.base.term;) {
     if (bytes >= passed_at_once) return false;
@@ -181,8 +181,8 @@ Result<> OldLog::note(const Item& item, Place place) {
   } else if (const auto* start = std::get_if<GroupStartItem>(&item.body)) {
     begin_after(start->base.last);
   } else if (const auto* mark = std::get_if<MarkItem>(&item.body)) {
-    // Start over if the mark's base does not match the noted entries: a snapshot from another member may replace
-    // entries that were never committed.
+    // A MarkItem sets a new base of the log. Start over if that base does not match the entries seen so far: a snapshot
+    // from another member may replace entries that were never committed.
     const raft::Position base = mark->base.last;
     if (last_ < base.index || term_at(base.index).value_or(base.term) != base.term) begin_after(base);
   }
@@ -217,8 +217,9 @@ std::optional<raft::Term> OldLog::term_at(raft::Index index) const {
   return stretch == nullptr ? std::nullopt : std::optional(stretch->first.term);
 }
 
-// Returns the last index whose entry exceeds neither the index nor the term of `bound`. If all noted terms are higher,
-// returns first_known(). The lagging member then rejects the entries, and the next bound is earlier.
+// Returns the last index whose entry exceeds neither the index nor the term of `bound`. If all terms that the first
+// pass has seen are higher, returns first_known(). The lagging member then rejects the entries, and the next read has
+// an earlier bound.
 raft::Index OldLog::last_within(raft::Position bound) const {
   raft::Index index = bound.index;
   for (const Stretch* at = stretch_of(index); at != nullptr && bound.term < at->first.term; at = stretch_of(index)) {
@@ -233,8 +234,8 @@ raft::Index OldLog::last_within(raft::Position bound) const {
 // entry.
 Result<> OldLog::take_more(raft::Index wanted) {
   if (!ready_.empty() && ready_.front().index() == wanted) return {};
-  // Move the cursor to the entry's stretch unless this read continues the last one. A read after the last verified
-  // entry (`next_` is 0) also moves it, because the cursor may have skipped later entries.
+  // Move the cursor to the Stretch that holds the entry, unless this read continues the last one. If the last read has
+  // ended at `verified_`, the cursor may have skipped later entries. `next_` is 0 then, so the cursor moves too.
   if (!ready_.empty() || next_ != wanted) taken_ = {.place = stretch_of(wanted)->place, .chain = std::nullopt};
   ready_.clear();
   next_ = wanted;

@@ -89,7 +89,7 @@ class OldLog final : public node::OldLogReader {
   std::uint64_t file_number_ = 0;
 
   std::optional<raft::Index> begun_for_;
-  Cursor passed_;                         // the position of the first pass
+  Cursor passed_;                         // the position of the first pass, which notes the entries' terms and offsets
   std::optional<raft::Position> before_;  // the entry before `first_`, if it is known
   raft::Index first_;
   raft::Index last_;
@@ -97,7 +97,7 @@ class OldLog final : public node::OldLogReader {
   std::vector<Stretch> stretches_;
   std::uint64_t bytes_ = 0;  // total size of all noted entries
 
-  Cursor taken_;                    // the position of the second pass
+  Cursor taken_;                    // the position of the second pass, which takes the entries themselves
   raft::Index next_;                // the entry that the second pass takes next; 0 if the pass must seek first
   std::deque<raft::Record> ready_;  // entries that the second pass has taken, but read() has not returned yet
 };

@@ -127,7 +127,8 @@ Result<> Referee::open_reference(const std::string& directory) {
 
 Result<> Referee::feed(const raft::Record& record) {
   entries_.emplace_back();
-  if (record.type() == raft::EntryType::command) {  // clients send their commands as session entries instead
+  // Only commands that a member has proposed for a specific term have this type. Clients use session entries.
+  if (record.type() == raft::EntryType::command) {
     ++counts_.in_term;
     const Sample data(record.payload());
     if (!bound_.contains({record.term(), data})) report("the command " + data.text + " is committed in another term");

@@ -31,8 +31,8 @@ constexpr const char* simulated_name = "simulated";  // the name of both the gro
 
 class Referee final : public sim::Machines {
  public:
-  // `directory`: where the reference instance keeps its files. Requires: the arguments, except `directory`, outlive
-  // this object.
+  // `directory`: the place for the files of the reference, the instance of the state machine with which all members are
+  // compared. Requires: the arguments, except `directory`, outlive this object.
   Referee(sim::World& world, const Simulation& simulation, const std::string& directory, Counts& counts);
 
   [[nodiscard]] host::Backends backends_of(sim::SimHost& host) override;

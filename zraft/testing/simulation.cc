@@ -28,7 +28,8 @@ namespace {
 
 constexpr std::size_t spare_hosts = 2;
 constexpr std::size_t writers = 3;
-constexpr Duration request_timeout = Duration::seconds(30);  // a step without faults may take three times as long
+// The timeout of one request. A step of the run without faults may take three times as long.
+constexpr Duration request_timeout = Duration::seconds(30);
 
 // The source of commands for all clients of a run, and how many commands are left to send.
 struct Supply {
@@ -355,7 +356,8 @@ class Run {
 
   bool restart_all() {
     for (const auto& host : hosts_) {
-      // Every run of this host's process has ended in a crash, including this one.
+      // `run` counts the starts of this host's process. Each earlier start has ended in a crash, and the current one
+      // does now.
       counts_.crashes += host->process().run;
       ++counts_.power_failures;
       host->end(sim::Ending::power_lost);

@@ -52,7 +52,8 @@ bool is_printable_string(const std::string& text) {
   return text.find_first_not_of(allowed) == std::string::npos;
 }
 
-// OpenSSL has already refused invalid UTF-8.
+// True if Go accepts each string in the name. UTF-8 needs no check here, because OpenSSL has already refused invalid
+// UTF-8.
 bool has_valid_strings(const X509_NAME* name) {
   for (int i = 0; i < X509_NAME_entry_count(name); ++i) {
     const ASN1_STRING* const value = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, i));

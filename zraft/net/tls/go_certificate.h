@@ -56,7 +56,8 @@ struct GoCertificate {
   GoPolicies policies;
 };
 
-// Parses the certificate as Go does. Errors: bad_request; the text has no subject, so put the certificate's name first.
+// Parses the certificate as Go does. Errors: bad_request; the text is the rest of a sentence, which the caller begins
+// with the certificate's name.
 [[nodiscard]] Result<GoCertificate> read_as_go(X509* certificate);
 
 // Returns the subject's alternative names. Returns none if they cannot be decoded.

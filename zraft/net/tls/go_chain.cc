@@ -19,7 +19,7 @@ constexpr int parents_tried_max = 100;  // limits the work that an unauthenticat
 
 int check_alone(const GoCertificate& certificate) {
   if (certificate.has_unknown_critical_extension) return X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION;
-  // X509_cmp_current_time() would refuse a time without seconds, or with a zone.
+  // Uses ASN1_TIME_cmp_time_t(), because X509_cmp_current_time() would refuse a time without seconds, or with a zone.
   const std::time_t now = std::time(nullptr);
   const int begin = ASN1_TIME_cmp_time_t(X509_get0_notBefore(certificate.x509), now);
   if (begin != 0 && begin != -1) return X509_V_ERR_CERT_NOT_YET_VALID;
@@ -43,7 +43,8 @@ bool has_signature_that_go_knows(X509* certificate) {
          (flags & X509_SIG_INFO_TLS) != 0;
 }
 
-// RFC 5280, section 6.1, for a user who accepts any policy. Then only the lowest level of the tree of policies matters.
+// Validates the chain's policies as in RFC 5280, section 6.1, for a user who accepts any policy. For such a user, only
+// the lowest level of the RFC's policy tree matters.
 bool has_valid_policies(const GoChain& chain) {
   const std::string any = "2.5.29.32.0";
   const auto lower = [](std::int64_t& count, bool is_step, std::optional<std::int64_t> limit) {

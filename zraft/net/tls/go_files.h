@@ -23,7 +23,8 @@ void use_algorithms_of_go(SSL_CTX* context);
 [[nodiscard]] Result<> load_authorities_as_go(SSL_CTX* context, const std::string& file);
 
 // Trusts the CAs of this machine: the first bundle that exists, and all files in the usual folders. SSL_CERT_FILE and
-// SSL_CERT_DIR replace these places. OpenSSL would look only where the system that built it keeps its links.
+// SSL_CERT_DIR replace these places. OpenSSL's default is not used, because it covers only the paths of the system on
+// which OpenSSL was built.
 void load_system_authorities_as_go(SSL_CTX* context);
 
 }  // namespace zraft::net

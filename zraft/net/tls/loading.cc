@@ -238,7 +238,8 @@ Result<SSL*> shake_hands_in_memory(SSL* connecting, SSL* accepting) {
   for (const std::size_t side : {0U, 1U}) SSL_set_bio(sides[side], ends[side], ends[side]);
   SSL_set_connect_state(connecting);
   SSL_set_accept_state(accepting);
-  constexpr std::size_t turns_max = 64;  // a long certificate chain needs several turns
+  // The two sides call SSL_do_handshake() in turns. A long certificate chain needs several turns.
+  constexpr std::size_t turns_max = 64;
   for (std::size_t turn = 0; turn < turns_max && SSL_is_init_finished(accepting) != 1; ++turn) {
     SSL* const ssl = sides[turn % 2];
     ERR_clear_error();

@@ -19,7 +19,9 @@ struct PemBlock {
 
 struct PemFile {
   std::vector<PemBlock> blocks;  // all undamaged blocks
-  std::string problem;           // describes the first damage, to follow the file's name; empty if there is none
+  // Describes the first damage, as the rest of a sentence that begins with the file's name. Empty if there is no
+  // damage.
+  std::string problem;
 };
 
 // Accepts CRLF, byte order marks, text between the blocks, and blank lines within them.
