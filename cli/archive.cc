@@ -109,8 +109,9 @@ Result<archive::Moment> moment_of(const Command& command, const Restore& restore
   return *date;
 }
 
-// Returns the digest by which a repeated restore recognizes the group that it has already created. Hashes the request
-// and not the restored state, because the same request can select a newer state when it is repeated.
+// Returns a hash of the restore request. The hash becomes part of the new group's id, so a repeated restore recognizes
+// the group that it has already created. A hash of the restored state would not do, because the same request can select
+// a newer state when it is repeated.
 std::uint32_t digest_of(const Restore& restore, const std::string& place) {
   std::uint64_t hash = 0;
   for (const std::string& text : {place, restore.from, restore.at}) hash = mix(hash, text);

@@ -20,8 +20,8 @@ namespace zraft::cli {
 // The state of a group at the point in time that a restore requests, extracted from an archive into temporary files.
 class ArchivedMoment {
  public:
-  // Extracts the state. Prints to stderr how it has interpreted --at, and any warnings. Errors: those of
-  // archive::extract().
+  // Extracts the requested state from the archive. Prints to stderr the date that it has read from --at, and any
+  // warnings. Errors: those of archive::extract().
   [[nodiscard]] static Result<std::unique_ptr<ArchivedMoment>> extract(const Command& command, const Restore& restore);
 
   [[nodiscard]] const archive::Extracted& extracted() const { return extracted_; }
@@ -34,7 +34,8 @@ class ArchivedMoment {
   TemporaryDirectory directory_;
   Folder scratch_;
   archive::Extracted extracted_;
-  std::uint32_t digest_ = 0;  // of the request; lets a repeated restore recognize its group
+  // A hash of the restore request, by which a repeated restore recognizes the group that it has already created.
+  std::uint32_t digest_ = 0;
 };
 
 // Writes the key-value store of a backup, or of a point in time in an archive, as a file for `etcdutl snapshot

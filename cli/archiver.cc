@@ -64,7 +64,8 @@ class SharedReport {
   archive::Date set_at_ = present_date();
 };
 
-// Repeats `attempt` while it fails with the code `passing`, because a server may start later than this process.
+// Repeats `attempt` for as long as it fails with the error code `passing`, and returns the first other result. The
+// server that `attempt` contacts may start later than this process.
 template <class Attempt>
 auto until_reachable(Code passing, const Attempt& attempt) {
   for (archive::Date complained;; std::this_thread::sleep_for(start_pause)) {
@@ -82,8 +83,8 @@ auto until_reachable(Code passing, const Attempt& attempt) {
 Result<net::Origin> probe_nodes(Command& command) {
   auto loaded = load_certificates(command);
   if (!loaded) {
-    // Certificates that load only with TlsIdentity::address are for nodes with etcd's flags. These nodes may be down
-    // right now, so return all_failed, which makes the caller retry.
+    // If the certificates load when they are checked by address and not by node name, they are meant for nodes that run
+    // with etcd's flags. Those nodes may just be down, so return all_failed, which makes the caller retry.
     Command by_address = command;
     by_address.tls_identity = TlsIdentity::address;
     return fail(load_certificates(by_address) ? Code::all_failed : loaded.error().code, loaded.error().text);

@@ -13,7 +13,8 @@ namespace zraft::cli {
 
 [[nodiscard]] std::string metrics_of(const archive::ArchiverReport& report, archive::Date now);
 
-// Returns after SIGTERM or SIGINT, or if the archive cannot be used without a change of the settings.
+// Runs the continuous backup until SIGTERM or SIGINT arrives. Returns earlier if the archive is unusable and only a
+// change of the settings can help.
 [[nodiscard]] Outcome run_archiver(Command command, const Archive& wanted);
 
 }  // namespace zraft::cli

@@ -17,8 +17,8 @@
 namespace zraft::cli {
 namespace {
 
-constexpr std::size_t part_bytes_min = std::size_t{8} << 20;  // S3 requires 5 MiB in each part but the last
-constexpr std::uint64_t parts_planned_max = 9'000;            // S3 allows 10,000 parts
+constexpr std::size_t part_bytes_min = std::size_t{8} << 20;  // above S3's minimum of 5 MiB for all parts but the last
+constexpr std::uint64_t parts_planned_max = 9'000;            // leaves a margin below S3's limit of 10,000 parts
 constexpr std::size_t requests_at_once = 16;
 
 std::string xml_escaped(BytesView text) {
@@ -63,8 +63,8 @@ class Upload final : public backup::Output {
                                                    .query = {{"uploadId", id_}},
                                                    .body = list,
                                                    .result_tag = "CompleteMultipartUploadResult"}));
-    // An earlier attempt may have completed the upload although its response was lost. Then the object has the full
-    // size.
+    // not_found can mean that an earlier attempt has completed the upload, and only its response was lost. So count the
+    // upload as done if the object exists with exactly the uploaded size.
     if (!joined && joined.error().code == Code::not_found) {
       const auto end = client_.send({.key = key_, .offset = size_ - 1, .length = 2});
       if (end && end->body.size() == 1) joined = {};
@@ -101,11 +101,11 @@ class Upload final : public backup::Output {
   S3Client& client_;
   const std::string key_;
   const std::size_t part_bytes_;
-  std::string id_;  // of the multipart upload; empty if none is open
+  std::string id_;  // the id of the multipart upload; empty if none is open
   Bytes part_;
   std::size_t parts_ = 0;
   std::string listed_parts_;
-  std::uint64_t size_ = 0;  // of the parts that were sent
+  std::uint64_t size_ = 0;  // the total bytes of the parts sent so far
 };
 
 class Bucket final : public archive::ObjectStore {
@@ -157,7 +157,8 @@ class Bucket final : public archive::ObjectStore {
 
   Result<> remove(const std::string& name) override { return send_deletion({.key = prefix_ + name}); }
 
-  // Only full backups are large enough for a multipart upload, so the other folders have nothing to clean up.
+  // Aborts the abandoned multipart uploads in `folder`. Only the folder of full backups can have any, because no other
+  // object is large enough for a multipart upload.
   Result<> remove_unfinished(const std::string& folder, const Chooser& is_abandoned) override {
     if (folder != archive::full_folder) return {};
     const std::string start = start_of(folder);

@@ -16,10 +16,11 @@ namespace zraft::cli {
 
 // Loads the TLS context of a command. Returns null without TLS. Errors: bad_request.
 //
-// Nodes that run with etcd's flags identify each other by address, so their certificates need not contain a node name.
-// They serve only a few commands, such as `status`, none of which sends or receives keys. If the usual check by name
-// fails for such a command, this function tries a context that checks by address. It returns that context only if all
-// answering nodes report `serves_only_peers`, which shows that they run with etcd's flags.
+// The usual context checks the node name in each certificate. But nodes that run with etcd's flags identify each other
+// by address, so their certificates may lack a node name. Such nodes serve only a few commands, such as `status`, that
+// transfer no stored keys. For these commands, if the usual context fails, this function tries one that checks the
+// address instead. It returns that context only if all answering nodes report that they run with etcd's flags
+// (`serves_only_peers`).
 [[nodiscard]] Result<std::shared_ptr<net::TlsContext>> load_certificates(const Command& command);
 
 }  // namespace zraft::cli

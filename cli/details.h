@@ -10,7 +10,7 @@ namespace zraft::cli {
 
 struct Details {
   const char* command;
-  const char* subcommand;  // null: the text is about `command` itself
+  const char* subcommand;  // null if `text` describes `command` and not one of its subcommands
   // Begins with a line feed. Empty lines divide paragraphs. A line with two spaces between words is a row of a table.
   const char* text;
 };

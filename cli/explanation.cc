@@ -28,7 +28,8 @@ Error no_member(const std::string& group, const std::vector<client::MemberStatus
   if (rows.empty()) {
     return {Code::not_found, group.empty() ? "the nodes have no groups" : "no node has a member of the group " + group};
   }
-  // A node without groups returns no row, so if no group was named, some nodes may have answered after all.
+  // If the user has named no group, the message must not claim that no node answered: a node that has no groups
+  // answers, but adds nothing to `rows`.
   const std::string found = group.empty() ? "no node named a group: " : "no node answered: ";
   return {Code::all_failed, found + rows.front().error.text + "; check --hosts"};
 }

@@ -10,8 +10,8 @@
 
 namespace zraft::cli {
 
-// The error when no member has answered: the group does not exist, or its nodes do not answer. `rows`: the status of
-// the nodes. An empty `group` means any group.
+// Returns the error for a command that has reached no member of `group`. The error says whether the group does not
+// exist, or its nodes do not answer. `rows` are the results of the status requests. An empty `group` means any group.
 [[nodiscard]] Error no_member(const std::string& group, const std::vector<client::MemberStatus>& rows);
 
 // Returns a line for each node that does not answer, to warn that a list lacks that node's groups or members.

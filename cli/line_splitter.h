@@ -15,7 +15,8 @@ namespace zraft::cli {
 
 class LineSplitter {
  public:
-  // `on_line` gets each line without its end, or Code::too_large instead of a line with more than `line_max` bytes.
+  // Calls `on_line` with each line, without the line ending. For a line longer than `line_max` bytes, `on_line` gets
+  // the error Code::too_large instead.
   LineSplitter(std::size_t line_max, std::function<void(Result<std::string>)> on_line)
       : line_max_(line_max), on_line_(std::move(on_line)) {}
 
@@ -30,7 +31,7 @@ class LineSplitter {
   std::string line_;  // the part of the current line that has arrived
   bool is_too_long_ = false;
   bool is_first_ = true;
-  bool has_returns_ = false;  // the lines end with CR LF
+  bool has_returns_ = false;  // true if the first line ended with CR LF; CR is then stripped from every line
 };
 
 }  // namespace zraft::cli

@@ -10,7 +10,8 @@
 
 namespace zraft::cli {
 
-// Like CLI::App::parse(), and throws the same exceptions, but takes the arguments literally and in their usual order.
+// Like CLI::App::parse(), but treats arguments such as "[a,b]" and "++" as plain text. `arguments` are in command-line
+// order, not reversed as CLI11 expects them. Throws the exceptions of CLI::App::parse().
 void parse_literally(CLI::App& app, const std::vector<std::string>& arguments);
 
 }  // namespace zraft::cli

@@ -17,7 +17,7 @@ namespace zraft::cli {
 // A directory, or a folder of a bucket.
 struct Folder {
   std::unique_ptr<net::EventLoop> loop;
-  std::unique_ptr<storage::Files> files;  // null in a bucket
+  std::unique_ptr<storage::Files> files;  // access to the local directory; null if the folder is in a bucket
   std::unique_ptr<archive::ObjectStore> store;
 };
 // If `log` is null, warnings go to stderr as plain lines. Errors: not_found (no such directory), and those of

@@ -157,7 +157,7 @@ std::string xml_text(BytesView xml, const std::string& tag) {
 struct S3Client::Attempt {
   Result<Response> result;
   bool is_retryable = false;
-  std::string region = {};      // of the bucket, if the server has named it
+  std::string region = {};      // the bucket's region, if the response names it
   std::time_t clock_error = 0;  // seconds by which the clock of this machine is ahead of the server's
 };
 
@@ -174,15 +174,16 @@ Result<S3Settings> S3Client::settings() {
   const std::scoped_lock lock(mutex_);
   if (!settings) return settings;
   if (!region_.empty()) settings->region = region_;
-  // Keep the first endpoint. A configuration file that is being rewritten may name none, and the data must not then go
-  // to AWS.
+  // Keep using the endpoint that was read first. While another program rewrites the configuration file, the file may
+  // name no endpoint, and the data would then go to the default endpoint, AWS.
   if (!endpoint_) endpoint_ = settings->endpoint;
   settings->endpoint = *endpoint_;
   return settings;
 }
 
-// Puts the bucket into the host name only for AWS and a plain bucket name, and otherwise into the path. AWS's
-// certificates cover no bucket with a dot in its name, and other servers rarely have a host name for each bucket.
+// Returns the URL of the request. The bucket's name normally goes into the path. It goes into the host name only on
+// AWS, and only if it consists of lower-case letters, digits and dashes. AWS's certificates do not cover a bucket name
+// with a dot, and other servers rarely have a host name for each bucket.
 std::string S3Client::url_of(const S3Request& request, const S3Settings& settings) const {
   const std::string aws =
       std::format("s3.{}.amazonaws.com{}", settings.region, settings.region.starts_with("cn-") ? ".cn" : "");

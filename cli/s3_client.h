@@ -63,7 +63,7 @@ class S3Client {
   std::mutex mutex_;  // guards the members below
   std::vector<Handle> idle_;
   std::string region_;                   // the bucket's region, if the server has reported it; otherwise empty
-  std::optional<std::string> endpoint_;  // from the first successful read of the settings
+  std::optional<std::string> endpoint_;  // the endpoint that the settings named at first; later changes are ignored
   bool has_warned_of_clock_ = false;
 };
 

@@ -14,7 +14,7 @@ namespace zraft::cli {
 
 class ScanPrinter {
  public:
-  // `limit`: maximum number of keys; 0: no limit.
+  // Prints at most `limit` keys, or all keys if `limit` is 0.
   ScanPrinter(Format format, std::uint64_t limit) : is_json_(format == Format::json), limit_(limit) {}
 
   // Returns false if stdout is closed or full.

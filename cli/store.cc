@@ -23,7 +23,8 @@ namespace {
 
 using By = kv::Retention::By;
 
-// A quota of a few bytes means that the user forgot the unit, and would stop all writes.
+// The smallest size that an option accepts. A smaller number probably lacks its unit, and as a quota it would stop all
+// writes.
 constexpr std::uint64_t size_min = std::uint64_t{1} << 20;
 
 std::string size_text(std::uint64_t bytes) {
@@ -87,8 +88,9 @@ CLI::Validator size_or(const std::string& word) {
   return {convert, ""};
 }
 
-// Accepts a whole number above 0, followed by one of the units. 0 is refused: in etcd it turns the retention off, but
-// here it would drop the whole history. An empty word is refused too, because it may be an unset shell variable.
+// Returns a validator for an amount of history to keep: a whole number followed by one of `units`. It refuses 0, which
+// keeps all history in etcd but would drop all history here. It also refuses an empty value, which may come from an
+// unset shell variable.
 CLI::Validator amount_in(std::map<std::string, std::uint64_t, std::less<>> units, const std::string& example) {
   const auto convert = [units = std::move(units), example](std::string& text) -> std::string {
     std::uint64_t number = 0;
@@ -176,8 +178,9 @@ Outcome run_store(const Command& command, const ConfigureStore& store, client::C
   if (const client::MemberStatus* leader = client::leader_of(rows)) {
     const net::PeerStatus& led = leader->status;
     if (status->settings.chosen_quota == 0) quota = led.quota_bytes;
-    // Explains why writes are refused, or warns if a node's resource runs out before the quota is reached. A leader
-    // before version 14 does not report that resource (`condition.next`), so it causes no such warning.
+    // Add a note if the leader refuses writes, or if a resource of some node will be full before the quota is reached.
+    // `condition.next` names that resource. Leaders before version 14 do not report it, so they get only the first
+    // note.
     if (!led.condition.can_write) {
       note = "zraft: " + led.peer + ": " + led.condition.why + "\n";
     } else if (led.condition.next != node::Resource::none && led.quota_bytes != 0 && led.quota_bytes < quota) {

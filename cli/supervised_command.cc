@@ -34,11 +34,12 @@ namespace {
 
 constexpr char start_order = 's';
 constexpr char end_order = 'e';
-constexpr int poll_interval_ms = 100;  // polling interval for the command's remaining descendants
-constexpr int polls_max = 50;          // polls between SIGTERM and SIGKILL
+// After the command has ended, the supervisor checks at this interval whether its descendants have ended too.
+constexpr int poll_interval_ms = 100;
+constexpr int polls_max = 50;  // descendants that ignore SIGTERM get SIGKILL after this many checks
 
 struct Process {
-  char state = 0;  // Z: a zombie
+  char state = 0;  // the state letter from /proc/PID/stat; 'Z' means a zombie
   pid_t parent = 0;
   pid_t group = 0;
   pid_t session = 0;
@@ -55,7 +56,7 @@ std::map<pid_t, Process> processes() {
     std::ifstream file("/proc/" + std::string(entry->d_name) + "/stat");
     std::string text;
     std::getline(file, text, '\0');
-    // The name of the program, in parentheses, may contain anything.
+    // The fields follow the program's name in parentheses. Search for the last ')', because the name may contain one.
     std::istringstream fields(text.substr(std::min(text.size(), text.rfind(')') + 1)));
     Process process;
     if (fields >> process.state >> process.parent >> process.group >> process.session) found[id] = process;
@@ -119,8 +120,10 @@ class Supervisor {
   [[noreturn]] void run() {
     sigset_t all;
     sigfillset(&all);
-    ::sigprocmask(SIG_SETMASK, &all, nullptr);         // signals from the terminal are not for this process
-    static_cast<void>(std::signal(SIGCHLD, SIG_DFL));  // an ignored SIGCHLD is inherited from the parent
+    // Block all signals: those from the terminal, such as Ctrl-C, are not meant for the supervisor.
+    ::sigprocmask(SIG_SETMASK, &all, nullptr);
+    // The parent may have left SIGCHLD ignored, which would hide the exits of children.
+    static_cast<void>(std::signal(SIGCHLD, SIG_DFL));
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
     take_another_name();
     sigset_t child;
@@ -134,7 +137,8 @@ class Supervisor {
       const int count = ::poll(ready, 3, command_ended_ ? poll_interval_ms : -1);
       if (count == 0 && ++polls_ >= polls_max) signal_descendants(SIGKILL, spares_detached_);
       if (ready[0].revents != 0) take_orders();
-      // is_late() reads the timer again, because an order that has just arrived may have postponed the deadline.
+      // The timer for killing the command has fired. But take_orders() may just have set a later time, so is_late()
+      // reads the timer again.
       if (ready[2].revents != 0 && is_late()) end();
       signalfd_siginfo change;
       while (::read(changes, &change, sizeof change) > 0) {
@@ -220,7 +224,7 @@ class Supervisor {
   const int orders_;
   // The timer uses the same clock as Instant, which keeps running while the machine is suspended.
   const int end_timer_ = ::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
-  std::string text_;  // buffers incomplete orders
+  std::string text_;  // bytes from the pipe `orders_` that do not form a complete order yet
   pid_t command_ = 0;
   bool command_ended_ = false;
   int polls_ = 0;  // polls since the command ended

@@ -47,7 +47,7 @@ class SupervisedCommand {
  private:
   SupervisedCommand(pid_t supervisor, int orders) : supervisor_(supervisor), orders_(orders) {}
 
-  pid_t supervisor_ = 0;  // 0: the supervisor has ended
+  pid_t supervisor_ = 0;  // the supervisor's process id, or 0 after it has ended
   int orders_ = -1;       // the pipe to the supervisor
   int status_ = 0;
 };

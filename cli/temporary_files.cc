@@ -18,8 +18,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// A prefix that ends in a dash matches only a regular file whose name continues with digits alone. Other names with
-// that prefix may belong to the user.
+// True if the entry's name begins with `prefix`. If `prefix` ends in a dash, the entry must also be a regular file with
+// only digits after the prefix, because other such names may belong to the user.
 bool has_prefix(const fs::directory_entry& entry, const std::string& prefix) {
   const std::string name = entry.path().filename().string();
   if (!name.starts_with(prefix)) return false;

@@ -29,8 +29,8 @@ std::vector<std::string> hosts_in(const std::vector<std::string>& urls) {
   return hosts;
 }
 
-// Generates a self-signed certificate unless a valid one exists. Creates the directories through RealFiles, which syncs
-// them: the host later assumes that they are durable.
+// Generates a self-signed certificate unless a valid one exists. This may create the data directory, which the rest of
+// the node assumes to be durable. So it creates directories through RealFiles, which syncs them.
 Result<> make_automatic(const Settings& settings, const std::string& name, const std::vector<std::string>& urls,
                         net::TlsFiles& files) {
   const std::string directory = settings.host.data_dir + "/certs";
@@ -65,8 +65,8 @@ bool is_automatic(const net::TlsFiles& files, const net::TlsRules& rules) {
   return files.cert == "auto" && rules.identity != net::TlsRules::Identity::node;
 }
 
-// A setting without an `etcd_` counterpart, such as tls_versions or tls_ciphers, applies to all ports and stays as it
-// is.
+// Renames a `tls_` setting only if an `etcd_tls_` setting of that name exists. The other settings, such as tls_versions
+// and tls_ciphers, apply to all ports.
 std::string for_etcd_port(std::string_view text) {
   return with_words_replaced(text, [](std::string_view word) {
     const std::string own = "etcd_" + std::string(word);

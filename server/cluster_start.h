@@ -45,10 +45,11 @@ namespace zraft::server {
 // start. Requires: the settings have passed through in_force() and fit_into_memory().
 [[nodiscard]] Result<etcd::Candidacy> prepare_cluster(const Settings& settings, const LogSink& log);
 
-// Makes client requests wait until the node has its member, and lets the port for peers list the members. Call this
-// before the client ports open.
+// Tells the host which group this node is about to found or join. Client requests then wait until the node has a member
+// of that group, and the peer port serves the list of members. Call this before the client ports open.
 void announce_candidacy(const etcd::Candidacy& own, host::EmbeddedHost& host);
-[[nodiscard]] std::vector<std::string> other_nodes_of(const etcd::Candidacy& own);  // returns addresses
+// Returns the addresses of the other members that `own` lists.
+[[nodiscard]] std::vector<std::string> other_nodes_of(const etcd::Candidacy& own);
 
 class ClusterThread {
  public:
@@ -75,7 +76,7 @@ class ClusterThread {
   std::optional<etcd::MemberReconciler> reconciler_;
   std::atomic<bool> is_stopped_ = false;
   Result<> ending_;
-  std::jthread rehearsal_;  // the dry run; stopped when the node gets its member or begins the import
+  std::jthread rehearsal_;  // runs the migration's dry run, until the node has a member or begins to import etcd's data
   std::optional<net::LoopThread> thread_;
 };
 

@@ -12,8 +12,8 @@
 namespace zraft::server {
 
 // Makes this node's member the only member of `group`. Does nothing if the member was removed, or if another member
-// reports that the cluster has continued without it; the node then stops after its start. Blocks. Errors: those of
-// reading and writing the node's files.
+// reports that the cluster has continued without it. In those two cases, the node starts and then stops. Blocks.
+// Errors: those of reading and writing the node's files.
 [[nodiscard]] Result<> force_alone(const Settings& settings, const std::string& group, const LogSink& log);
 
 }  // namespace zraft::server

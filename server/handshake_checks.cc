@@ -33,8 +33,8 @@ Result<> check_peer_certificate(const host::EmbedOptions& host, bool has_peers) 
   return net::check_as_peer(host.tls, host.tls_rules, advertised ? std::optional(advertised->host) : std::nullopt);
 }
 
-// Returns a hello frame to which both kinds of peer respond. zraft responds with its own hello. etcd reads the frame as
-// an HTTP request up to the line break in the name, and responds with Bad Request.
+// Returns a zraft hello frame that gets a response from both zraft and etcd. zraft responds with its own hello. The
+// frame's name field ends in a line break, so etcd reads it as an HTTP request line, and responds with Bad Request.
 Bytes question_for_any_peer() {
   net::Hello hello;
   hello.name = "a check of the certificates\r\n";
@@ -53,8 +53,8 @@ net::PeerProbe probe_of(const host::EmbedOptions& host, const net::Url& url, Byt
   return probe;
 }
 
-// Returns a GET request. HTTP/1.0 prevents a chunked response. The absolute URL keeps a zraft node from mistaking the
-// request for one from an etcd member.
+// Returns a GET request. It uses HTTP/1.0, so that the response is not chunked. It has an absolute URL and not just a
+// path, so that a zraft node does not take the sender for an etcd member.
 Bytes get_request(const std::string& path, const std::string& body) {
   return "GET http://peer" + path + " HTTP/1.0\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
 }

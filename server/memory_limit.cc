@@ -47,10 +47,11 @@ std::optional<std::uint64_t> bytes_in_meminfo(const ReadFile& read, std::string_
   });
 }
 
-// Calls `visit` with the folder of each cgroup of this process, and whether it has version 1.
+// Calls `visit` with the folder of each memory cgroup of this process, and of all its parents. `is_old` is true for
+// cgroup version 1.
 //
-// A line of /proc/self/cgroup is "0::/path" in version 2, and "7:memory:/path" in version 1. The parent cgroups are
-// visited too: in a container, the path may be the machine's, while the root cgroup has the limit.
+// A line of /proc/self/cgroup is "0::/path" in version 2, and "7:memory:/path" in version 1. The parents matter in a
+// container: the line may show the path that the machine sees, while the container finds its limit in the root folder.
 void visit_cgroups(const ReadFile& read, const std::function<void(const std::string& folder, bool is_old)>& visit) {
   std::istringstream lines(read(own_cgroups));
   for (std::string number, kinds, path;

@@ -15,7 +15,8 @@ namespace zraft::server {
 using ReadFile = std::function<std::string(const std::string& path)>;
 
 // Returns the smallest memory limit of this process's cgroups and their parents (version 1 or 2), or nullopt if there
-// is none. `memory.high` counts as a limit, because the kernel throttles a process above it. MemTotal counts too.
+// is none. `memory.high` counts as a limit, because the kernel throttles a process above it. So does MemTotal in
+// /proc/meminfo.
 [[nodiscard]] std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read);
 // Returns the memory that the process `pid` may use. 0 means this process.
 [[nodiscard]] std::uint64_t usable_memory(int pid = 0);
@@ -28,7 +29,7 @@ using ReadFile = std::function<std::string(const std::string& path)>;
 [[nodiscard]] std::uint64_t spare_memory(const ReadFile& read);
 [[nodiscard]] std::uint64_t spare_memory();
 
-// For messages, rounded up: "12 MiB".
+// Formats `bytes` for a message, rounded up to whole mebibytes: "12 MiB".
 [[nodiscard]] std::string mebibytes_of(std::uint64_t bytes);
 
 }  // namespace zraft::server

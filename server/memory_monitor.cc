@@ -26,16 +26,17 @@ constexpr std::chrono::milliseconds usual_interval{1'000};
 // The interval between measurements if the memory limit is below `little_memory`. On such a node, a burst of requests
 // can fragment the heap within a second.
 constexpr std::chrono::milliseconds short_interval{100};
-constexpr std::int64_t busy_measurements = 10;  // measurements per interval while the MemoryAccount changes
-// How long heap memory may stay unused before it is returned to the system. Each snapshot frees a part of the log,
-// which a quiet node refills only slowly.
+// The monitor measures this many times as often while the memory that the node tracks (MemoryAccount) is changing.
+constexpr std::int64_t busy_measurements = 10;
+// How long heap memory may stay unused before it is returned to the system. Such memory appears, for example, when a
+// snapshot frees a part of the log, and a quiet node refills the log only slowly.
 constexpr std::chrono::seconds period{2};
 constexpr std::chrono::seconds limit_interval{2};
 // The interval between calls of MemoryAccount::end_period(). Untracked memory that stays in use for a whole interval,
 // such as heap fragmentation, counts as permanently used.
 constexpr std::chrono::milliseconds lasting_time{400};
 constexpr std::int64_t little_memory = std::int64_t{2} << 30;
-constexpr std::int64_t free_share = 16;  // 1/16 of the memory may stay unused in the heap for a short time
+constexpr std::int64_t free_share = 16;  // up to 1/16 of the memory limit may briefly stay in the heap unused
 
 // Returns the process's resident anonymous memory, which the kernel cannot reclaim, or 0 if unknown. `sizes`: a
 // descriptor of /proc/self/statm.
@@ -51,7 +52,8 @@ std::uint64_t anonymous_bytes(int sizes) {
 
 }  // namespace
 
-// The thread starts with all signals blocked, because the host may begin to handle them only later.
+// Starts the thread with all signals blocked. The node may set up its signal handling only later, and no signal must be
+// delivered to this thread.
 MemoryMonitor::MemoryMonitor(std::shared_ptr<node::MemoryAccount> account, Options options)
     : account_(std::move(account)),
       options_(std::move(options)),

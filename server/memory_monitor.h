@@ -19,7 +19,8 @@ namespace zraft::server {
 class MemoryMonitor {
  public:
   struct Options {
-    bool follows_limit = true;               // false if the operator has set a fixed limit
+    // True to track changes of the system's memory limit. False if the operator has set a fixed limit.
+    bool follows_limit = true;
     std::function<void()> give_way = [] {};  // shrinks caches when memory is low; runs on the monitor's thread
     LogSink log = {};
   };

@@ -16,7 +16,8 @@ namespace {
 
 constexpr std::uint64_t mebibyte = std::uint64_t{1} << 20;
 constexpr std::uint64_t memory_min = 16 * mebibyte;
-constexpr std::uint64_t small_memory = 256 * mebibyte;  // less memory does not lower the queue limits further
+// Queue limits scale with the node's memory. A node with less memory than this gets the limits for this amount.
+constexpr std::uint64_t small_memory = 256 * mebibyte;
 constexpr std::uint64_t plenty_of_memory = 4'096 * mebibyte;
 constexpr std::uint64_t quota_share = 3;
 constexpr std::uint64_t native_operation_bytes = 512;  // memory for one operation while its transaction is applied
@@ -59,8 +60,8 @@ void fit_log(host::Options& options, std::uint64_t log_bytes, const Fitting& fit
             std::max(std::min(4 * command, 16 * mebibyte), log_bytes / 2));
   const std::uint64_t needed =
       options.snapshots.bytes / 2 * 3 + options.uncommitted_bytes_max + options.log_bytes_retained;
-  // With snapshots.bytes == 0, no fixed log size triggers a snapshot. The MemoryAccount triggers one instead, when the
-  // logs take a quarter of the free memory. The log may grow larger until then, so it gets a higher limit.
+  // If snapshots.bytes is 0, a snapshot begins only when the logs take a quarter of the node's free memory (see
+  // MemoryAccount). The log can then grow beyond `log_bytes`, so it gets four times that limit.
   fit.lower("log_bytes_max", options.log_bytes_max, usual.log_bytes_max,
             options.snapshots.bytes == 0 ? 4 * log_bytes : std::max(needed, log_bytes));
 }
@@ -76,7 +77,7 @@ void fit_links(host::Options& options, std::uint64_t memory, const Fitting& fit)
   if (memory < plenty_of_memory) options.query_queue_bytes_max = 2 * part;
 }
 
-// Raises the limits of the log and the links in `fitted` so that a command of the `configured` size passes. A node with
+// Raises the log and network limits in `fitted` until a command of the maximum size in `configured` fits. A node with
 // little memory may refuse large commands from its own clients. But it must still accept and replicate every command
 // that another leader has admitted.
 void raise_limits_for_peers(host::EmbedOptions& fitted, const host::EmbedOptions& configured) {
@@ -93,7 +94,8 @@ void raise_limits_for_peers(host::EmbedOptions& fitted, const host::EmbedOptions
 
 std::uint64_t memory_for_store(std::uint64_t bytes) { return bytes * quota_share; }
 
-// max_segment_size is limited too, because at the start each shard reads one whole log segment at a time into memory.
+// Among the lowered settings is max_segment_size. Although it is a size on disk, it costs memory: at the start, each
+// shard reads one whole log segment at a time.
 Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory, std::vector<std::string>& notes) {
   if (memory < memory_min) {
     return fail(Code::bad_request, "this node may use " + mebibytes_of(memory) + " of memory, and needs at least " +

@@ -18,8 +18,8 @@ namespace zraft::server {
 class PortOpener {
  public:
   struct Port {
-    std::string name = {};    // "etcd" for the setting etcd_listen
-    bool is_required = true;  // false: no setting asks for the port, so the node is healthy without it
+    std::string name = {};    // the prefix of the port's setting, such as "etcd" for etcd_listen
+    bool is_required = true;  // false if no setting asks for this port; the node is then healthy without it
     std::function<Result<>()> open = {};
   };
   // Called after each attempt with the reason why required ports are not open, or with "" if all of them are open.

@@ -29,7 +29,8 @@ namespace {
 
 using Kind = Finding::Kind;
 
-constexpr int reading_attempts = 4;  // a compaction of the running etcd may replace pages while they are read
+// How often to try reading etcd's database. A read can fail because a compaction in the running etcd replaces pages.
+constexpr int reading_attempts = 4;
 constexpr std::uint64_t log_space_bytes = std::uint64_t{128} << 20;
 // Disk space needed, as a multiple of the store's size (docs/capacity.md).
 constexpr std::uint64_t snapshots_on_disk = 3;
@@ -51,7 +52,7 @@ std::string seconds_of(Duration time) {
 // Fails unless `needed` more bytes of memory are available. The dry run must never trigger the OOM killer, because
 // Kubernetes then kills all processes of the container, including etcd.
 Result<> check_spare_memory(std::uint64_t needed) {
-  constexpr std::uint64_t margin_bytes = std::uint64_t{16} << 20;  // for what grows between two checks
+  constexpr std::uint64_t margin_bytes = std::uint64_t{16} << 20;  // for memory use that grows before the next check
   if (needed + margin_bytes > spare_memory()) return_free_memory(free_heap_bytes());
   const std::uint64_t spare = spare_memory();
   if (needed + margin_bytes <= spare) return {};
@@ -179,7 +180,8 @@ class Rehearsal {
     if (const Result<> good = check_remains(settings_); !good) say(Kind::problem, good.error().text);
   }
 
-  // The member's own URL may be unreachable from its own machine, which does no harm.
+  // Checks what answers at this member's own peer URL. It is no problem if nothing answers, because the URL need not be
+  // reachable from the member's own machine.
   void check_own_url(const std::string& url, bool has_peers) {
     const PeerKind kind = kind_of_peer(settings_, url);
     if (kind == PeerKind::proxy && has_peers) say(Kind::problem, problem_of_proxy(url));
@@ -249,7 +251,8 @@ class Rehearsal {
     }
   }
 
-  // Returns true if the import can be tried.
+  // Reports whether a store that needs `store_memory` bytes fits into the node's memory. Returns true if it does, and
+  // if enough memory is free right now for a trial import.
   bool check_memory(std::uint64_t store_memory) {
     if (const Result<> fits = check_memory_for(store_memory, settings_); !fits) {
       say(Kind::problem, fits.error().text);

@@ -15,14 +15,17 @@
 namespace zraft::server {
 
 struct Finding {
-  enum class Kind : std::uint8_t { good, warning, problem };  // with a problem, the member will not serve
+  // A `problem` means that the member would not serve after the migration.
+  enum class Kind : std::uint8_t { good, warning, problem };
   Kind kind = Kind::good;
   std::string text = {};  // for a warning or a problem, also says what to do
 };
 
 struct RehearsalOptions {
-  bool is_beside_etcd = true;  // false if this process is the node that has replaced etcd
-  // Compares the imported store with the hash from each etcd member's peer port. etcd pauses writes while it hashes.
+  // True if this process runs next to a live etcd. False if it is the zraft node that has replaced etcd.
+  bool is_beside_etcd = true;
+  // If true, the rehearsal asks each etcd member's peer port for the hash of its data, and compares the imported store
+  // with it. etcd pauses writes while it hashes.
   bool asks_for_hashes = false;
   std::function<bool()> is_stopped = nullptr;  // if it returns true, the rehearsal ends without a verdict
   // Optional. Called if the only problems are failed handshakes with other members, before each retry of them. It

@@ -82,7 +82,7 @@ std::string working_directory_of(const std::string& process) {
   return "/" + directory.substr(directory.starts_with(root) ? root.size() : 0);
 }
 
-// Returns errno, or 0.
+// Like fstatat(), but resolves `path` with the openat2() flags in `resolve`. Returns 0 on success, or else errno.
 int stat_at(int folder, const std::string& path, std::uint64_t resolve, struct stat& found) {
   const open_how how{.flags = O_PATH | O_CLOEXEC, .mode = 0, .resolve = resolve};
   const auto file = static_cast<int>(::syscall(SYS_openat2, folder, path.c_str(), &how, sizeof how));
@@ -91,10 +91,10 @@ int stat_at(int folder, const std::string& path, std::uint64_t resolve, struct s
   return error;
 }
 
-// Returns true if `path` names the same file for etcd and for this process. That holds for a relative path without
-// symbolic links, because this process has entered etcd's working directory and so sees etcd's mounts. But each process
-// resolves a link to an absolute path from its own root. Resolving such a link as etcd would needs openat2(), which
-// kernels before 5.6 lack.
+// Returns true if `path` names the same file for etcd and for this process. A relative path without symbolic links
+// always does, because this process has entered etcd's working directory and so sees etcd's mounts. A link to an
+// absolute path may not, because each process resolves it from its own root. Following such a link from etcd's root
+// requires openat2(), which kernels before 5.6 lack.
 bool is_same_file(const RunningEtcd& etcd, const std::string& path) {
   struct stat ours{};
   struct stat theirs{};
@@ -158,8 +158,8 @@ Result<> check_same_files(const RunningEtcd& etcd, const Settings& settings) {
   return {};
 }
 
-// This is only a warning, because nearly every container has its own copies of these files, and most clusters do not
-// depend on them.
+// A difference in these system files is only a warning and not an error. Nearly every container has its own copies of
+// them, and most clusters do not depend on them.
 std::optional<std::string> warning_of_system_files(const RunningEtcd& etcd) {
   for (const std::string path : {"/etc/hosts", "/etc/resolv.conf", "/etc/ssl/certs"}) {
     if (is_same_file(etcd, path)) continue;

@@ -53,7 +53,7 @@ bool covers(const net::Address& wide, const net::Address& other) {
 // Binds a socket to `host` with any free port, as a test. Returns errno, or 0 on success.
 int error_of_binding(const std::string& host) {
   const auto endpoint = net::numeric_endpoint({.host = host});
-  if (!endpoint) return 0;  // a host name; etcd allows only IP addresses here
+  if (!endpoint) return 0;  // skip a host name, because etcd accepts only IP addresses to listen on
   const int socket = ::socket(endpoint->family(), SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (socket < 0) return errno;
   const int error = ::bind(socket, endpoint->address(), endpoint->size) == 0 ? 0 : errno;

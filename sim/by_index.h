@@ -13,7 +13,8 @@ namespace zraft::sim {
 template <class T>
 class ByIndex {
  public:
-  // `base` is the index before the first entry of the log. It has a value too, which is `value`.
+  // `base` is the index before the first entry of the log, 0 by default. The container starts with one value, at
+  // `base`.
   ByIndex() : ByIndex(raft::Index{}) {}
   explicit ByIndex(raft::Index base, T value = {}) : base_(base), values_{std::move(value)} {}
 

@@ -22,7 +22,8 @@ class Caller {
   Caller(const Caller&) = delete;
   Caller& operator=(const Caller&) = delete;
 
-  // Sends `count` writes at once. If `answer_limit` is set, each must be answered within that time of being applied.
+  // Sends `count` writes at once. If `answer_limit` is set, each write must be answered within that time after a member
+  // has first applied it.
   void write(std::uint64_t count, Duration timeout, std::optional<Duration> answer_limit = {});
   void set_command_bytes(std::size_t bytes) { command_bytes_ = bytes; }
   void read(Duration timeout);

@@ -11,7 +11,7 @@ namespace zraft::sim {
 
 namespace {
 
-constexpr std::uint64_t slow_ppm = 100'000;  // the chance that the follower is slow at an event
+constexpr std::uint64_t slow_ppm = 100'000;  // the chance, in parts per million, that the watcher stalls at an event
 constexpr Duration slow_mean = Duration::milliseconds(100);
 
 std::string shown(const kv::ChangeOfKey& change) {
@@ -94,7 +94,8 @@ void Follower::compare(const kv::ChangeOfKey& told, const kv::ChangeOfKey& expec
     return broken("I40: " + shown(told) + " is " + shown(told.now) + ", but should be " + shown(expected.now));
   }
   if (!wants_previous_ || told.previous == expected.previous) return;
-  if (!told.previous && told.now.mod_revision <= checker_.compacted()) return;  // etcd also omits a compacted value
+  // The previous value may be missing if it was compacted, as in etcd.
+  if (!told.previous && told.now.mod_revision <= checker_.compacted()) return;
   broken("I40: the previous value of " + shown(told) + " is " + (told.previous ? shown(*told.previous) : "missing") +
          ", but should be " + (expected.previous ? shown(*expected.previous) : "missing"));
 }

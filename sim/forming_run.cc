@@ -31,7 +31,7 @@ constexpr Duration forming_timeout = Duration::milliseconds(150);
 constexpr Duration forming_poll_interval = Duration::milliseconds(5);
 constexpr Duration write_pause = Duration::milliseconds(25);
 constexpr Duration idle_time = Duration::seconds(2);
-// How long the operator waits before repairing a node that has run with the wrong one of its two volumes.
+// A node can start on the wrong one of its two disks. The simulated operator waits this long before repairing that.
 constexpr Duration operator_delay = Duration::seconds(8);
 
 // A client in a simulated process. It may be destroyed after the process has ended. With `own_host`, the client reaches
@@ -157,9 +157,9 @@ class FormingRun {
     ensure(*program);
   }
 
-  // Notices when `host` has deleted a member of a group that never committed a command. That happens when the group's
-  // creation is undone, or when another group wins. The group may then need an operator: if the creator dies during an
-  // undo, nobody learns which members remain.
+  // Sets `may_need_operator_` if `host` has just deleted a member of a group that never committed a command. A host
+  // does that when the group's creation is undone, or when another group of the same name wins. An operator may be
+  // needed because, if the creating client dies during the undo, nobody learns which members remain.
   void note_deleted(SimHost& host) {
     std::set<directories::PeerKey> now;
     for (const host::Group* member : members_at(host)) now.emplace(member->entry().group_id, member->entry().self);
@@ -182,7 +182,8 @@ class FormingRun {
           world_.narrate(program.process.host, "ensure_group: " + (ensured ? "done" : ensured.error().text));
           // The call never succeeds on the twin, a second machine that runs with the settings of another node.
           if (twin_ != nullptr && program.process.host == twin_->id()) return;
-          // Retry after the faults: the call may not even have reached its own node, if that node was paused.
+          // Once the faults are healed, retry a failed call. If its node was paused, the call may never have reached
+          // it.
           if (!ensured && ensured.error().code != Code::not_found && is_healed_) ensure(program);
           if (!ensured) unsure_.insert(program.process);
         },
@@ -274,7 +275,8 @@ class FormingRun {
            });
   }
 
-  // Wipes a random host's disk at random times. Before the first election it may be any disk, even the founder's.
+  // Wipes a random host's disk at random times. Before the first election, any disk may be wiped, even that of the node
+  // that founded the group. Later, a disk is wiped only if the group can survive the loss.
   void wipe_later() {
     after(draw_exponential(random_, plan_.wipe_every), [this] {
       if (is_healed_) return;
@@ -298,8 +300,8 @@ class FormingRun {
            std::ranges::none_of(checkers_, [](auto& one) { return one.second.has_had_vote(); });
   }
 
-  // Gives one node two volumes, and swaps them at random times. The second volume is empty at first. A founder keeps
-  // its volume until the election, because it could found a second group on the empty volume.
+  // Gives one node a second disk, empty at first, and swaps its two disks at random times. Before the first election,
+  // the node that founded the group is never chosen, because it could found a second group on the empty disk.
   void unmount_later() {
     after(draw_exponential(random_, plan_.unmount_every), [this] {
       if (is_healed_) return;
@@ -352,7 +354,8 @@ class FormingRun {
     exchange_volume();
   }
 
-  // Changes the address of a random member. The programs keep passing the old address to ensure_group().
+  // Changes the address of a random member. The applications on the hosts keep passing the old address to
+  // ensure_group().
   void move() {
     if (is_healed_) return;
     if (!can_lose_one()) return after(forming_timeout, [this] { move(); });
@@ -463,7 +466,8 @@ class FormingRun {
     }
     const bool is_formed = run_until(Duration::seconds(40), is_over);
     if (!is_formed && has_restarted_survivor()) return;
-    // A partial undo of a creation can leave too few members. That is accepted only if the group has no writes.
+    // If the group's creation was undone only in part, too few members may remain to form the group. That is not a
+    // violation, provided that the group has committed no write.
     if (!is_formed && may_need_operator_ && used_.empty()) return;
     expect(is_formed, "I86: the group does not get all its members");
     const std::size_t before = acknowledged_.size();
@@ -528,14 +532,14 @@ class FormingRun {
   std::optional<client::Proposer> session_writes_;
   std::optional<Operator> operator_;
   std::optional<Restorer> restorer_;
-  std::set<Process> unsure_;                                    // programs whose call has failed
+  std::set<Process> unsure_;                                    // the processes in which ensure_group() has failed
   std::set<raft::GroupId> used_;                                // the groups that have committed a command
-  std::map<std::size_t, std::set<directories::PeerKey>> held_;  // the members of each host, at its last event
+  std::map<std::size_t, std::set<directories::PeerKey>> held_;  // the members that each host had at its last event
   std::vector<std::string> acknowledged_;
   std::uint64_t last_key_ = 0;
   SimHost* dead_ = nullptr;
   SimHost* twin_ = nullptr;
-  SimHost* unmounted_ = nullptr;  // the host that has `other_volume_`
+  SimHost* unmounted_ = nullptr;  // the host with two disks; `other_volume_` is the one not in use
   Disk::Volume other_volume_;
   bool have_programs_ = false;
   bool image_runs_ = false;

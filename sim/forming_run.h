@@ -41,7 +41,8 @@ struct FormingPlan {
   bool has_twin = false;
   bool has_image = false;
   bool edits_settings = false;
-  Rival rival = Rival::none;  // what the operator does at the beginning
+  // The operation with which an operator competes against the hosts while they form the group.
+  Rival rival = Rival::none;
   Duration rival_timeout;
   Duration rival_lifetime;  // the operator's process ends after this time
   Duration start_spread;

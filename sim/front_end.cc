@@ -19,7 +19,8 @@ const kv::KeyRange all_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 constexpr std::uint64_t ample_quota = std::uint64_t{1} << 40;
 constexpr Duration unhealthy_max = Duration::seconds(3);
 constexpr Duration give_up_mean = Duration::milliseconds(50);
-// An abandoned write must end within twice this time, which is longer than a write waits for the node's member.
+// A write whose caller has left must end within twice this time. Twice this time exceeds the longest time for which a
+// write waits for the local member of the group.
 constexpr Duration time_to_end_write = Duration::milliseconds(1'100);
 
 }  // namespace
@@ -167,8 +168,8 @@ void FrontEnd::write_and_give_up() {
   for (const kv::MvccKeyValue& item : checker_.keys_at(keys, checker_.revision())) {
     if (never_sent_.contains(item.value)) broken_.push_back("I63: the write " + item.value + " was said to be unsent");
   }
-  // Abandons no write until the store keeps a history of revisions. An earlier write waits for that history, and may
-  // end too late for the check below.
+  // Skip this test until the store has begun to keep a history of revisions. Before that, a write first waits for the
+  // history to begin, and so may end too late for the time limit below.
   if (!life_->has_begun) return;
   const auto caller = std::make_shared<SilentCaller>();
   const auto has_ended = std::make_shared<bool>(false);
@@ -215,9 +216,9 @@ void FrontEnd::compact() {
   life_->group.write(nullptr, kv::Compact{revision}, [](const auto&) {});
 }
 
-// Writes a random quota and retention. The checker cannot tell when a store with the retention off is full, so such a
-// store gets an ample quota or none. After the faults the quota is ample, because the writes of all clients must
-// succeed.
+// Sets a random quota and retention for the store. With the retention off, the checker cannot predict when the store is
+// full, so such a store gets no quota or one that is never reached (`ample_quota`). After the faults, the quota is
+// always `ample_quota`, because the writes of all clients must succeed.
 void FrontEnd::configure() {
   using By = kv::Retention::By;
   const auto by = lifts_quota_ ? By::quota : static_cast<By>(random_.below(static_cast<std::uint64_t>(By::last) + 1));
@@ -230,11 +231,13 @@ void FrontEnd::configure() {
               .retention = kv::Retention{.by = By::off},
               .is_of_etcd = true};
   } else if (!lifts_quota_ && random_.chance(300'000)) {
-    // With `is_of_etcd`, the hosts' default quota limits the memory, whatever `chosen_quota` is.
+    // Use etcd's rules for the quota. Under them, `chosen_quota` has no effect on the memory limit, which comes from
+    // the hosts' default quota.
     wanted.chosen_quota = quota == 0 || (by == By::off && options_.has_default_quota) ? 0 : ample_quota;
     wanted.is_of_etcd = true;
   } else if (by == By::off && options_.has_default_quota) {
-    // Keep the retention on, because no `chosen_quota` could lift the memory limit that the default quota sets.
+    // Keep the retention on. Without it, the history would grow to the memory limit that the hosts' default quota sets,
+    // and no quota that this front end sets can remove that limit.
     wanted.retention = kv::Retention{};
   }
   life_->group.write(nullptr, wanted, [](const auto&) {});

@@ -31,7 +31,7 @@
 namespace zraft::sim {
 
 struct FrontEndOptions {
-  std::vector<std::string> addresses;  // the addresses of all nodes; the front end starts at the first
+  std::vector<std::string> addresses;  // the addresses of all nodes; the front end uses the first one initially
   std::string group;
   std::int64_t drift_ppm_max = 0;
   Duration think_mean = Duration::milliseconds(100);
@@ -47,8 +47,8 @@ struct FrontEndOptions {
   std::uint64_t give_up_ppm = 30'000;
   std::uint64_t read_here_ppm = 350'000;
   std::uint64_t configure_ppm = 0;
-  std::uint64_t quota_max = 0;     // the largest quota that the front end chooses
-  bool has_default_quota = false;  // the hosts set a default quota
+  std::uint64_t quota_max = 0;     // the upper bound for the random quotas that the front end sets
+  bool has_default_quota = false;  // true if the hosts give the store a default quota
   // If true, each quota that the front end sets counts bytes as etcd does (kv::EtcdRules), with the retention off. The
   // checker then knows when the store is full.
   bool fills_etcd_quota = false;
@@ -93,8 +93,9 @@ class FrontEnd {
     etcd::LeaseRenewals renewals;
     std::vector<std::unique_ptr<LeaseHolder>> holders;
     std::unique_ptr<Lockers> lockers;
-    Instant healthy;         // when the health check last passed
-    bool has_begun = false;  // `group` has read once, so the store keeps a history of revisions
+    Instant healthy;  // when the health check last passed
+    // True once the first read through `group` has succeeded. That read makes the store keep a history of revisions.
+    bool has_begun = false;
     kv::Revision shown = 0;  // the highest revision that this process has returned to a user
   };
 

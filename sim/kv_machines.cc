@@ -70,7 +70,8 @@ host::Backends KvMachines::backends_of(SimHost& host) {
   return backends;
 }
 
-// Requires: a host has one member of a group at a time.
+// Reports a violation if the previous state machine of `group` in `process` still exists. Requires: a host has only one
+// member of a group at a time.
 std::function<void()> KvMachines::begin_machine(Process process, const std::string& group) {
   const std::string which = "succession: a state machine of " + group + " at " + world_.name_of(process.host);
   const Instant former = std::exchange(ends_[{process, group}], Instant::never());
@@ -80,8 +81,9 @@ std::function<void()> KvMachines::begin_machine(Process process, const std::stri
   return [this, life = lifetime_.watch(), process, group, which] {
     if (life.is_over() || !world_.is_alive(process)) return;
     if (!world_.is_on_worker()) broken_.push_back(which + " is destroyed on the loop");
-    // The worker waits in the simulation's true time, but the end is read from the process's clock, which may be
-    // slower. So the end is recorded after three quarters of the wait, and the last quarter is a margin.
+    // Record the end after three quarters of the closing time, and leave the last quarter as a margin. The margin is
+    // needed because the worker waits in simulated real time, while the end is compared with the process's clock, which
+    // may run slower.
     world_.spend_on_worker(options_.closing_time * 3 / 4);
     ends_[{process, group}] = world_.local_now(process);
     world_.spend_on_worker(options_.closing_time / 4);

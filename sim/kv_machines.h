@@ -19,7 +19,7 @@ namespace zraft::sim {
 
 struct KvOptions {
   bool has_blocking_machines = false;  // state machines run on a worker, like those that use a disk
-  Duration command_time{};             // how long a non-blocking machine takes for a command, on the loop
+  Duration command_time{};             // how long a non-blocking state machine occupies the loop for each command
   Duration closing_time{};             // how long the destructor of any state machine takes
   machines::Revisions revisions = machines::Revisions::index;
   machines::KvLimits limits = {};
@@ -49,7 +49,7 @@ class KvMachines final : public Machines {
   [[nodiscard]] std::vector<std::string> take_broken() { return std::exchange(broken_, {}); }
 
  private:
-  // Returns the function that the destructor of the new machine calls.
+  // Records that a state machine is being created. Returns the function that the machine's destructor must call.
   [[nodiscard]] std::function<void()> begin_machine(Process process, const std::string& group);
 
   World& world_;

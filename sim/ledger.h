@@ -37,7 +37,8 @@ class Ledger final : public Machines {
 
   // Registers a LocalMember, and returns the number that identifies it in add_write().
   [[nodiscard]] std::size_t add_handle();
-  // Registers a write, and returns its unique number. If `handle` is nullopt, the write may take effect in any order.
+  // Registers a write, and returns its unique number. `handle` is a number from add_handle(): the writes of that
+  // LocalMember must take effect in order. Without `handle`, the write may take effect in any order.
   [[nodiscard]] std::uint64_t add_write(std::optional<std::size_t> handle = {}, bool is_for_term = false);
   // Checks the outcome of `write`. If `answer_limit` is set, at most that time may have passed since the write was
   // first applied.
@@ -62,7 +63,8 @@ class Ledger final : public Machines {
     std::optional<std::size_t> handle;
     bool is_for_term = false;
   };
-  // The newest writes of one handle that have taken effect in the current incarnation of the group.
+  // For one LocalMember, the numbers of its latest applied writes since the group was last created. Writes that are
+  // bound to a term are tracked separately. check_order() uses this to detect writes that are applied out of order.
   struct Newest {
     std::uint64_t for_any_leader = 0;
     std::uint64_t for_a_term = 0;

@@ -21,9 +21,9 @@ namespace zraft::sim {
 
 class LocalCaller final : public Caller {
  public:
-  // If `mixes` is true, a third of the writes are bound to the current term while the member leads. Also, a third of
-  // all writes get an error at once, and not after the results of earlier writes. Requires: the host outlives this
-  // object.
+  // If `mixes` is true, the writes vary in two ways. While the member leads, a third of them are valid only in the
+  // current term. And a third of all writes ask to be told of an error at once, without waiting for the results of
+  // earlier writes. Requires: the host outlives this object.
   LocalCaller(World& world, Ledger& ledger, SimHost& host, std::string group, bool mixes)
       : Caller(world, ledger, host.id()), own_host_(host), group_(std::move(group)), mixes_(mixes) {}
   ~LocalCaller() override;
@@ -41,7 +41,7 @@ class LocalCaller final : public Caller {
   const std::string group_;
   const bool mixes_;
   std::weak_ptr<host::LocalMember::State> handle_;
-  std::size_t handle_number_ = 0;                        // the number of `handle_` in the Ledger
+  std::size_t handle_number_ = 0;                        // identifies `handle_` in Ledger::add_write()
   std::shared_ptr<std::set<std::uint64_t>> unanswered_;  // the writes of `handle_` that have no outcome yet
 };
 

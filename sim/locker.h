@@ -22,7 +22,7 @@
 
 namespace zraft::sim {
 
-// A caller that discards all answers.
+// Stands for an etcd client in a call, and discards all answers that it is sent.
 class SilentCaller final : public etcd::Answers {
  public:
   void send(const google::protobuf::Message& /*answer*/) override {}

@@ -12,14 +12,16 @@ namespace zraft::sim {
 namespace {
 
 constexpr Duration log_check_interval = Duration::milliseconds(100);
-// The segments that any log may have beyond its limit: the next segment is created in advance, the removal of a segment
-// waits for another segment, and a member is asked twice to free its entries.
+// The number of segments that any log may have beyond its size limit. It covers three delays: the next segment is
+// created in advance, the removal of a segment waits for another segment, and a member may free its entries only at the
+// second request.
 constexpr std::uint64_t spare_segments = 6;
-// A log may have this many extra segments for each segment's worth of entries that members still need. A host rewrites
-// such entries only when that frees twice their size, and the rewritten entries take space too.
+// For each segment's worth of entries that members still need, a log may have this many extra segments. A host copies
+// such entries out of old segments only when that frees twice their size, and the copies take space too.
 constexpr std::uint64_t segments_for_one_of_entries = 4;
 constexpr std::uint64_t overdue_segments_max = 8;
-constexpr Duration overdue_time_max = Duration::milliseconds(500);  // time for the tasks that remove files
+// A log may stay over its limit for this long, because the tasks that remove its files take time.
+constexpr Duration overdue_time_max = Duration::milliseconds(500);
 
 }  // namespace
 

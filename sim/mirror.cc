@@ -35,7 +35,8 @@ Result<std::string> Mirror::lend(const Disk& disk, const std::string& directory)
     const Disk::InodePtr inode = disk.find(directory + "/" + name);
     if (inode->is_directory) {
       if (auto lent = lend(disk, directory + "/" + name); !lent) return lent;
-    } else if (!std::filesystem::exists(twin / name, error)) {  // never overwrite: a state machine may link to it
+    } else if (!std::filesystem::exists(twin / name, error)) {
+      // Never overwrite an existing real file, because a state machine may have linked to it.
       std::ofstream file(twin / name, std::ios::binary);
       if (!(file << inode->seen << std::flush)) return fail(Code::io, "cannot write " + (twin / name).string());
     }

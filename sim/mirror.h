@@ -19,7 +19,8 @@ class Disk;
 
 class Mirror {
  public:
-  // `root`: a real directory for this disk. `machines`: the top-level simulated directory of all state machines.
+  // `root` is the real directory under which this disk is mirrored. `machines` is the top-level simulated directory
+  // that holds the files of all state machines.
   Mirror(std::filesystem::path root, std::string machines) : root_(std::move(root)), machines_(std::move(machines)) {}
 
   // Returns the path of the twin: the real directory that mirrors the simulated `directory`. Errors: io.

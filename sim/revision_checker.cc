@@ -19,7 +19,8 @@ namespace zraft::sim {
 
 namespace {
 
-// The checksum omits the result, because the leader has already passed the result on to the client.
+// Returns a checksum of the changes that an entry has made. It omits the command's result, which the leader has already
+// handed to the client.
 std::uint32_t checksum_of(const node::Outcome& outcome) {
   std::uint32_t sum = 0;
   for (const node::Change& change : outcome.changes) {
@@ -115,8 +116,9 @@ bool RevisionChecker::fits_database(std::uint64_t bytes) const {
   return bytes + leases_.size() * machines::lease_database_bytes <= settings_.chosen_quota;
 }
 
-// Since group version 11, `default_quota` limits only the memory. That limit doubles if an operator has set a quota
-// (`chosen_quota`) that does not follow etcd's rules.
+// Since group version 11, there are two limits. The operator's quota (`chosen_quota`) limits the total size, and
+// `default_quota` limits the memory. The memory limit doubles if `chosen_quota` is set. A `chosen_quota` that follows
+// etcd's rules counts as not set here.
 std::array<RevisionChecker::Level, 2> RevisionChecker::levels() const {
   machines::Growth used{std::ssize(leases_) * machines::lease_bytes, std::ssize(leases_) * machines::lease_bytes};
   for (const auto& [key, stored] : keys_)
@@ -128,8 +130,9 @@ std::array<RevisionChecker::Level, 2> RevisionChecker::levels() const {
           Level{static_cast<std::uint64_t>(used.memory), settings_.default_quota * (chosen == 0 ? 1 : 2)}};
 }
 
-// Advances `retained_` to the newest revision that the retention may have compacted. The store measures its history
-// only at intervals, so once the history may be too large, the model allows any compaction.
+// Advances `retained_` to the newest revision that automatic compaction may have reached. The store measures the size
+// of its history only at intervals. So as soon as the history may exceed its size limit, this model accepts a
+// compaction up to any revision.
 void RevisionChecker::retain(ClusterTime now) {
   using By = kv::Retention::By;
   const auto& [by, amount] = settings_.retention;
@@ -199,7 +202,7 @@ void RevisionChecker::on(const kv::EndLeases& ends, kv::Renewal, Instant now) {
     if (found == leases_.end() || found->second.renewed != overdue.renewed) continue;
     const Lease& lease = found->second;
     const Duration age = now - lease.seen;
-    // Tolerance for the drift of the clocks.
+    // 999 ms for each second of the lease: this tolerates a clock drift of 0.1%.
     if (age < Duration::milliseconds(lease.seconds * 999)) {
       broken("I54: lease " + std::to_string(overdue.lease) + " of " + std::to_string(lease.seconds) + " s ends " +
              std::to_string(age.to_milliseconds()) + " ms after its last renewal");
@@ -230,7 +233,8 @@ void RevisionChecker::check_ended(raft::Index index, const std::vector<node::Cha
 
 // --- revisions ---
 
-// If the store has keys already or was restored, its past is unknown, so the history begins at this entry's index.
+// Starts recording the history of revisions at the entry `index`. An empty new store starts at revision 1. A store that
+// has keys already, or was restored, has an unknown past, so its first revision is `index`.
 void RevisionChecker::begin_history(raft::Index index) {
   if (std::exchange(has_history_, true)) return;
   past_.clear();
@@ -249,8 +253,8 @@ void RevisionChecker::on(const kv::Compact& compact, kv::Renewal, Instant) {
   compacted_ = compact.revision;
 }
 
-// Applies the changes of one entry. If the store counts revisions as etcd does (`is_counted_`), the deletion of each
-// ended lease's keys gets its own revision.
+// Applies the changes of one entry. If the store counts revisions as etcd does (`is_counted_`) and the entry ends
+// several leases, it takes one revision for each lease whose keys it deletes.
 void RevisionChecker::change_all(raft::Index index, const std::vector<node::Change>& changes) {
   std::optional<std::uint64_t> last_lease;
   for (const node::Change& one : changes) {

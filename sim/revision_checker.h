@@ -48,7 +48,8 @@ class RevisionChecker {
 
   // The revision of the last change that some member has applied; at least 1.
   [[nodiscard]] kv::Revision revision() const { return revision_; }
-  // The oldest revision that every member can still read once it has applied it. -1 if nothing can be compacted yet.
+  // The newest revision up to which a client or the retention may have compacted. A member that has applied this
+  // revision can still read it. -1 if nothing can have been compacted yet.
   [[nodiscard]] kv::Revision compacted() const { return std::max(compacted_, retained_); }
   // The revision of the newest compaction by a client. A member that has applied all entries cannot read earlier ones.
   [[nodiscard]] kv::Revision compacted_by_clients() const { return compacted_; }
@@ -90,9 +91,10 @@ class RevisionChecker {
     std::uint64_t used = 0;
     std::uint64_t limit = 0;
   };
-  [[nodiscard]] std::array<Level, 2> levels() const;  // the quota on the whole size, then the quota on memory
-  // True if `bytes` more fit into the quota under etcd's rules. Requires: the quota is ample, or only clients have
-  // compacted.
+  // Returns the usage of two quotas: first the one on the store's total size, then the one on its memory.
+  [[nodiscard]] std::array<Level, 2> levels() const;
+  // True if `bytes` more fit into the quota, with sizes counted as in etcd. Requires: the quota is too large to be
+  // reached, or the retention has never compacted.
   [[nodiscard]] bool fits_database(std::uint64_t bytes) const;
   void broken(std::string law) { broken_.push_back(std::move(law)); }
 
@@ -104,7 +106,7 @@ class RevisionChecker {
   std::set<std::uint64_t> ended_;  // the leases that the current entry has ended, as owner ids of keys
   kv::Revision revision_ = 1;
   kv::Revision compacted_ = -1;
-  kv::Revision retained_ = -1;  // the retention may have compacted up to here
+  kv::Revision retained_ = -1;  // the newest revision up to which the retention may have compacted
   std::map<ClusterTime, kv::Revision> revision_at_;
   std::uint64_t changed_bytes_ = 0;  // an upper bound for the size of all changes
   kv::StoreSettings settings_;

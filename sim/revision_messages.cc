@@ -24,7 +24,7 @@ kv::Comparison expectation_of(const Operation& op) {
     expected.of = kv::Comparison::Of::value;
     expected.value = *op.expected;
   } else {
-    expected.of = kv::Comparison::Of::create_revision;  // 0: the key does not exist
+    expected.of = kv::Comparison::Of::create_revision;  // compared with 0, which means that the key does not exist
   }
   return expected;
 }

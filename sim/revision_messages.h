@@ -10,7 +10,8 @@
 
 namespace zraft::sim {
 
-// Returns the command or query for `op`. If `op` has an expected version, that is compared and not the expected value.
+// Returns the command or query for `op`. If `op` expects both a version and a value, the command compares only the
+// version.
 [[nodiscard]] Bytes encoded_with_revisions(const Operation& op);
 // Decodes the answer to a message from encoded_with_revisions(). Returns nothing if the answer is invalid.
 [[nodiscard]] std::optional<Told> told_with_revisions(const Operation& op, BytesView answer);

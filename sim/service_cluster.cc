@@ -178,7 +178,8 @@ void ServiceCluster::transfer(const SimHost* to) {
   const Duration time_limit = timeout() * 2 + Duration::seconds(2);
   operator_->transfer(group_name, to == nullptr ? "" : peer_at(to->address()), time_limit,
                       [this](const Result<std::string>& result) { answer_ = result ? Result<>() : fail(result); });
-  if (!await_answer(time_limit)) pass(timeout() * 2);  // the leader may still be trying to hand over
+  // After a failure the leader may still be trying to hand over, so give it time to finish.
+  if (!await_answer(time_limit)) pass(timeout() * 2);
 }
 
 void ServiceCluster::hand_over(SimHost& host) {
@@ -298,7 +299,7 @@ void ServiceCluster::expect(bool is_met, const std::string& law) {
 
 void ServiceCluster::on_event(HostId id) {
   for (const std::string& law : ledger_.take_broken()) expect(false, law);
-  if (id.value > hosts_.size()) return;  // a client
+  if (id.value > hosts_.size()) return;  // ids beyond those of the hosts belong to clients
   SimHost& host = *hosts_[id.value - 1];
   host.look();
   for (auto& [group, checker] : checkers_) {
@@ -320,9 +321,9 @@ void ServiceCluster::on_sent(SimHost& sender, const raft::Message& message) {
   if (std::holds_alternative<raft::TimeoutNow>(message.body)) check_successor(message.to);
 }
 
-// Checks that the state machine of a handover's target is not far behind (I69). A slow state machine is accepted if it
-// is only a few entries behind, because it applies them soon and some entries are not commands. The check is skipped
-// just after a fault, because the leader needs a heartbeat to learn of a restart.
+// Checks that the leader does not hand over to a member whose state machine is far behind (invariant I69). A slow state
+// machine that is only a few entries behind is allowed: it applies them soon, and some entries are not commands. Just
+// after a fault nothing is checked, because the leader learns of a member's restart only from the next heartbeat.
 void ServiceCluster::check_successor(raft::NodeId successor) {
   if (world_.now() < inflicted_at_ + timeout()) return;
   for (const auto& host : hosts_) {

@@ -37,12 +37,13 @@ class ServiceCluster {
 
   struct Options {
     std::uint64_t seed = 0;
-    std::size_t members = 3;  // two more hosts are spare
+    std::size_t members = 3;  // the group's initial size; the cluster has two more hosts as spares
     SimHost::Options host;
     NetworkSettings network;
     bool has_blocking_machines = true;
     bool has_old_program = false;  // the last spare host runs a program that is too old for the group
-    bool is_idle = false;          // clients write only to see whether they are served
+    // True if there are no background writes. Clients then write only when a step checks that the group serves them.
+    bool is_idle = false;
   };
 
   // Starts the hosts, creates the group, and adds its clients. `narrator` may be empty.
@@ -79,7 +80,8 @@ class ServiceCluster {
   bool settle();
   // Makes `caller` write and read until both succeed. If that takes longer than `limit`, reports `law` as violated.
   bool demand_service(Caller& caller, Duration limit, const std::string& law);
-  bool demand_service();  // requires service for each of callers(), within recovery_timeout()
+  // Does the same for each of callers(), with the limit recovery_timeout().
+  bool demand_service();
   void expect(bool is_met, const std::string& law);
 
   // --- the state ---
@@ -91,7 +93,7 @@ class ServiceCluster {
   [[nodiscard]] Duration recovery_timeout() const { return timeout() * 25 + Duration::seconds(5); }
   [[nodiscard]] Harm harm_of(const SimHost& host) const { return harms_[host.id().value - 1]; }
   [[nodiscard]] bool is_old(const SimHost& host) const;
-  // The hosts as of the last settle(): the leader's, those of the voters, and those without a member.
+  // leader(), voters() and spares() return the hosts by their role at the last settle(). A spare has no member.
   [[nodiscard]] SimHost& leader() const { return *leader_; }
   [[nodiscard]] const Hosts& voters() const { return voters_; }
   [[nodiscard]] const Hosts& spares() const { return spares_; }
@@ -122,7 +124,7 @@ class ServiceCluster {
   SimHost::RaftCheckers checkers_;
   Ledger ledger_;
   std::vector<std::unique_ptr<SimHost>> hosts_;
-  std::vector<Harm> harms_;  // by host
+  std::vector<Harm> harms_;  // the current fault of each host, in the order of `hosts_`
   Instant inflicted_at_;     // when the newest fault was injected
   std::unique_ptr<Operator> operator_;
   std::optional<Result<>> answer_;  // the answer to the operator's last request

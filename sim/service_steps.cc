@@ -18,7 +18,8 @@ using Hosts = ServiceCluster::Hosts;
 
 constexpr std::uint64_t half = 500'000;
 constexpr std::size_t voters_max = 5;
-constexpr Duration answer_limit = Duration::milliseconds(500);  // the time for ten batches of a state machine
+// How soon an applied write must be answered: the time for ten batches of commands, which take 50 ms each on a worker.
+constexpr Duration answer_limit = Duration::milliseconds(500);
 
 Hosts without(Hosts hosts, const SimHost* one) {
   std::erase(hosts, one);
@@ -37,8 +38,8 @@ class Steps {
   bool hang_log() { return inflict(draw_victim(), Harm::hung_log); }
   bool hang_machine() { return cluster_.options().has_blocking_machines && inflict(draw_victim(), Harm::hung_machine); }
 
-  // Isolates a voter and restarts some others. An isolated leader still has its lease, while the other voters may
-  // restart with shorter election timeouts.
+  // Isolates a voter and restarts some of the others. The hard case is an isolated leader: it still holds its leader
+  // lease, while the restarted voters may have shorter election timeouts than before.
   bool cut_off() {
     SimHost* victim = draw_victim();
     if (victim == nullptr) return false;
@@ -68,8 +69,9 @@ class Steps {
     return has_lost;
   }
 
-  // Pauses the leader's disk, and checks that it stays the leader because no other member can lead (I74). Only for one
-  // or two voters: with more, the leader cannot know whether the others reach each other.
+  // Pauses the leader's disk, and checks that the leader does not step down, because no other member could lead
+  // (invariant I74). Runs only with one or two voters. With more voters, the leader cannot know whether the others
+  // could elect a leader.
   bool pause_needed_disk() {
     if (cluster_.voters().size() > 2 || !calm_down()) return false;
     SimHost& leader = cluster_.leader();
@@ -115,8 +117,9 @@ class Steps {
     return true;
   }
 
-  // Removes a voter. The group must refuse if unreachable voters would then block the quorum. It cannot know whether a
-  // hung log or state machine will work again, so the step is skipped if those would block the quorum.
+  // Removes a random voter. If the remaining voters would lack a quorum because some are unreachable, the group must
+  // refuse. If they would lack a quorum because of a hung log or state machine, the step is skipped: the group cannot
+  // know whether such a member will work again.
   bool remove() {
     SimHost* host = draw_voter(cluster_.voters());
     const Hosts rest = without(cluster_.voters(), host);
@@ -226,7 +229,8 @@ class Steps {
     return true;
   }
 
-  // In an idle run, only half of the steps end with a write: an idle group must elect and repair its members too.
+  // Ends a step: checks that clients are served, and waits until the group has settled. With the option `is_idle`, half
+  // of the steps skip the check, because a group must elect a leader and repair members without any writes too.
   void end_step() {
     if (random_.chance(half)) cluster_.pass(draw_between(random_, {}, cluster_.timeout() * 8));
     if (!cluster_.options().is_idle || random_.chance(half)) cluster_.demand_service();

@@ -25,7 +25,8 @@ class Uplinks {
   // Calls `sent` when the last byte has left the machine.
   void send(HostId machine, Flow flow, std::size_t size, node::Task sent);
   [[nodiscard]] bool has_frames(Flow flow) const { return frames_.contains(flow); }
-  // The bytes sent so far of frames with at least node::long_queue_bytes. See node::Link::progress().
+  // Returns how many bytes `flow` has sent so far. Counts only frames of at least node::long_queue_bytes, as
+  // node::Link::progress() does.
   [[nodiscard]] std::uint64_t progress(Flow flow) const;
 
  private:

@@ -62,8 +62,8 @@ raft::NodeId Users::member() const {
   return used_->status().has_member() ? used_->status().member().self : raft::NodeId{};
 }
 
-// Probes each node periodically. A real front end dies with its node, but these clients outlive their nodes, and would
-// wait for ever on a link to a node that has lost power.
+// Probes each node periodically, to detect dead connections. A real etcd front end dies with its node. These simulated
+// clients outlive their nodes, and without probes would wait for ever on a node that has lost power.
 void Users::probe_nodes() {
   loop_.wake_at(loop_.now() + pause_between_probes, [this] {
     for (const auto& node : nodes_) node->client().probe(node->options().own_address);

@@ -29,7 +29,7 @@ class Users {
   Users(const Users&) = delete;
   Users& operator=(const Users&) = delete;
 
-  // The number of steps that have ended since authentication was turned on.
+  // The number of actions, such as logins, reads and writes, that have completed since authentication was turned on.
   [[nodiscard]] std::uint64_t steps() const { return steps_; }
   // The member on the node that got the last request, or 0 if that node has no member.
   [[nodiscard]] raft::NodeId member() const;

@@ -29,7 +29,8 @@ void add_bound(const std::vector<net::Url>& urls, std::vector<std::string>& list
   for (const net::Url& url : urls) list.push_back(net::to_text(as_bound(url)));
 }
 
-// A member that listens on 0.0.0.0 and has the default advertised URL advertises its machine's address instead.
+// Returns the URLs to advertise, from `flag`. If `flag` has its default value and the first URL of `listen_flag` has
+// the host 0.0.0.0, returns a URL with this machine's address instead.
 std::vector<std::string> advertised(const Translator& to, std::string_view flag, std::string_view listen_flag) {
   const std::string given = to.given().text(flag);
   const net::Address listens = address_of(to.urls(listen_flag).front());
@@ -96,7 +97,8 @@ void translate_initial_cluster(Translator& to) {
   to.set("initial_cluster", net::join_list(members));
 }
 
-// If the gRPC gateway is off, --listen-client-http-urls serve no keys, so they become metrics URLs.
+// Translates the flags for client and metrics URLs. The URLs of --listen-client-http-urls count as client URLs if the
+// gRPC gateway is on. Otherwise they serve no keys, so they count as metrics URLs.
 void translate_client_urls(Translator& to) {
   std::vector<std::string> clients;
   std::vector<std::string> metrics;
@@ -141,7 +143,7 @@ void translate_addresses(Translator& to) {
   to.set("admin_listen", "none");
   to.set("peers_only", "true");
   to.set("ports_required", "true");
-  to.set("insecure", "true");  // the scheme of each URL says whether it has TLS
+  to.set("insecure", "true");  // allow connections without TLS: with etcd's flags, each URL's scheme decides on TLS
 }
 
 }  // namespace zraft::server::etcd_flags

@@ -12,7 +12,8 @@
 
 namespace zraft::server::etcd_flags {
 
-enum class Type : std::uint8_t { text, boolean, count, integer, duration };  // count: not negative
+// The type of a flag's value. A `count` is an integer that must not be negative.
+enum class Type : std::uint8_t { text, boolean, count, integer, duration };
 
 enum class Fate : std::uint8_t {
   honoured,  // becomes a setting of zraftd
@@ -30,11 +31,12 @@ struct Flag {
 // Flags that zraftd treats in the same way.
 struct FlagGroup {
   Fate fate = Fate::honoured;
-  // For honoured flags: the names of the settings that they become, in the order of the flags; extra settings belong to
-  // the first flag. For other flags: the reason why they are ignored or refused.
+  // If `fate` is `honoured`: the names of the zraftd settings that `flags` become, in the same order. If there are more
+  // settings than flags, the extra ones come from the first flag. Otherwise: why the flags are ignored or refused.
   std::string_view text = {};
   std::vector<Flag> flags = {};
-  bool is_for_first_start = false;  // refused only for a member without data
+  // True if the flags matter only at a member's first start. They are refused then, and ignored once it has data.
+  bool is_for_first_start = false;
 };
 
 [[nodiscard]] std::span<const FlagGroup> flag_groups();

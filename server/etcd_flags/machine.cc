@@ -65,7 +65,8 @@ bool has_wal(const std::string& directory) {
   return false;
 }
 
-// Returns "" for a damaged identity file too. The host reports the damage later.
+// Reads the owner from the directory's identity file. If that file is damaged, returns "" as if it were missing; the
+// node reports the damage later in its start.
 std::string owner_of(const std::string& directory) {
   std::ostringstream text;
   text << std::ifstream(directory + "/zraft.id").rdbuf();

@@ -14,8 +14,8 @@ namespace {
 struct TlsSide {
   std::string flag;     // the prefix of the flag names for this side (clients or peers)
   std::string setting;  // the prefix of this side's setting names
-  // `crl` is the full name of the CRL flag, and `allowed` the prefix of the flags for allowed names. etcd does not
-  // derive these names from `flag`.
+  // `crl` is the name of the flag for the certificate revocation list. `allowed` is the prefix of the flags that list
+  // the allowed certificate names. Both are separate fields, because etcd's names for them do not follow from `flag`.
   std::string crl;
   std::string allowed;
   std::string urls;  // "clients" or "peers", for messages
@@ -66,8 +66,8 @@ void translate_side(Translator& to, const TlsSide& side) {
   to.set(side.setting + "cert", path_of(cert));
   to.set(side.setting + "key", key);
   to.set(side.setting + "ca", ca.empty() && given.is_on(side.flag + "client-cert-auth") ? "system" : path_of(ca));
-  // Without a CA, a connecting client sends no certificate, so the restrictions have no effect on it. But etcd still
-  // checks the allowed names of the peers to which it connects.
+  // Without a CA, whoever connects sends no certificate, so the flags that restrict certificates have no effect on
+  // incoming connections. On outgoing connections to peers, etcd still checks the allowed names.
   const bool has_no_ca = ca.empty() && !given.is_on(side.flag + "client-cert-auth");
   const bool checks_servers =
       !(given.text(side.allowed + "cn") + given.text(side.allowed + "hostname")).empty() && side.urls == "peers";
@@ -106,7 +106,8 @@ void translate_peer_tls(Translator& to) {
   }
   to.set("tls_identity", to.given().is_on("peer-skip-client-san-verification") ? "server_address" : "address");
   translate_side(to, side);
-  if (to.given().text("peer-cert-file").empty()) return;  // an automatic certificate serves in both directions
+  // With --peer-auto-tls, the generated certificate is used for outgoing connections too.
+  if (to.given().text("peer-cert-file").empty()) return;
   to.copy("peer-client-cert-file", "tls_connect_cert");
   to.copy("peer-client-key-file", "tls_connect_key");
 }

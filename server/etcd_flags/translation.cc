@@ -35,7 +35,8 @@ void translate_directories(Translator& to) {
   if (name.empty()) return to.refuse("--name is empty; give the member a name");
   const std::string root = given.text("data-dir").empty() ? name + ".etcd" : given.text("data-dir");
   const std::string data = root + "/member/zraft";
-  const std::string owner = owner_of(data);  // the node keeps this name even if --name changes
+  // The node name that the data directory records, if any. The node keeps that name even if --name changes.
+  const std::string owner = owner_of(data);
   to.set("name", owner.empty() ? node_name_of(name) : owner);
   to.set("member_name", name);
   to.set("data", data);
@@ -116,13 +117,14 @@ void translate_limits(Translator& to) {
   constexpr std::int64_t calls_max = 1'000'000'000;
   set_within(to, "snapshot-count", "max_log_count", {1, 1'000'000'000'000});
   set_within(to, "max-request-bytes", "etcd_request_bytes_max", {1 << 10, 32 << 20});
-  to.set("key_bytes_max", std::to_string(etcd::PortLimits().request_bytes));  // with_limits_for_etcd() may raise it
+  // As in etcd, a key may fill a whole request. with_limits_for_etcd() raises this limit if requests may be larger.
+  to.set("key_bytes_max", std::to_string(etcd::PortLimits().request_bytes));
   set_within(to, "max-txn-ops", "etcd_operations_max", {1, 100'000});
   set_within(to, "watch-progress-notify-interval", "etcd_progress_interval", {100, hour_ms});
   set_within(to, "warning-unary-request-duration", "slow_request", {1, hour_ms});
   to.copy("enable-grpc-gateway", "etcd_json");
   const std::int64_t streams = to.given().number("max-concurrent-streams");
-  if (streams == 0 || streams > calls_max) return;  // such values, including etcd's default, mean no limit
+  if (streams == 0 || streams > calls_max) return;  // 0 and huge values, such as etcd's default, mean no limit
   const auto usual = static_cast<std::int64_t>(etcd::PortLimits().calls_per_connection);
   to.set("etcd_streams_max", std::to_string(streams));
   to.set("etcd_calls_max", std::to_string(std::max(streams, usual)));
@@ -131,7 +133,7 @@ void translate_limits(Translator& to) {
 // Converts an element of --log-outputs to a value for log_output. An element that is not an absolute path is a URL,
 // with the scheme `file` or without a scheme.
 std::string path_of_output(Translator& to, const std::string& output) {
-  if (output == "default" || output == "systemd/journal") return "stderr";  // the journal gets stderr
+  if (output == "default" || output == "systemd/journal") return "stderr";  // systemd copies stderr to its journal
   if (output.starts_with('/')) return output;
   std::string_view rest = output;
   for (const std::string_view beginning : {"file://localhost/", "file:///", "file:/"}) {

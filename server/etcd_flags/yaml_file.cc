@@ -49,8 +49,8 @@ constexpr std::string_view peer_section = "peer-transport-security";
 constexpr std::string_view socket_section = "socket-options";
 
 constexpr std::string_view discovery_section = "discovery-config";
-// Two fields of etcd's Config struct have no YAML key, but etcd accepts their Go names as sections. Only the key
-// CRLFile has an effect in them.
+// etcd also accepts these two section names. They are the Go names of two fields of its Config struct that have no YAML
+// name. In these sections, only the key CRLFile has an effect.
 constexpr std::string_view client_fields = "clienttlsinfo";
 constexpr std::string_view peer_fields = "peertlsinfo";
 
@@ -59,7 +59,7 @@ bool is_section(std::string_view key) {
          key == client_fields || key == peer_fields;
 }
 
-// Whether etcd ignores the name of this flag at the top of the file, because the setting belongs to a section.
+// True if the flag `key` can be set only inside a section of the YAML file. etcd ignores such a key at the top level.
 bool belongs_to_section(std::string_view key) {
   const auto is_its_flag = [key](const SecurityKey& one) { return key == one.of_clients || key == one.of_peers; };
   return std::ranges::any_of(security_keys, is_its_flag) || key.ends_with("-crl-file") || key == "discovery-token" ||
@@ -92,7 +92,7 @@ bool is_null(const yaml_node_t& node) {
 // Converts a number such as 8.5e+09 or 100.0 to an integer, because etcd converts the file to JSON and accepts these as
 // integers. Returns any other text unchanged.
 std::string as_whole_number(const std::string& text) {
-  constexpr double number_max = 9e18;  // larger numbers mean "no limit"
+  constexpr double number_max = 9e18;  // fits into int64; larger numbers mean "no limit" and are clamped to this
   std::string digits = text.substr(text.starts_with('+') ? 1 : 0);
   std::erase(digits, '_');
   double number = 0;
@@ -167,7 +167,7 @@ class YamlReader {
         values[key] = &value;
       } else if (value.type != YAML_SEQUENCE_NODE) {
         merge(value, values);
-      } else {  // the first mapping of the list has precedence
+      } else {  // `<<: [a, b]` merges several mappings; merge them in reverse, so that the keys of `a` win
         const std::span items(value.data.sequence.items.start, value.data.sequence.items.top);
         std::for_each(items.rbegin(), items.rend(), [&](int index) { merge(node_at(index), values); });
       }

@@ -37,7 +37,8 @@ void create_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instan
 // Builds the initial membership of the group. `id_of` returns the id for each peer. Errors: bad_request, too_large.
 [[nodiscard]] Result<raft::Membership> membership_of(const NewGroup& group,
                                                      const std::function<raft::NodeId(const net::PeerName&)>& id_of);
-// Returns a random group id other than 0. The id selects the shard, so no other value is excluded.
+// Returns a random group id other than 0. All other values must be possible, because a host picks a group's shard by
+// the id modulo the number of shards.
 [[nodiscard]] inline raft::GroupId draw_group_id(Random& random) { return {std::max<std::uint64_t>(random.next(), 1)}; }
 
 // Checks that all `hosts` ("host:port") belong to one cluster. Nodes of different clusters refuse each other, so they
@@ -70,7 +71,8 @@ enum class Former : std::uint8_t { is_the_end, leads_on };
 
 struct AllGroups {};
 using Scope = std::variant<AllGroups, std::string>;  // all groups, or those with this name
-// An empty Settings::group means all groups. This holds only for status requests.
+// Returns the groups that a status request covers: Settings::group, or all groups if that name is empty. In other
+// requests, an empty name does not mean all groups.
 [[nodiscard]] inline Scope scope_of(const Settings& settings) {
   return settings.group.empty() ? Scope(AllGroups{}) : settings.group;
 }
@@ -89,7 +91,7 @@ struct NodeReport {
 };
 struct ClusterStatus {
   std::vector<MemberStatus> members = {};
-  std::map<std::string, NodeReport> nodes = {};  // by address; only with Reach::cluster
+  std::map<std::string, NodeReport> nodes = {};  // the report of each node, by address; filled only with Reach::cluster
   std::vector<std::string> hosts = {};           // the addresses that the caller has named
 };
 // Which nodes a status request reaches. `cluster` adds the spares listed in the nodes' settings, because a spare may
@@ -143,7 +145,7 @@ void destroy(node::Loop& loop, AsyncClient& session, Destruction wanted, Instant
              MoveOnlyFunction<void(Result<std::vector<std::string>>)> done);
 
 struct DeletionOptions {
-  bool is_checked = true;  // refuse the deletion unless check_deletion() of copy_gate.h allows it
+  bool is_checked = true;  // if true, the member is deleted only if check_deletion() (copy_gate.h) finds that safe
   bool is_dry_run = false;
   bool ends_group = false;  // the whole group is being destroyed; see net::DestroyPeer
 };

@@ -51,8 +51,9 @@ bool is_expected(const ChangePlan& plan, const std::vector<std::string>& old, co
   return std::ranges::all_of(now.members, is_named) && std::ranges::all_of(old, is_there);
 }
 
-// For a peer that is to be removed but is not a member: guesses whether an earlier attempt has removed it. A typo is
-// more likely if the group has never removed a member, or has a member with the same name or address.
+// Guesses whether an earlier attempt has already removed `peer`, which the change is to remove but which is not a
+// member. The other explanation is a typo. A typo is assumed if the group has never removed a member, or if a current
+// member has the same name or address as `peer`.
 bool was_removed_before(const ChangePlan& plan, const raft::Membership& now, const std::string& peer) {
   const auto is_similar = [&](const raft::Member& member) {
     return !plan.is_to_stay(member.peer) &&
@@ -121,8 +122,8 @@ void find_renewals(ChangePlan& plan, const raft::Membership& now) {
     plan.renewed.emplace(peer, old == nullptr ? raft::NodeId{} : old->id);
     if (old == nullptr) continue;
     change.priorities.try_emplace(peer, old->priority);
-    // The new member inherits the old member's text in Membership::notes. The exception is a group that serves etcd's
-    // API, which has a note under the id 0: there the new member publishes its own note.
+    // The new member inherits the old member's metadata (Membership::notes), except in a group that serves etcd's API.
+    // There, the new member publishes its own metadata. Such a group is recognized by its entry under the id 0.
     if (now.notes.contains(old->id) && !now.notes.contains({})) change.notes.try_emplace(peer, now.notes.at(old->id));
   }
   std::erase_if(change.gone, [&plan](const std::string& peer) { return plan.renewed.contains(peer); });
@@ -265,7 +266,8 @@ bool is_successor(raft::NodeId id, raft::NodeId old, bool is_to_vote) {
 
 raft::Membership with_successor(raft::Membership now, raft::NodeId lost, raft::Member successor) {
   const raft::NodeId id = successor.id;
-  now.outgoing.clear();  // if joint: the surviving voter undoes the promotion of the lost member
+  // If the membership is joint because `lost` was being promoted, the surviving voter undoes that promotion.
+  now.outgoing.clear();
   if (is_to_vote(now, now.find(lost))) let_catch_up(now, id);
   successor.priority = now.find(lost)->priority;
   if (const auto note = now.notes.extract(lost)) now.notes[id] = note.mapped();

@@ -17,7 +17,8 @@ namespace zraft::client {
 using IdsOfPeers = std::map<std::string, raft::NodeId>;
 
 struct ChangePlan {
-  // After begin_plan(), `change.gone` has no peer that is to stay, and the lists reflect `only_if` and `keeps_kinds`.
+  // The requested change. begin_plan() rewrites its lists of peers according to its options `only_if` and
+  // `keeps_kinds`. It also moves each peer that is to be both removed and added from `change.gone` to `renewed`.
   MemberChange change = {};
   std::map<std::string, std::string> moves = {};  // old peer -> new peer, for each node whose address changes
   // Peers whose member is deleted and recreated empty, with the old member's id, or 0 if the peer is not a member.
@@ -35,8 +36,8 @@ struct ChangePlan {
 // Returns `now` with the peers in `started` added, and with the priorities and notes of `change`.
 [[nodiscard]] raft::Membership with_new_members(const MemberChange& change, const raft::Membership& now,
                                                 const IdsOfPeers& started);
-// The membership after the next step. Old members are removed only when all new voters vote. Requires: each peer that
-// is to stay is a member, or was started.
+// Returns the membership after the next step of `change`. Old members are removed only after all new voters have been
+// promoted. Requires: each peer that the change adds or keeps is a member, or is in `started`.
 [[nodiscard]] raft::Membership next_towards_goal(const MemberChange& change, const raft::Membership& now,
                                                  const IdsOfPeers& started);
 // True if a majority of the voters in `wanted` works. A voter that this client cannot reach counts as working if the
@@ -52,9 +53,9 @@ struct ChangePlan {
 void erase_member(raft::Membership& membership, raft::NodeId id);
 
 // Returns the id for the successor of `old`: the member that replaces it on the same node. No membership can list both,
-// and `old` must lose its vote before it is replaced. The successor is started before that demotion. Its id encodes
-// `is_to_vote`, so that a later attempt still knows whether to promote it. Part of the id is random, so that no two
-// data directories get the same id.
+// so the steps are: start the successor, demote `old`, and replace it. After the demotion, the membership no longer
+// shows whether `old` was a voter. So the id encodes `is_to_vote`, from which a later attempt learns whether to promote
+// the successor. Part of the id is random, so that no two data directories get the same id.
 [[nodiscard]] raft::NodeId successor_of(raft::NodeId old, bool is_to_vote, std::uint64_t random);
 [[nodiscard]] bool is_successor(raft::NodeId id, raft::NodeId old, bool is_to_vote);
 // Returns `now` with the member `lost` replaced by `successor`, as a learner. The successor inherits the priority and
@@ -65,8 +66,8 @@ void erase_member(raft::Membership& membership, raft::NodeId id);
 [[nodiscard]] std::optional<std::string> rival_of(const ChangePlan& plan, const raft::Membership& now);
 // Returns `now` without the new voters and the promotions that this change has added.
 [[nodiscard]] raft::Membership without_new_voters(const ChangePlan& plan, raft::Membership now);
-// Returns `now` with some learners added to `promoting`: each learner for which `rows` show a replacement whose id was
-// made by successor_of() with `is_to_vote`.
+// Returns `now` with pending promotions added. A learner is added to `promoting` if `rows` show that its replacement
+// has been started and is meant to be a voter. The replacement's id encodes that (see successor_of()).
 [[nodiscard]] raft::Membership with_promised_votes(raft::Membership now, const std::vector<net::PeerStatus>& rows);
 
 template <class T>

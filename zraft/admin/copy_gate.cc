@@ -101,7 +101,8 @@ bool is_beyond_recovery(const net::PeerStatus& copy, const Reports& rows) {
 
 bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row) {
   if (row.group_id != copy.group_id) return raft::continues(row.membership, copy.group_id);
-  // A joint membership follows a committed one and removes nobody, so the removals that it lists are committed.
+  // The removal must be committed. A joint membership proves that even while it is uncommitted itself: it removes
+  // nobody, and only repeats the removals of the committed membership before it.
   return (row.membership_index <= row.commit || row.membership.is_joint()) &&
          raft::was_removed(row.membership, copy.self);
 }
@@ -134,7 +135,8 @@ Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows, raft::
   }
   const net::PeerStatus* const best = best_informed(rows, copy.group_id);
   const auto remains = [&](raft::NodeId id) { return id != copy.self && is_working(rows, copy.group_id, id); };
-  // If `best` is the only voter and has never heard that this member votes, it was restored from an old disk image.
+  // `best` is the most up-to-date member that has answered. If it takes itself for the only voter, while `copy` has a
+  // newer membership with more voters, then `best` was restored from an old disk image.
   const bool is_outdated = best != nullptr && best->membership.voters.size() == 1 &&
                            best->membership_index < copy.membership_index && copy.membership.voters.size() > 1;
   if (best != nullptr && !is_outdated && raft::is_quorum(best->membership, remains)) {

@@ -38,9 +38,10 @@ namespace zraft::client {
 // Returns null if no row of the group has a membership.
 [[nodiscard]] const net::PeerStatus* best_informed(const std::vector<net::PeerStatus>& rows, raft::GroupId group);
 
-// True if `copy` may hold writes that a recovery has lost: another row shows that the group was recovered from a log
-// that is older or shorter than the log of `copy`. A longer log counts even if its last term is earlier. It may hold
-// acknowledged writes if the other members were restored from old disk images.
+// True if the member `copy` may hold writes that a recovery has lost. That is so if another status in `rows` shows that
+// the group was recovered from a log that is older or shorter than the log of `copy`. Length matters even if the last
+// term of `copy` is lower: if the other members were restored from old disk images, its extra entries may be
+// acknowledged writes.
 [[nodiscard]] bool is_beyond_recovery(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
 // True if `row` shows a committed removal of `copy`, or belongs to a group that was recovered from the group of `copy`.
 [[nodiscard]] bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row);
@@ -49,10 +50,12 @@ namespace zraft::client {
 // True if `row` shows a recovered group whose log provably includes all writes of `copy`. The proof needs the position
 // at which the recovered log ended. Recoveries before release 0.6.0 did not record that position.
 [[nodiscard]] bool is_within_recovery(const net::PeerStatus& copy, const net::PeerStatus& row);
-// True if the group cannot need the data of `copy`: the member has never taken a write, is left over (is_left_over()),
-// or was removed. The role `removed` alone proves nothing while the member's own membership still lists it, because a
-// recovery may have stopped the member. `first` is the position at which the group's log began, if the caller knows it.
-// A member that is not past `first` has taken no write, because only an election raises the term beyond `first.term`.
+// True if the group cannot need the data of the member `copy`. That is so in three cases:
+// - The member has never taken a write. A member that is not past `first` has taken none, because only an election
+//   raises the term beyond `first.term`. `first` is the position at which the group's log began, if the caller knows.
+// - The group continues without the member, and has all its writes (is_left_over()).
+// - The member has the role `removed`, and its own membership no longer lists it. The role alone proves nothing,
+//   because a recovery may have stopped the member.
 [[nodiscard]] bool is_needless(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows,
                                raft::Position first = first_entries);
 // Allows the deletion of `copy` if is_needless() holds, or if a majority of the voters works without it, because that

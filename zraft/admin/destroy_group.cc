@@ -62,8 +62,9 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
 
   void destroy(const std::vector<const MemberStatus*>& members) {
     under_way_ = members.size() + 1;
-    // Only the last requests set `ends_group`. The exception is `_roles`, the group that stores the access roles: every
-    // request sets the flag, because a node that has lost only its own member of `_roles` keeps enforcing the roles.
+    // `ends_group` tells a node that the whole group is gone, so normally only the last batch of requests sets it. For
+    // `_roles`, the group that stores the access roles, every request sets it. Otherwise a node would assume that only
+    // its own member is gone, and would keep enforcing the roles.
     const bool is_last = (!first_error_ && last_.empty()) || wanted_.group == "_roles";
     const DeletionOptions options{.is_checked = wanted_.peer && !wanted_.is_forced,
                                   .is_dry_run = wanted_.is_dry_run,
@@ -96,7 +97,8 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
     const auto at = net::parse_peer(*wanted_.peer);
     return at->address == row.address && (row.error.code != Code::ok || at->name == row.host);
   }
-  // True if any row has a status from this member. Its node may have moved, and answer only at the new address.
+  // True if the member `peer` has answered the status request at any address. All of `rows_` is searched, because a
+  // node that has moved fails at its old address and answers at its new one.
   [[nodiscard]] bool does_answer(const std::string& peer) const {
     return std::ranges::any_of(
         rows_, [&peer](const MemberStatus& row) { return row.peer == peer && row.error.code == Code::ok; });
@@ -151,7 +153,8 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   std::set<std::string> peers_;  // members whose data has been deleted
   std::size_t under_way_ = 0;
   bool was_destroyed_ = false;
-  bool has_met_loading_node_ = false;  // during the current search for members
+  // True if a node was still loading its data, and so has returned an error, since the last find_members().
+  bool has_met_loading_node_ = false;
   std::optional<Error> first_error_;
 };
 

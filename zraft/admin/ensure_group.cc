@@ -49,8 +49,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     if (does(IfUnlisted::join) && (peers_.at(session_.own_host()).empty() || peers_.size() < 2)) {
       return finish(fail(Code::bad_request, "to join a group, list this node and some members among the peers"));
     }
-    // Only a voter of the first membership can found the group, so take a joining node out of the voters. It must not
-    // found the group, even if the members lose their disks.
+    // A node that is told to join must never found the group, even if all members lose their disks. Only a voter of the
+    // first membership can found it, so remove this node from those voters.
     if (does(IfUnlisted::join)) std::erase(first_.voters, first_id_of({}, node_));
     poll_nodes();
   }
@@ -125,8 +125,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       return exists ? poll_nodes() : poll_again();
     }
     is_new_ |= !exists;
-    // The caller's node has just allowed a destroyed group to be formed again. The first round's requests to the other
-    // nodes did not yet carry that permission, so repeat the round at once.
+    // This group was destroyed earlier, and the caller's node has just answered that it may be formed again. The other
+    // nodes did not get that permission in the first round of requests, so repeat the round at once.
     if (std::exchange(is_first_round_, false) && may_begin_again_ && !node_.empty()) return poll_nodes();
     if (Result<> good = weigh_answers(exists); !good) return finish(std::move(good));
     const bool may_create = !exists && !does(IfUnlisted::join);
@@ -155,7 +155,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       hosts.push_back(address);
       const Error& answer = answers_[address];
       const bool is_last = is_final(row, answer);
-      // not_found (an operator has left the node out) is not fatal: the node runs until the deadline, and can be added.
+      // not_found means that an operator has left this node out of the group. That does not end the call, because the
+      // operator can still add the node before the deadline.
       const bool ends_call = is_last && answer.code != Code::not_found && (is_own_host(address) || !exists);
       if (ends_call) return fail(answer.code, name_at(address) + answer.text);
       if (!is_led(row) && !answer.text.empty() &&
@@ -200,8 +201,9 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     return std::ranges::any_of(status.membership.members, is_own);
   }
 
-  // True if the caller's node must have a member, but has no member whose own membership lists the node. An unlisted
-  // member may be catching up, or be left over from an interrupted join. Only the leader's membership shows which.
+  // True if the caller's node must be in the group, but has no member, or has one whose own membership does not list
+  // the node. Such a member is either still catching up, or left over from an interrupted join. Only the leader's
+  // membership shows which.
   [[nodiscard]] bool lacks_listed_member() const {
     const auto own_host = rows_.find(session_.own_host());
     return (does(IfUnlisted::fail) || does(IfUnlisted::join)) &&
@@ -296,7 +298,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
   // Whether the nodes may form the group again, although a group of this name was destroyed on them. Always true for a
   // client outside a node. Inside a node, it becomes true only if that node allows it in its answer.
   bool may_begin_again_ = node_.empty();
-  bool has_seen_member_ = false;  // with IfUnlisted::join: some node has reported a member of the group
+  // True once some node has reported a member of the group. Used only if the caller's node is to join the group.
+  bool has_seen_member_ = false;
   bool is_first_round_ = true;
   raft::Membership first_;
   // Maps each address to poll to its peer. The peer is empty for the caller's node if that node is not among the peers.

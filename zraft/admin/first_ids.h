@@ -16,8 +16,8 @@ namespace zraft::client {
 // The last position in the log of a new, empty group. Its two entries hold the membership and the version.
 constexpr raft::Position first_entries{{1}, {2}};
 
-// Returns the id that `peer` has as a first member of `group`. If the group lists this id as removed, the node knows
-// that it was removed, and is not new.
+// Returns the id that `peer` gets if it is one of the initial members of `group`. A node without data can compute this
+// id. If the group lists the id as removed, the node learns that it is a removed member and not a new one.
 [[nodiscard]] inline raft::NodeId first_id_of(raft::GroupId group, std::string_view peer) {
   return {mix(group.value, net::name_in(peer)) | 1};
 }

@@ -69,7 +69,8 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
     if (reach_ != Reach::cluster) return;
     nodes_[address].name = status.host;
     nodes_[address].status = status.node;
-    if (!group_.empty()) nodes_[address].status.problem.clear();  // it may be about another group
+    // If only one group was requested, drop the node's general problem, which may be about another group.
+    if (!group_.empty()) nodes_[address].status.problem.clear();
     for (const std::string& spare : status.node.spares) {
       const auto parsed = net::parse_peer(spare);
       if (!parsed) continue;
@@ -88,11 +89,12 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
                  });
   }
 
-  // Queries the nodes that are missing their member of a leaderless group, to learn whether an operator has deleted it.
-  // A node reports a deletion only in reply to a request that names the group.
+  // Finds the nodes that should have a member of a leaderless group but report none. Asks each of them whether an
+  // operator has deleted that member. This takes a separate request, because a node reports a deletion only if the
+  // request names the group.
   void ask_for_deletions() {
     std::set<std::string> led;
-    std::set<std::pair<std::string, std::string>> present;  // (group, address) pairs, as is `absent`
+    std::set<std::pair<std::string, std::string>> present;  // (group, address) pairs; `absent` holds such pairs too
     std::set<std::pair<std::string, std::string>> absent;
     for (const MemberStatus& row : rows_) {
       if (!row.status.leader.empty()) led.insert(row.status.group);
@@ -159,7 +161,8 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
   std::size_t under_way_ = 0;
   std::map<std::string, bool> asked_;
   std::map<std::string, net::Reply> failures_;
-  std::map<std::string, std::vector<std::string>> named_;  // peers at each address: members and spares
+  // For each address, the members and spare nodes that the replies list at that address.
+  std::map<std::string, std::vector<std::string>> named_;
   std::vector<MemberStatus> rows_;
   std::map<std::string, NodeReport> nodes_;
 };

@@ -21,7 +21,7 @@ namespace zraft::client {
 namespace {
 
 constexpr Duration poll_interval = Duration::milliseconds(50);
-constexpr int refusals_max = 3;  // attempts at deleting or starting a member that its node refuses
+constexpr int refusals_max = 3;  // give up when nodes have refused to delete, or to start, a member this many times
 
 using Rows = std::vector<MemberStatus>;
 
@@ -168,7 +168,7 @@ class Changing final : public Polling {
                                          " meanwhile. This change has added no voter: check the members"));
   }
 
-  // Called if the membership needed no change. Reports an error if a desired member does not run.
+  // Called if the membership is already as desired. Reports an error if one of the desired members is not running.
   void check_members(const Rows& rows, const MemberStatus& leader) {
     for (const auto* peers : {&change_.voters, &change_.learners}) {
       for (const std::string& peer : *peers) {
@@ -182,9 +182,10 @@ class Changing final : public Polling {
     confirm(rows, leader);
   }
 
-  // Confirms the final membership, because the status may come from a deposed leader, or show a membership that is
-  // never committed. Sends a no-op ChangeMembers, which succeeds only with a quorum. If the client is not allowed to
-  // send that request, it accepts a committed membership whose quorum reports the leader's term.
+  // Confirms that the final membership is in force. The status alone is no proof: it may come from a deposed leader, or
+  // show a membership that is never committed. So this function sends a ChangeMembers that changes nothing, which
+  // succeeds only with a quorum. If the client lacks the permission for that request, it is enough that the membership
+  // is committed and that a quorum reports the leader's term.
   void confirm(const Rows& rows, const MemberStatus& leader) {
     const net::PeerStatus& status = leader.status;
     const bool is_committed = status.membership_index <= status.commit;
@@ -302,8 +303,8 @@ class Changing final : public Polling {
         requesters_);
   }
 
-  // Makes the node record that the member `id` was destroyed. Otherwise a node that forms the group by itself would
-  // start the old member again.
+  // Makes the node of `peer` record that its member `id` was destroyed. Otherwise a node that is configured to form the
+  // group automatically would start that member again.
   void keep_empty(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     const net::DestroyPeer body{.group = group_, .group_id = leader.status.group_id, .self = id, .is_checked = true};
     ask(net::address_in(peer), body, [this, peer](const net::Reply& reply) {
@@ -344,8 +345,10 @@ class Changing final : public Polling {
              shell_line(command_of(copy.address + "," + leader.address, "health", {}))});
   }
 
-  // Returns the id for the new member. If an interrupted change has started the peer without adding it, reuses its id.
-  // Otherwise each attempt draws a new id, because an earlier attempt may have reached another directory of the node.
+  // Returns the id for the new member on the node of `peer`. If the node's `status` shows a member that an interrupted
+  // change has started but not added, returns that member's id. Otherwise returns a fresh random id, and never the id
+  // of an earlier attempt. That attempt may have started a member while the node used another data directory, and two
+  // directories must not share an id.
   [[nodiscard]] raft::NodeId id_for(const net::Status& status, const MemberStatus& leader, const std::string& peer) {
     const raft::NodeId old = plan_.renewed.contains(peer) ? plan_.renewed.at(peer) : raft::NodeId{};
     for (const net::PeerStatus& there : status.peers) {
@@ -356,9 +359,9 @@ class Changing final : public Polling {
     return successor_of(old, is_among(change_.voters, peer), random_.next());
   }
 
-  // Starts the member, but sends CheckPeer first, so that the node can refuse a `peer` that has the name of another
-  // node. Ignores the error that the node has the peer already: StartPeer checks that itself, and accepts the retry of
-  // a lost request.
+  // Starts the member `id` on the node of `peer`. First sends CheckPeer, so that the node can refuse if the node name
+  // in `peer` is not its own. If CheckPeer says that the member exists already, the start goes ahead anyway. StartPeer
+  // makes that check itself, and can tell a retry of a lost request from a conflict.
   void start_peer(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     ask(net::address_in(peer), net::CheckPeer{.group = group_, .peer = peer, .backend = leader.status.backend},
         [this, leader, peer, id](const net::Reply& reply) {
@@ -390,8 +393,8 @@ class Changing final : public Polling {
     });
   }
 
-  // Proposes `wanted` only if a majority of its voters works. The leader checks this too, but it counts a voter as
-  // alive for an election timeout after the voter's last reply.
+  // Proposes `wanted` only if a majority of its voters works. The leader makes this check too, but less promptly: it
+  // counts a dead voter as alive for an election timeout after the voter's last reply.
   void change_voters(const Rows& rows, const MemberStatus& leader, raft::Membership wanted) {
     const bool is_safe = wanted.voters == leader.status.membership.voters || would_work(wanted, leader.status, rows);
     is_safe ? change_to(leader, std::move(wanted)) : wait("too few of the remaining voters work; see zraft health");
@@ -451,13 +454,13 @@ class Changing final : public Polling {
   bool is_begun_ = false;
   int refusals_ = 0;
   int refused_starts_ = 0;
-  bool has_removed_ = false;          // this operation may have removed a peer of `gone`
+  bool has_removed_ = false;          // true if this operation may have removed a peer in `change_.gone`
   bool has_changed_ = false;          // this operation has requested a membership change
   bool has_committed_ = false;        // the last requested membership change has succeeded
   bool has_taken_step_ = false;       // a membership change may have taken effect, or data was deleted
-  std::vector<std::string> emptied_;  // peers whose nodes will not start the old member again
+  std::vector<std::string> emptied_;  // the peers whose nodes have recorded the old member as destroyed
   IdsOfPeers started_;
-  std::vector<std::string> taken_in_;  // peers that have become members
+  std::vector<std::string> taken_in_;  // the peers of this change that the membership has listed at some point
   Waiting reported_;
 };
 
@@ -475,8 +478,8 @@ class Transferring final : public Polling {
     if (!peer_.empty() && target == nullptr) return end({Code::bad_request, peer_ + " is not a member of " + group_});
     const bool is_done = peer_.empty() ? is_asked_ && leader.peer != first_leader_ : leader.peer == peer_;
     if (is_done && target != nullptr && !has_transferred_ && leader.status.version >= versions::v14) {
-      // The target leads already. Send the request anyway: a leader that a client has chosen keeps its leadership when
-      // the nodes rebalance their leaders.
+      // The target is already the leader. Send the request anyway, because it marks the leader as chosen by a client.
+      // Automatic leader balancing does not move such a leader.
       return ask(leader.address, net::TransferLeadership{group_, target->id}, [this](const net::Reply& reply) {
         const bool may_move = reply.error.code == Code::busy || reply.error.code == Code::not_leader;
         may_move ? poll_again(reply.error.text) : std::exchange(done_, nullptr)(peer_);

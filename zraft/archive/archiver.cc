@@ -18,9 +18,11 @@ constexpr Duration retry_pause_min = Duration::milliseconds(500);
 constexpr Duration retry_pause_max = Duration::seconds(30);
 constexpr Duration pruning_pause_max = Duration::seconds(600);
 constexpr Duration abandoned_after_max = Duration::seconds(21'600);
-constexpr std::ptrdiff_t past_volumes_max = 1000;  // volumes that read_past() reads; keeps the start quick
+// To keep the start quick, read_past() reads the indexes of only this many of the newest volumes.
+constexpr std::ptrdiff_t past_volumes_max = 1000;
 constexpr Duration stop_time_max = Duration::seconds(2);
-constexpr Duration lag_max = Duration::seconds(10);  // a lag above the interval plus this is logged as an error
+// An error is logged if the archive's lag exceeds ArchiverSettings::interval by more than this.
+constexpr Duration lag_max = Duration::seconds(10);
 constexpr Duration progress_pause = Duration::seconds(60);
 constexpr Duration warning_pause = Duration::seconds(10);
 
@@ -88,7 +90,7 @@ void Archiver::update_backups() {
     const raft::NodeId awaited = backups.job == nullptr ? raft::NodeId{} : backups.job->awaited();
     const auto group = groups.find(id);
     if (awaited == raft::NodeId{} || (group != groups.end() && group->second.members.contains(awaited))) continue;
-    backups.job.reset();  // the member that the job waits for no longer answers
+    backups.job.reset();  // cancel the backup, because the member that it waits for no longer answers
   }
   std::erase_if(backups_, [&](const auto& one) { return !groups.contains(one.first) && one.second.job == nullptr; });
   for (const auto& [id, group] : groups) {
@@ -149,8 +151,9 @@ bool Archiver::is_due(const FollowedGroup& group, const Backups& backups) const 
   return newest.index < group.span.last && (is_old || has_long_log);
 }
 
-// Starts a full backup. A state machine without snapshots keeps its whole log, so the log is read again from its start
-// instead. The base is then the empty state, or the snapshot from which the group was restored.
+// Starts a full backup of the group. If the state machine has no snapshots, the group keeps its whole log, so the
+// archiver reads that log again from its start instead. The full backup is then the state before the first entry: the
+// empty state, or the snapshot from which the group was restored.
 void Archiver::back_up(const FollowedGroup& group, Backups& backups) {
   const raft::GroupId id = group.span.id;
   raft::Index base;
@@ -202,7 +205,8 @@ void Archiver::on_backed_up(raft::GroupId id, Full full, const Result<backup::Ba
   const auto group = follower_.groups().find(id);
   const std::string name = group == follower_.groups().end() ? "" : group->second.span.group;
   const bool lacked_snapshots = std::exchange(backups.lacks_snapshots, false);
-  // The group's history (see Span) has ended during the backup, so the backup may belong to the next history.
+  // The archiver stopped following this group id during the backup, for example because the group's log was set back.
+  // The backup may contain the state after that event, so it is not recorded.
   if (name.empty()) return;
   if (taken) {
     full.bytes = taken->bytes;
@@ -228,9 +232,9 @@ void Archiver::on_backed_up(raft::GroupId id, Full full, const Result<backup::Ba
 
 // --- losses and pruning ---
 
-// Checks on the worker that the newest backups and the recent log objects still exist. Older log objects are skipped,
-// because a group that needs them is due for another backup anyway. That backup may keep failing, so the first check
-// after the start also covers all entries since the newest backup of each group.
+// Checks on the worker that the archive still has each group's newest full backup and the recent log objects. Older log
+// objects are skipped, because a group that needs them is due for a new full backup anyway. But that backup may keep
+// failing, so the first check after the start covers the whole log since each group's newest backup.
 void Archiver::check_for_losses() {
   next_pruning_ = Instant::never();
   std::vector<Full> fulls;
@@ -268,7 +272,9 @@ void Archiver::on_losses_checked(const std::vector<Loss>& losses) {
       case Loss::Kind::backup: lost_fulls_.insert(loss.full.name); break;
       case Loss::Kind::entries:
         if (!follower_.note_loss(loss.full.id, loss.last)) continue;
-        writer_.end_volume();  // otherwise the volume's later entries would count as lost too
+        // Begin a new volume (a series of log objects with one index). If one object of a volume is missing, all
+        // entries of that volume count as lost, including those that are added later.
+        writer_.end_volume();
         break;
       case Loss::Kind::replaced:
         backups->second.newest = loss.full;
@@ -294,7 +300,8 @@ void Archiver::on_planned(PruningPlan plan) {
   }
   const Date cutoff = plan.cutoff;
   if (plan.is_empty()) {
-    // Record the cutoff anyway, because an earlier pruning may have had no disk space to write it.
+    // Nothing is to be deleted, but still record `cutoff`, the date from which the archive is kept. An earlier pruning
+    // may have had no disk space to record it.
     if (plan.damage.empty()) writer_.keep_from(cutoff, nullptr);
     return end_pruning({});
   }

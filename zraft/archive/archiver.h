@@ -27,7 +27,7 @@ struct ArchiverSettings {
   Duration full_every = Duration::seconds(21'600);  // maximum time between full backups of a group that changes
   Duration keep_for = {};                           // how long past states stay restorable; 0 means for ever
   std::uint64_t bytes_per_second = 0;               // rate limit for each full backup; 0 means no limit
-  Duration timeout = Duration::seconds(5);          // to find the leader of a group
+  Duration timeout = Duration::seconds(5);          // time limit for finding the leader of a group
   net::Origin origin = net::Origin::outside;
 };
 
@@ -40,7 +40,7 @@ struct ArchiverReport {
     std::uint64_t gaps = 0;
     std::string why_behind;  // the likely cause of the lag; meaningful only if the lag is high
   };
-  std::vector<Group> groups;     // sorted by lag, largest first; one for each group name
+  std::vector<Group> groups;     // one element for each group name, the largest lag first
   Duration lag;                  // the largest lag of a group, and at least the time since any node last answered
   std::size_t silent_nodes = 0;  // nodes that do not answer; they may have groups unknown to the archiver
   std::uint64_t failures = 0;
@@ -104,7 +104,7 @@ class Archiver {
   Instant progress_logged_at_ = seams_.loop.now();
   bool was_behind_ = false;
   std::size_t logged_silent_nodes_ = 0;
-  std::map<std::string, Instant> failure_logged_at_;  // when each subject was last logged
+  std::map<std::string, Instant> failure_logged_at_;  // when each kind of failure was last logged, to limit repeats
   std::uint64_t failures_ = 0;
   std::uint64_t full_bytes_written_ = 0;
   node::Lifetime lifetime_;
