@@ -15,7 +15,7 @@
 namespace zraft::archive {
 
 struct Date {
-  std::int64_t ns = 0;  // since 1970, in UTC; 0: unknown
+  std::int64_t ns = 0;  // nanoseconds since 1970, in UTC; 0 means that the date is unknown
 
   friend constexpr auto operator<=>(Date, Date) = default;
   friend constexpr Duration operator-(Date a, Date b) { return Instant{a.ns} - Instant{b.ns}; }
@@ -25,8 +25,8 @@ struct Date {
 
 using Calendar = std::function<Date()>;  // returns the present date; thread-safe
 
-// Maps the cluster time of one term to dates: the epoch is the date at which that cluster time would have been 0. Only
-// a lower and an upper bound are known.
+// Converts the cluster times in the entries of one term to dates: date = epoch + cluster time. The exact epoch is
+// unknown, so this struct holds a lower and an upper bound for it.
 struct Epoch {
   Date earliest;
   Date latest;

@@ -86,8 +86,8 @@ Result<Catalog> read_kept_volumes(ObjectStore& store, const std::vector<std::str
                                .text = about(store, path, {.code = Code::not_found}).text,
                                .hides_until = start + volume_time_max});
   }
-  // A lost index can have listed only entries from before the start of the next volume, because the writer of the next
-  // volume continued to read the logs from there. So lower `hides_until` to that start.
+  // Narrow down which entries a lost index may have listed. The writer of the next volume continued to read the logs
+  // where the lost volume ended. So the lost entries are older than the start of the next volume.
   for (Damage& damage : catalog->damage) {
     for (const Volume& next : catalog->volumes) {
       if (damage.path != index_path(next.previous)) continue;
@@ -163,7 +163,7 @@ std::vector<History> Catalog::histories() const {
     if (!by_id.contains(full.id)) continue;
     std::vector<Chain>& chains = by_id[full.id].chains;
     auto chain = std::ranges::lower_bound(chains, full.index, {}, [](const Chain& one) { return one.span.last; });
-    // If no span of the archived log reaches this backup, the backup forms a chain of its own.
+    // If no archived range of entries includes the index of this backup, add a chain that has only the backup.
     if (chain == chains.end() || full.index < chain->span.after) {
       Span alone{.id = full.id,
                  .group_id = full.group_id,

@@ -17,8 +17,9 @@ namespace zraft::archive {
 // An object that is missing, truncated or altered.
 struct Damage {
   std::string path;
-  std::string text;       // a message that names the object
-  Date hides_until = {};  // up to this date, the object may have held entries that nothing else mentions
+  std::string text;  // a message that names the object
+  // The damaged object may have held entries up to this date, of which the rest of the archive has no trace.
+  Date hides_until = {};
 };
 
 // A gapless range of a group's entries, with the full backups in it. Each state from the first backup on can be
@@ -31,7 +32,7 @@ struct Chain {
   [[nodiscard]] raft::Index first() const { return std::max(fulls.front().index, raft::Index{1}); }
 };
 
-// All archived entries and backups that have the same Span::id.
+// Everything that is archived of one group under one Span::id. A rollback of the log or the clock begins a new History.
 struct History {
   std::vector<Chain> chains;  // sorted; not empty
 
@@ -42,7 +43,7 @@ struct Catalog {
   std::vector<Volume> volumes;  // sorted by name
   std::vector<Damage> damage;
 
-  // Sorted by the name of the group, and then by age.
+  // Returns the archived entries and backups, grouped by Span::id. Sorted by the name of the group, and then by age.
   [[nodiscard]] std::vector<History> histories() const;
 };
 
@@ -50,13 +51,15 @@ struct Catalog {
 
 // Returns the sorted names of the volumes that have an index.
 [[nodiscard]] Result<std::vector<std::string>> list_volumes(ObjectStore& store);
-// Reads the indexes of these volumes. For an open volume, also reads the log objects that its index does not count yet.
+// Reads the index objects of the volumes `names`. If a volume is still open, also reads the log objects that were
+// written after its index.
 [[nodiscard]] Result<Catalog> read_volumes(ObjectStore& store, const std::vector<std::string>& names);
 // Like read_volumes(), but passes each volume to `visit`, and holds only a few in memory at a time. Stops at the first
 // error of `visit`.
 [[nodiscard]] Result<> visit_volumes(ObjectStore& store, const std::vector<std::string>& names,
                                      const std::function<Result<>(const Volume&)>& visit);
-// Reads all volumes, and leaves out what pruning may remove. Errors: not_found (there is no archive).
+// Reads all volumes. Leaves out the backups and entries that have expired, because pruning may remove them at any time.
+// Errors: not_found (there is no archive).
 [[nodiscard]] Result<Catalog> read_catalog(ObjectStore& store);
 
 // Passes the log objects `first` to `last` of a volume to `take`, in order, until it returns false. An object that is
@@ -64,7 +67,7 @@ struct Catalog {
 using TakeObject = std::function<bool(const std::string& path, Result<LogObject>)>;
 [[nodiscard]] Result<> read_objects(ObjectStore& store, const std::string& volume, std::uint32_t first,
                                     std::uint32_t last, const TakeObject& take);
-// Checks that `header` belongs to the backup that `full` describes. Errors: also corrupt, with the object's name.
+// Checks that `header` belongs to the backup that `full` describes. If not, fails with `corrupt` and names the object.
 [[nodiscard]] Result<> check_full(ObjectStore& store, const Full& full, const Result<backup::BackupHeader>& header);
 // Like check_full(), but reads and verifies the whole backup.
 [[nodiscard]] Result<> verify_full(ObjectStore& store, const Full& full);

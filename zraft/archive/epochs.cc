@@ -19,8 +19,8 @@ void Epochs::narrow(raft::Term term, Epoch seen) {
   known = {.earliest = std::max(known.earliest, seen.earliest), .latest = std::min(known.latest, seen.latest)};
 }
 
-// If no leader of the records' term has answered, the neighbouring terms give the bounds. Cluster time never runs
-// faster than the wall clock, so a later term has a later epoch.
+// If no leader of the records' term has reported its cluster time, the epochs of the terms before and after it serve as
+// bounds. That is valid because cluster time never runs faster than the wall clock, so a later term has a later epoch.
 Epoch Epochs::of(std::span<const raft::Record> records, const Span& span, Date received) const {
   const raft::Term term = records.front().term();
   Epoch epoch{.earliest = span.until - Duration::nanoseconds(records.front().time().ns),

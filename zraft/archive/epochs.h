@@ -13,12 +13,11 @@ namespace zraft::archive {
 
 class Epochs {
  public:
-  // Records `seen`, the bounds for the epoch of `term` from one response of the leader. If they do not overlap the
-  // known bounds, a clock has drifted or paused at an unknown time, so the known bounds are widened. Never narrows
-  // them.
+  // Records `seen`, the bounds that one response of the leader gives for the epoch of `term`. Never narrows the known
+  // bounds. Widens them if `seen` does not overlap them, because a clock has then drifted or paused at an unknown time.
   void add(raft::Term term, Epoch seen);
-  // Narrows the known bounds to `seen`, which was passed to add() before. Call it once all entries up to the response
-  // that gave `seen` have their dates.
+  // Narrows the known bounds for the epoch of `term` to their overlap with `seen`. Requires: add() has got `seen`, and
+  // all entries up to the leader's response that gave `seen` have their dates.
   void narrow(raft::Term term, Epoch seen);
 
   // Returns the epoch for `records`, which are of one term, follow `span`, and arrived at the date `received`.

@@ -99,9 +99,9 @@ class Extraction {
     return {};
   }
 
-  // Computes Extracted::highest, the index above which the restored group begins. A store that counts its revisions
-  // raises its revision by the number of indexes that the restored log skips. So the log must skip enough indexes to
-  // lift the revision above all archived revisions.
+  // Computes Extracted::highest, the index above which the restored group begins. The group must repeat no archived
+  // revision either. If the store counts revisions separately from indexes, a restore raises the revision by the number
+  // of skipped indexes. So this skips enough indexes to lift the revision above all archived revisions.
   Result<> find_highest_index() {
     const std::uint64_t last = result_.last.index.value;
     const auto revision = found_.chain.backend == counted_store ? revision_of(store_, result_.base) : last;
@@ -161,7 +161,7 @@ class Extraction {
           if (!object) return true;
           for (Piece& piece : object->pieces) {
             if (piece.span.id != found_.chain.id || has_arrived()) continue;
-            // The damaged object before this piece held no needed entry.
+            // If no needed entry is missing before this piece, any damage so far is harmless.
             if (piece.span.after <= result_.last.index) damage_.clear();
             if (result_.last.index < piece.span.after || piece.span.last <= result_.last.index) continue;
             taken = take(std::move(piece), path);

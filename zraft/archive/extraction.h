@@ -21,10 +21,12 @@ struct Extracted {
   raft::Position last;  // the last entry of the state
   Date written;         // when the entry `last` was written; 0 (unknown) if it is part of the full backup
   Date current_until;   // set only for the newest state: the archive has all writes before this date
-  raft::Index highest;  // a new group that begins above this index repeats no index and no revision
+  // A new group whose log begins above this index repeats no archived index or revision.
+  raft::Index highest;
   std::uint64_t highest_revision = 0;  // upper bound for the archived revisions of all groups with this name
   std::vector<std::string> notes;
-  // Set for Purpose::new_group. Its index is still that of `last`; source_of() raises the index for the new group.
+  // The state for a new group; set only for Purpose::new_group. It still has the index `last.index`. source_of()
+  // returns it with the higher index at which the new group begins.
   backup::RestoreSource source;
   std::unique_ptr<LocalStore> store;  // set for Purpose::local_store
 };

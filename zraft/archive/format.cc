@@ -80,8 +80,8 @@ Span joined(Span a, Span b) {
   if (std::tie(b.last, b.until, b.ended) < std::tie(a.last, a.until, a.ended)) std::swap(a, b);
   b.after = std::min(a.after, b.after);
   b.unbroken_after = std::min(a.unbroken_after, b.unbroken_after);
-  // Keep the `until` of `a` only if it agrees with `b`. If `a` claims that nothing was committed at a date when `b`
-  // already had further entries, then `a` describes another log.
+  // `a.until` claims that no entry after `a.last` was committed before that date. If `b` has such entries with an
+  // earlier date, then `a` describes another log, and its `until` is ignored.
   const bool agrees = a.last == b.last || b.last_write == Date{} || a.until <= b.last_write + clock_error_max;
   if (agrees) b.until = std::max(a.until, b.until);
   b.last_write = std::max(a.last_write, b.last_write);

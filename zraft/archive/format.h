@@ -27,11 +27,12 @@ namespace zraft::archive {
 constexpr const char* index_folder = "index";
 constexpr const char* log_folder = "log";
 constexpr const char* full_folder = "full";
-// Size limit of an index or log object, also uncompressed.
+// The size limit of an index or a log object. It applies both before and after compression.
 constexpr std::size_t object_bytes_max = std::size_t{256} << 20;
 constexpr Duration volume_time_max = Duration::seconds(3600);
 
-// The archiver tolerates a wall clock that is set back by up to this much. A larger step begins a new history.
+// The archiver tolerates a wall clock that is set back by up to this much. After a larger step, it archives each group
+// under a new Span::id.
 constexpr Duration clock_error_max = Duration::seconds(2);
 
 // Distinguishes two entries with the same group id and index. A node that was started from an old disk image can write
@@ -48,22 +49,23 @@ struct Fingerprint {
   static void list(auto& self, auto& fields) { fields(self.term, self.time); }
 };
 
-// Consecutive entries of one *history*: a series of entries whose indexes and dates only increase. A history has the id
-// of its group. If the group's log or the archiver's clock is set back, a new history with a new id begins. Each
-// recovered, restored or newly created group has its own id. A span without entries only records that the log still
-// ended at `last` at the date `until`.
+// Consecutive entries of one *history*. A history is a series of a group's entries whose indexes and dates only
+// increase. The first history of a group has the id of the group. If the group's log or the archiver's clock is set
+// back, a new history with a new id begins. A recovered, restored or newly created group has a new group id, and so a
+// new history. A span without entries only records that the log still ended at `last` at the date `until`.
 struct Span {
-  raft::GroupId id = {};  // of the history
+  raft::GroupId id = {};  // the id of the history to which the entries belong
   raft::GroupId group_id = {};
   std::string group = {};
   std::string backend = {};
   raft::Index after = {};
   raft::Index last = {};
-  Fingerprint fingerprint = {};     // of the entry `last`
+  Fingerprint fingerprint = {};     // identifies the entry `last`
   Date until = {};                  // no entry after `last` was committed before this date
   Date last_write = {};             // date of the newest entry
   raft::Index unbroken_after = {};  // the archiver knows of no gap between this index and `last`
-  raft::Term term = {};             // the term of `epoch`, preferably that of the entry `last`; 0 if no epoch is known
+  // The term for which `epoch` is valid: that of the entry `last` if possible, or 0 if no epoch is known.
+  raft::Term term = {};
   Epoch epoch = {};
   Date ended = {};  // when the archiver saw the end of the history; 0 if it has not ended
 
@@ -78,12 +80,12 @@ struct Span {
 
 // A full backup. For a state machine without snapshots it is the empty state: index 0, and no object.
 struct Full {
-  raft::GroupId id = {};  // of the history
+  raft::GroupId id = {};  // the Span::id of the entries that this backup belongs to
   raft::GroupId group_id = {};
   raft::Index index = {};
   Date date = {};  // the group had reached `index` by this date
   std::uint64_t bytes = 0;
-  std::string name = {};  // in the folder `full`
+  std::string name = {};  // the name of the backup's object in the folder `full`
 
   // Orders the backups of a group. Pruning lets a later backup replace an earlier one, so all archivers must agree
   // on this order.
@@ -96,12 +98,12 @@ struct Full {
   }
 };
 
-// Entries of one term.
+// Consecutive log entries of one group and one term, as a log object stores them.
 struct Piece {
   Span span;
-  Fingerprint before;  // of the entry `span.after`
+  Fingerprint before;  // identifies the entry `span.after`, which precedes these entries
   Epoch epoch;
-  Bytes records;  // raft/record.h
+  Bytes records;  // the entries, encoded as in raft/record.h
 
   static void list(auto& self, auto& fields) { fields(self.span, self.before, self.epoch, self.records); }
 };
@@ -113,15 +115,16 @@ struct LogObject {
   static void list(auto& self, auto& fields) { fields(self.name, self.pieces); }
 };
 
-// The index of a volume. It repeats the newest span and backup of each group, so a reader needs no earlier index.
+// The index object of a volume (a series of log objects). It also repeats the newest span and backup of each group from
+// earlier volumes, so a reader learns them without reading an earlier index.
 struct Volume {
   std::string name = {};
   std::string previous = {};  // the newest volume that the archiver knew before this one; may be empty
   std::string cluster = {};   // the cluster's name, abbreviated as in a node's hello; empty matches any cluster
-  // For how long the archiver kept learning the state of at least one group's log. Pruning measures `keep_for` in this
-  // time, not on the wall clock.
+  // For how long the archiver received news of at least one group's log while this volume was open. Pruning measures
+  // the retention time (`keep_for`) as the sum of these durations, not on the wall clock.
   Duration archived = {};
-  Date ends = {};  // the volume gets nothing that is newer than this date
+  Date ends = {};  // when the volume ends; data that is read later goes into the next volume
   // The pruning cutoff. Objects that are needed only to restore states before this date may be gone.
   Date kept_from = {};
   std::uint32_t objects = 0;  // number of log objects; an open volume may have more
@@ -130,8 +133,8 @@ struct Volume {
   std::vector<Full> fulls = {};
 
   void add(Span span);
-  // Returns a Volume with two things for each history that has not ended: its newest span, reduced to the end of that
-  // span, and the newest backup from which the entries reach that end without a gap.
+  // Returns what the next volume must repeat from this one. For each history that has not ended, that is the end of its
+  // newest span, and the newest backup from which the entries reach that end without a gap.
   [[nodiscard]] Volume ends_of_groups() const;
 
   static void list(auto& self, auto& fields) {
@@ -140,7 +143,8 @@ struct Volume {
   }
 };
 
-// Errors of the decoders: corrupt, unsupported. `name`: where the object was found.
+// Encode and decode an index or a log object. A decoder checks that the object belongs at `name`, where it was found.
+// Errors of the decoders: corrupt, unsupported.
 [[nodiscard]] Bytes encode(const Volume& volume);
 [[nodiscard]] Result<Volume> decode_volume(BytesView bytes, const std::string& name);
 [[nodiscard]] Bytes encode(const LogObject& object);

@@ -13,7 +13,8 @@
 
 namespace zraft::archive {
 
-constexpr const char* indexed_store = "memory";  // backend names of the built-in store
+// The backend names of the built-in store. With the first, revisions are log indexes. With the second, they rise by 1.
+constexpr const char* indexed_store = "memory";
 constexpr const char* counted_store = "memory-counted";
 
 class LocalStore {
@@ -24,7 +25,8 @@ class LocalStore {
 
   // Requires: the record begins directly after the last applied entry.
   [[nodiscard]] Result<> apply(const raft::Record& record);
-  [[nodiscard]] std::uint64_t counted_revision();  // 0 if the store does not count its revisions
+  // Returns the store's revision, or 0 if the store uses log indexes as revisions.
+  [[nodiscard]] std::uint64_t counted_revision();
   [[nodiscard]] const node::StateMachine& machine() const { return machine_->machine(); }
 
  private:

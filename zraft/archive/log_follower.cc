@@ -28,14 +28,15 @@ constexpr Duration read_timeout = Duration::seconds(120);  // the link may be sl
 // If a read takes longer than this, and source_of() now prefers another member, that member is asked too.
 constexpr Duration slow_read_time = Duration::milliseconds(500);
 constexpr Duration pause_after_refusals = Duration::milliseconds(250);
-// The rounds of reads that must fail before the archiver accepts a gap in the log. Another member may answer meanwhile.
+// In one round, the archiver asks the members for the next entry. It accepts a gap in the archived log only after this
+// many rounds have found the entry compacted, because a member that still has the entry may answer meanwhile.
 constexpr int rounds_before_gap = 3;
 constexpr Duration pause_for_each_row = Duration::microseconds(500);
 constexpr Duration give_up_after = Duration::seconds(86'400);
-constexpr int histories_max = 10'000;  // of one group
+constexpr int histories_max = 10'000;  // bounds the search for the earlier Span::id values of one group
 constexpr Duration inquiry_pause = Duration::seconds(2);
-// The witness is the member that is known to have the entries that were read. If it is silent for longer than this, it
-// may have another log, so the last entry that was read is compared with its log again.
+// The witness is a member that is known to have the entries that were read. After a silence longer than this, the
+// witness may have a different log. So the archiver checks again that the witness has the last entry that was read.
 constexpr Duration witness_silence_max = Duration::seconds(5);
 
 // Returns the id of the history that follows the history `id`. It is deterministic, so two archivers choose the same
@@ -333,9 +334,9 @@ void LogFollower::read(FollowedGroup& group) {
   if (source == group.members.end()) return end_round(group);
   const auto& [self, member] = *source;
   const raft::Index last = group.span.last;
-  // Normally, a member that is not known to have the last entry that was read must send that entry again, for
-  // comparison. Skip this if the group is idle and the entry is only on disk, because a node with many idle groups
-  // would have to search its old segments for each group.
+  // Unless the member is known to have the last entry that was read, request that entry again to compare it. Skip the
+  // comparison if the group is idle and the member has the entry only on disk. Otherwise a node with many idle groups
+  // would have to search its old segments once for each group.
   const bool is_idle_on_disk = last < member.first && last == member.commit;
   const bool compares = self != group.witness && last != raft::Index{} && !is_idle_on_disk;
   const net::ReadLog wanted{.group = group.span.group,
@@ -380,7 +381,8 @@ void LogFollower::on_read(FollowedGroup& group, raft::NodeId from, const net::Re
   } else if (code == Code::too_large && wanted.bytes_max < read_bytes_max) {
     group.read_bytes = read_bytes_max;
   } else if (code == Code::compacted && wanted.after < group.span.last) {
-    group.witness = from;  // the member has compacted the entry to compare, so trust it
+    // The member has compacted the entry that was requested for comparison. Assume that it has the same log.
+    group.witness = from;
   } else {
     group.refusals[from] = code;
     group.problem = taken.error().text;
@@ -436,8 +438,9 @@ Result<> LogFollower::take_entries(FollowedGroup& group, raft::Index after, net:
   return {};
 }
 
-// Called when no reachable member has delivered the next entry. Begins a new history if a member has another log, or a
-// gap if the entry stays compacted. Otherwise retries after a pause.
+// Called when no reachable member has delivered the next entry. If a member's log contradicts the archive, archives the
+// group under a new Span::id. If the entry was compacted in several rounds in a row, skips to the commit index, which
+// leaves a gap in the archive. Otherwise retries after a pause.
 void LogFollower::end_round(FollowedGroup& group) {
   const auto codes = std::exchange(group.refusals, {}) | std::views::values;
   const bool is_gone = std::ranges::contains(codes, Code::compacted) && !std::ranges::contains(codes, Code::busy);

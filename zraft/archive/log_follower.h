@@ -39,13 +39,14 @@ struct FollowedGroup {
 
   Span span;               // `last` is the last entry that was read
   bool has_begun = false;  // false until a leader is known, and with it the index at which to begin
-  Date reached = {};       // when the reading reached `span.last`
+  Date reached = {};       // when the archiver's reads reached the entry `span.last`
   std::map<raft::NodeId, Member> members = {};
   raft::NodeId witness = {};  // a member that is known to have the entries that were read; 0 if there is none
   raft::Membership membership = {};
   raft::Index membership_index = {};
-  Date seen = {};            // when a member of the group last answered
-  bool is_given_up = false;  // no member has answered for a day; the group no longer counts for the lag
+  Date seen = {};  // when a member of the group last answered
+  // True if no member has answered for a day. The archiver's report of its lag then leaves the group out.
+  bool is_given_up = false;
   Epochs epochs = {};
   std::uint64_t bytes_read = 0;
   std::uint64_t gaps = 0;
@@ -79,7 +80,7 @@ class LogFollower {
   // the group is unknown, or if these entries are being read again anyway.
   [[nodiscard]] bool note_loss(raft::GroupId id, raft::Index last);
 
-  // The groups that are being read, by the id of their current history.
+  // The groups that are being read, by their current Span::id.
   [[nodiscard]] const std::map<raft::GroupId, FollowedGroup>& groups() const { return groups_; }
   // Returns the error text for each node whose last poll has failed, by address.
   [[nodiscard]] std::map<std::string, std::string> silent_nodes() const;
@@ -110,9 +111,12 @@ class LogFollower {
   std::map<std::string, std::string> nodes_;  // the error of each node's last poll, by address; empty on success
   std::optional<Instant> heard_at_;
   std::map<raft::GroupId, FollowedGroup> groups_;
-  std::set<raft::GroupId> ended_;      // ids of ended histories; a group that returns may have another log
-  std::deque<raft::GroupId> waiting_;  // histories whose next read is queued
-  std::map<std::string, std::size_t> bytes_in_flight_;  // by address
+  // The Span::id values under which nothing more is archived. A group that returns gets a new id, because it may have a
+  // different log.
+  std::set<raft::GroupId> ended_;
+  std::deque<raft::GroupId> waiting_;  // the keys in `groups_` whose next read is queued
+  // The sum of the size limits of all reads in flight, by the address of the node.
+  std::map<std::string, std::size_t> bytes_in_flight_;
   node::Lifetime lifetime_;
 };
 

@@ -78,7 +78,7 @@ Result<std::vector<Loss>> find_losses(ObjectStore& store, const std::vector<Full
   for (const Full& full : fulls) {
     const auto spans = std::ranges::equal_range(all.spans, full.id, {}, &Span::id);
     if (spans.empty() || spans.back().after <= full.index || full.index < spans.back().unbroken_after) continue;
-    // The entries between the backup and this span are in volumes before `logs_since`, which were not read.
+    // This gap proves no loss: the entries after the backup may be in the unread volumes before `logs_since`.
     if (spans.size() == 1 && full.date < logs_since) continue;
     losses.push_back({.kind = Loss::Kind::entries,
                       .full = full,

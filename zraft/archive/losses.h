@@ -13,8 +13,11 @@ namespace zraft::archive {
 
 struct Loss {
   enum class Kind : std::uint8_t { backup, entries, replaced };
-  Kind kind = {};         // `replaced`: another archiver has pruned the backup, because it has a later one
-  Full full;              // by `kind`: the lost backup, the backup before the lost entries, or the later backup
+  // What is lost. `replaced` means that another archiver has pruned the backup in favour of a later one.
+  Kind kind = {};
+  // For Kind::backup, the lost backup. For Kind::entries, the backup before the lost entries. For Kind::replaced, the
+  // later backup.
+  Full full;
   raft::Index last = {};  // index of the last lost entry
   std::string text = {};
 };

@@ -96,8 +96,8 @@ Result<std::size_t> count_bases(ObjectStore& store, const Chain& chain, const Mo
       reached = *revision;
     }
   }
-  // An entry creates at most one revision, so enough entries must follow the backup to reach `wanted`. The first entry
-  // of a restored group does skip revisions, but that does not matter here, because no backup precedes that entry.
+  // An entry creates at most one revision, so at least `wanted - reached` entries must follow the backup. Only the
+  // first entry of a restored group skips revisions, and that entry never follows a backup in the chain.
   if (low == 0 || chain.span.last - intact[low - 1]->index < wanted - reached) return 0;
   return static_cast<std::size_t>(intact[low - 1] - chain.fulls.data()) + 1;
 }

@@ -23,15 +23,16 @@ using Moment = std::variant<Newest, Date, raft::Index, Revision>;
 
 struct Wanted {
   std::string group;
-  bool may_be_other = false;  // if the archive has no `group`, and exactly one other group, use that one
+  // If true, and the archive has no group named `group` but exactly one other group, that other group is used.
+  bool may_be_other = false;
   std::optional<raft::GroupId> id = {};
   Moment moment = Newest{};
-  std::function<std::string(Date)> text_of = utc_text_of;  // for messages
+  std::function<std::string(Date)> text_of = utc_text_of;  // formats the dates in messages
 };
 
 struct Found {
   Span chain;
-  std::vector<Full> bases;             // the backups from which the moment can be reached, newest first
+  std::vector<Full> bases;             // the backups from which the wanted state can be restored, newest first
   Moment end;                          // where to stop applying entries; never Newest
   raft::Index highest;                 // the highest archived index of any group with this name
   std::uint64_t highest_revision = 0;  // upper bound for the archived revisions of all groups with this name
@@ -42,8 +43,9 @@ struct Found {
 // Errors: those of check_full().
 [[nodiscard]] Result<std::uint64_t> revision_of(ObjectStore& store, const Full& full);
 
-// Finds the requested moment in the catalog. May read the start of some backups to learn their revisions. Errors:
-// not_found, conflict (the moment is in several histories), corrupt, bad_request, and those of the store.
+// Finds the backups and the range of entries from which the state `wanted` can be restored. May read the start of some
+// backups to learn their revisions. Errors: not_found, conflict (more than one History matches), corrupt, bad_request,
+// and those of the store.
 [[nodiscard]] Result<Found> find_moment(ObjectStore& store, const Catalog& catalog, const Wanted& wanted);
 
 }  // namespace zraft::archive

@@ -48,7 +48,7 @@ class ObjectStore {
   // true.
   [[nodiscard]] virtual Result<> remove_unfinished(const std::string& folder, const Chooser& is_abandoned) = 0;
 
-  // Calls `job` for each number below `count`, on several threads if that hides the delay of requests.
+  // Calls `job` for each number below `count`. A store whose requests have a high latency may use several threads.
   virtual void in_parallel(std::size_t count, const std::function<void(std::size_t)>& job) {
     for (std::size_t number = 0; number < count; ++number) job(number);
   }

@@ -29,8 +29,8 @@ Result<> remove_volume(ObjectStore& store, const std::string& volume) {
   return done ? store.remove(index_path(volume)) : done;
 }
 
-// Returns the date from which on the volumes cover `keep_for` of archived time, or 0 if they cover less. Time in which
-// the volumes of two archivers overlap counts once.
+// Returns the date that lies `keep_for` in the past, counting only the time in which an archiver was receiving data
+// (Volume::archived). Time in which two archivers ran counts once. Returns 0 if the volumes cover less than `keep_for`.
 Result<Date> find_cutoff(ObjectStore& store, const std::vector<std::string>& names, Date now, Duration keep_for,
                          const PruningNotes& known, PruningNotes& notes) {
   std::vector<std::pair<Date, Date>> ends_and_starts;
@@ -101,7 +101,8 @@ Result<PruningPlan> plan_pruning(ObjectStore& store, Date now, Duration keep_for
   return plan;
 }
 
-// Removes the backups before the volumes, because only a volume records that a backup's group has ended.
+// Removes the backups before the volumes. Only a volume records that a group has ended, so after a crash in the other
+// order, nothing would show that the remaining backups of that group have expired.
 Result<> prune(ObjectStore& store, const PruningPlan& plan) {
   for (const std::string& name : plan.fulls) {
     if (Result<> removed = store.remove(full_path(name)); !removed) return removed;

@@ -27,15 +27,16 @@ struct PruningNotes {
 struct PruningPlan {
   Date cutoff;
   PruningNotes notes = {};
-  std::vector<std::string> fulls = {};    // to remove
-  std::vector<std::string> volumes = {};  // to remove
+  std::vector<std::string> fulls = {};    // names of the full backups to remove
+  std::vector<std::string> volumes = {};  // names of the volumes to remove
   std::vector<Damage> damage = {};        // damaged backups; if there are any, nothing is removed
 
   [[nodiscard]] bool is_empty() const { return fulls.empty() && volumes.empty(); }
 };
 
-// Decides what to remove. `keep_for` is measured in Volume::archived, not on the wall clock. So nothing expires while
-// the cluster is lost or the archiver is stopped, or because the clock jumps forward.
+// Decides what to remove. Only the time in which an archiver was receiving data (Volume::archived) counts towards
+// `keep_for`. So nothing expires while the cluster is lost or the archiver is stopped, or because the clock jumps
+// forward.
 [[nodiscard]] Result<PruningPlan> plan_pruning(ObjectStore& store, Date now, Duration keep_for,
                                                const PruningNotes& notes);
 [[nodiscard]] Result<> prune(ObjectStore& store, const PruningPlan& plan);

@@ -14,7 +14,8 @@
 
 namespace zraft::archive {
 
-// The worker needs a thread for each concurrent full backup and two more, so that a slow job delays no other job.
+// How many full backups may run at the same time. The worker has one thread for each, and two more for the other jobs,
+// so that a slow job delays no other job.
 constexpr std::size_t backups_at_once = 3;
 constexpr std::size_t worker_threads = backups_at_once + 2;
 

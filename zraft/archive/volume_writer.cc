@@ -11,7 +11,8 @@ namespace zraft::archive {
 namespace {
 
 constexpr std::size_t log_object_bytes = std::size_t{8} << 20;
-constexpr std::uint64_t volume_bytes_max = std::uint64_t{1} << 30;  // a restore reads whole volumes
+// Limits a volume, because a restore reads whole volumes.
+constexpr std::uint64_t volume_bytes_max = std::uint64_t{1} << 30;
 constexpr std::uint32_t volume_objects_max = 100'000;
 // The pause between two calls of work(), so that the entries of all groups that one poll has found share a log object.
 constexpr Duration work_pause = Duration::milliseconds(25);
@@ -20,7 +21,8 @@ constexpr Duration retry_pause = Duration::milliseconds(500);
 // or that time has passed without a write.
 constexpr Duration busy_index_pause = Duration::seconds(10);
 constexpr Duration idle_index_pause_max = Duration::seconds(60);
-// The time between two batches is added to Volume::archived, but at most Settings::interval plus this value.
+// Limits how much of a pause without data counts as archiving time (Volume::archived): at most Settings::interval plus
+// this value.
 constexpr Duration silence_max = Duration::seconds(2);
 
 bool is_among(const std::vector<Full>& fulls, const Full& full) {
@@ -83,8 +85,8 @@ void VolumeWriter::work_soon() {
 void VolumeWriter::work() {
   if (is_writing_) return;
   const Instant now = seams_.loop.now();
-  // Check for the end of the volume first. Data that was read before the end may go into the next volume, but data that
-  // was read after it must not go into this one.
+  // Check whether the volume is over before adding queued data to it. The next volume may take data that was read
+  // earlier, but this volume must not take data that was read after Volume::ends.
   const Date date = seams_.calendar();
   const bool is_over = is_ending_ || volume_.ends <= date ||
                        date + clock_error_max < volume_.ends - settings_.volume_time ||
@@ -166,7 +168,7 @@ void VolumeWriter::write_index() {
         if (on_closed_ == nullptr || !next_.pieces.empty() || !next_.notes.empty() || !next_.fulls.empty()) {
           return begin_volume();
         }
-        is_writing_ = true;  // never reset, so nothing is written after close()
+        is_writing_ = true;  // stays true for ever, which blocks all writes after close()
         on_closed_();
       });
 }

@@ -33,8 +33,8 @@ class VolumeWriter {
 
   [[nodiscard]] bool has_room() const;
   void add(Piece piece);
-  // Records a span without entries in the index. Set `is_urgent` if more has changed than Span::until, so that the
-  // index is written soon.
+  // Records the end and the dates of `span` in the index, without storing entries. `is_urgent` makes the index be
+  // written soon. Set it if anything other than Span::until has changed.
   void note(Span span, bool is_urgent);
   void add(Full full);
   void set_cluster(std::string name) { volume_.cluster = std::move(name); }
@@ -48,13 +48,13 @@ class VolumeWriter {
   // The newest volume, without the entries that are not durable yet.
   [[nodiscard]] const Volume& volume() const { return volume_; }
   [[nodiscard]] bool has(const Full& full) const;  // the backup is in volume(), or is queued for it
-  // Returns false from add(full) until an index that lists the backup is durable.
+  // Returns false if the backup was passed to add(), but no durable index lists it yet.
   [[nodiscard]] bool is_indexed(const Full& full) const;
   [[nodiscard]] std::uint64_t bytes_written() const { return bytes_written_; }
 
  private:
-  // The data that waits to be written. `notes` has the spans without entries, from note(). Such a span is newer than
-  // the pieces of the same history, so it must not enter the index before those pieces.
+  // The data that waits to be written. `notes` holds the spans from note(), which have no entries. A note is newer than
+  // the `pieces` with the same Span::id, so it must not enter the index before them.
   struct Batch {
     std::vector<Piece> pieces;
     std::size_t bytes = 0;
@@ -86,7 +86,7 @@ class VolumeWriter {
   Instant index_due_;    // when to rewrite the index, if the volume has changed
   Duration idle_pause_;  // time between two index writes while no entries arrive
   Instant indexed_at_;
-  bool has_changed_ = false;  // since the index was written
+  bool has_changed_ = false;  // true if `volume_` has changed since its index was last written
   std::vector<Full> unindexed_;
   node::Task after_index_;  // the pending callback of keep_from()
   Instant heard_at_ = seams_.loop.now();

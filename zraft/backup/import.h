@@ -15,7 +15,7 @@ namespace zraft::backup {
 // The initial state of a state machine. The group that starts from it has the newest version and no sessions.
 struct ImportedState {
   std::string backend;
-  raft::Index index;  // index of the state's last entry, which has the cluster time 0
+  raft::Index index;  // the log index at which the state is placed; the cluster time at that index is 0
   raft::Term term = {1};
   // Both tasks must write the same files, sorted by name. `write` runs first, to compute the checksums, and
   // `write_again` runs while the files are sent. So the files are never stored in memory or on disk.
@@ -26,11 +26,12 @@ struct ImportedState {
 // Returns a source that streams the state. Its files can be read only once, in order. Errors: those of the task; io.
 [[nodiscard]] Result<RestoreSource> source_of(ImportedState state);
 
-// Writes the state to disk as the group's staged snapshot, which a member that starts later adopts
+// Writes the state to disk as the group's staged snapshot, which a member that starts later adopts as its own
 // (snapshots/staged_snapshot.h). Replaces an earlier staged snapshot. Uses only `state.write`. `directory` is the
-// host's snapshot_dir. The files of the result stay readable after the adoption. The exception is the files that later
-// snapshots can share (parts), but the adopting member does not fetch those. After an error, no files remain. Errors:
-// those of the task; no_space, io.
+// host's snapshot_dir.
+// The files of the result stay readable after the adoption, except for the parts (files that later snapshots can
+// share). The adopting member does not fetch parts.
+// Errors: those of `state.write`; no_space, io. After an error, no files remain.
 [[nodiscard]] Result<RestoreSource> stage(ImportedState state, const std::string& directory, const std::string& group);
 // Removes the group's staged snapshot. Does nothing if there is none, for example because a member has adopted it.
 void remove_staged(const std::string& directory, const std::string& group);
@@ -39,7 +40,8 @@ void remove_staged(const std::string& directory, const std::string& group);
 // does not report it.
 [[nodiscard]] std::uint64_t quota_in(const net::Reply& reply);
 
-// Returns the smallest default quota among the peers. Errors: too_large (it is below `store_memory`); bad_request.
+// Asks the peers for their default quota for a new store. Returns the smallest, or 0 if no peer reports one. Errors:
+// too_large (that quota is below `store_memory`, the memory that the imported store needs); bad_request.
 [[nodiscard]] Result<std::uint64_t> quota_for_import(const RestoreOptions& options, const std::string& backend,
                                                      std::uint64_t store_memory);
 

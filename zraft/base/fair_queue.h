@@ -35,8 +35,8 @@ class FairQueue {
   // Returns the items in the order in which pop_front() would.
   [[nodiscard]] auto items() const { return entries_ | std::views::values | std::views::transform(&Entry::item); }
 
-  // The item's cost is `bytes` plus `further_cost`, which stands for work that does not depend on its size. An item of
-  // cost 0 goes before the items of other flows that have a cost.
+  // Adds an item. Its cost, by which flows share the queue, is `bytes` plus `further_cost` for work that does not
+  // depend on its size. An item of cost 0 overtakes those items of other flows whose cost is not 0.
   void push(const Flow& flow, std::size_t bytes, Item item, std::uint64_t further_cost = 0) {
     push_after(now_, {.flow = flow, .bytes = bytes, .cost = bytes + further_cost, .item = std::move(item)});
   }
@@ -64,7 +64,7 @@ class FairQueue {
   std::vector<Item> take_if(auto is_unwanted) {
     std::vector<Item> taken;
     std::map<Flow, std::uint64_t> saved;
-    // Items that move up; reinserted after the loop, which must not visit them twice.
+    // Items that get an earlier place. They are reinserted after the loop, so that it does not visit them twice.
     std::vector<typename Entries::node_type> earlier;
     for (auto next = entries_.begin(); next != entries_.end();) {
       const auto at = next++;
@@ -98,7 +98,8 @@ class FairQueue {
   };
   using Entries = std::multimap<std::uint64_t, Entry>;  // by virtual time, and then by arrival
 
-  // The cost is multiplied by the number of flows in the item's group, so that all groups get equal shares.
+  // Queues the entry after the virtual time `time` and after the other items of its flow. Multiplies its cost by the
+  // number of flows in its group, so that all groups get equal shares.
   void push_after(std::uint64_t time, Entry entry) {
     Backlog& backlog = flows_[entry.flow];
     std::size_t& flows_of_group = groups_[entry.flow.group];
@@ -121,7 +122,7 @@ class FairQueue {
   }
 
   Entries entries_;
-  std::map<Flow, Backlog> flows_;                // only the flows that have items
+  std::map<Flow, Backlog> flows_;                // the backlog of each flow that has items in the queue
   std::map<std::uint64_t, std::size_t> groups_;  // how many of `flows_` each group has
   std::uint64_t now_ = 0;                        // the virtual time of the item that was popped last
   std::size_t bytes_ = 0;

@@ -75,7 +75,7 @@ class FieldWriter {
   void ending(const Field& field, IsThere is_there) {
     if (is_there(field)) put(field);
   }
-  // Like ending(), for several numbers. Trailing zeros are left out.
+  // Writes several optional numbers at the end of a message. Leaves out the zeros after the last other number.
   void endings(std::unsigned_integral auto first, std::unsigned_integral auto... later) {
     if (((first != 0) || ... || (later != 0))) put(first);
     if constexpr (sizeof...(later) != 0) endings(later...);
@@ -245,8 +245,9 @@ struct ByteCursor {
   void raw(BytesView bytes) { next = std::copy_n(bytes.data(), bytes.size(), next); }
 };
 
-// Encodes the fields that `list` passes to its argument. `list` is called twice, and must pass the same fields. The
-// first call measures them, because a growing string would copy a large value again for the fields after it.
+// Encodes the fields that `list` passes to its argument. `list` is called twice, and must pass the same fields both
+// times. The first call only measures the size, so that the result is allocated once and no large value is copied
+// again.
 template <class Lists, class List>
 [[nodiscard]] Bytes encode_listed(List list) {
   ByteCounter counter;

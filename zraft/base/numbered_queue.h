@@ -56,8 +56,8 @@ class NumberedQueue {
   [[nodiscard]] std::size_t size() const { return size_; }
   // first_number(), is_after_last() and front() require that the queue is not empty.
   [[nodiscard]] std::uint64_t first_number() const { return slot(begin_).number; }
-  // True only if the last item has the number `number - 1`. Even then it may return false, if items with higher numbers
-  // were erased.
+  // Returns true if `number` directly follows the number of the last item. May wrongly return false if items with
+  // higher numbers were erased, but never wrongly returns true.
   [[nodiscard]] bool is_after_last(std::uint64_t number) const {
     return number != 0 && slot(end_ - 1).number == number - 1 && slot(end_ - 1).item;
   }
@@ -122,7 +122,7 @@ class NumberedQueue {
  private:
   struct Slot {
     std::uint64_t number = 0;
-    std::optional<T> item;  // nullopt for a hole, and for a slot outside of the queue
+    std::optional<T> item;  // nullopt if the item was erased (a hole), or if the slot is not in use
 
     void take(Slot& other) {  // Requires: this slot is empty
       number = other.number;
@@ -135,7 +135,7 @@ class NumberedQueue {
   [[nodiscard]] Slot& slot(std::size_t place) { return slots_[place & (capacity_ - 1)]; }
   [[nodiscard]] const Slot& slot(std::size_t place) const { return slots_[place & (capacity_ - 1)]; }
 
-  // The first place whose number is at least `number`.
+  // Returns the position of the first slot whose number is at least `number`, or `end_` if there is none.
   [[nodiscard]] std::size_t place_of(std::uint64_t number) const {
     if (begin_ == end_ || number <= first_number()) return begin_;
     return slot(end_ - 1).number < number ? end_ : search(number);
@@ -191,7 +191,8 @@ class NumberedQueue {
 
   std::vector<Slot> slots_;
   std::size_t capacity_ = 0;  // the number of slots: 0 or a power of two
-  std::size_t begin_ = 0;     // the place of the first item, never of a hole; slot() maps places into the ring
+  // The position of the first item, never of an erased one. Positions only grow, and slot() wraps them around the ring.
+  std::size_t begin_ = 0;
   std::size_t end_ = 0;
   std::size_t size_ = 0;
 };

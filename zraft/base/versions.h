@@ -14,7 +14,8 @@ namespace zraft::versions {
 // The version of a group whose log has no entry that sets a version.
 constexpr std::uint16_t v3 = 3;
 
-// Sessions belong to the client that opened them. Requests can raise the version, and can set it for a new member.
+// Sessions belong to the client that opened them. A request can raise the group's version, or set the version with
+// which a new member starts.
 constexpr std::uint16_t v4 = 4;
 
 // The store has revisions, a history and leases (kv/revisions.h). Clients can follow changes at any member.
@@ -31,23 +32,28 @@ constexpr std::uint16_t v10 = 10;
 // request. Raft messages can share a frame.
 constexpr std::uint16_t v11 = 11;
 
-// Members report to their leader what they have applied, and for how long they will elect no other leader. Session ids
-// have an offset for each incarnation of the group. A host answers the first writes of a request early, and reports
-// when it is busy. The parity data that repairs a snapshot's part covers the part's keys too. The default quota limits
-// results. Sessions do not store large conflict results. Members forward requests, a write can open its session, and a
-// query can renew a lease. A bookmark (what a state machine on disk stores for zraft with each batch) may leave the
-// sessions to a separate journal. Replies have a Cause (details of an error), and hellos have an Origin (for whom the
-// client speaks).
+// Version 12 adds:
+// - Members report to their leader what they have applied, and for how long they will elect no other leader.
+// - Session ids include a random offset, which changes when the group is recovered or created again.
+// - A host answers the first writes of a request before the others are applied, and reports when it is busy.
+// - The parity data that repairs a shared file (part) of a snapshot also covers the keys in that file.
+// - The size limit of a result follows from the store's default quota.
+// - Sessions do not store the large result of a write that has changed nothing, such as after a conflict.
+// - Members forward requests, a write can open its session, and a query can renew a lease.
+// - A state machine on disk stores a bookmark for zraft with each batch. The sessions may now be in a separate journal
+//   instead of in that bookmark.
+// - Replies have a Cause (details of an error), and hellos have an Origin (for whom the client speaks).
 constexpr std::uint16_t v12 = 12;
 
 // A request can make a node form or join a group by itself. Leases have checkpoints. A member checks the writes that it
-// forwards against its own limits, and reports more details of its memory. A record can hold a batch of entries. A
-// session counts the size of the results that it does not store.
+// forwards against its own limits, and reports more details of its memory. A record can hold a batch of entries. If a
+// session does not store a result because it is too large, the session records the size of that result.
 constexpr std::uint16_t v13 = 13;
 
-// A node with an empty directory gets a new member that replaces its lost member. The note of a member can store the id
-// by which clients of etcd know the member. When the store refuses a write, the result names the limit. A leader learns
-// whether a client has chosen it, so that the nodes rebalance only the other leaders.
+// A node with an empty directory gets a new member that replaces its lost member. The membership can store, in a
+// member's note, the id by which clients of etcd know that member. When the store refuses a write, the result names the
+// limit. A leader learns whether a client has requested its leadership. The nodes do not move such a leader when they
+// rebalance.
 constexpr std::uint16_t v14 = 14;
 
 constexpr std::uint16_t newest = v14;

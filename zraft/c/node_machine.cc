@@ -54,7 +54,8 @@ class MachineInC final : public node::StateMachine {
 
   [[nodiscard]] Result<node::Queried> query(BytesView query) const override {
     Result<Bytes> result = answer_of("query", backend_.query, machine_, bytes_for_c(query));
-    if (!result) return fail(Code::bad_request, std::move(result.error().text));  // clients would retry other codes
+    // Report every failure as bad_request, because clients would retry the query after other codes.
+    if (!result) return fail(Code::bad_request, std::move(result.error().text));
     return node::Queried{std::move(*result)};
   }
 
@@ -123,7 +124,8 @@ const char* flaw_of(const zraft_backend& backend) {
 Result<host::Backends> backends_of(const zraft_backend* const* backends) {
   host::Backends all;
   for (; backends != nullptr && *backends != nullptr; ++backends) {
-    zraft_backend backend{};  // the struct of an earlier release is shorter
+    // Start with zeros, because a caller built with an earlier release passes a shorter struct.
+    zraft_backend backend{};
     std::memcpy(&backend, *backends, std::min((*backends)->size, sizeof backend));
     const char* flaw = flaw_of(backend);
     if (flaw == nullptr && all.contains((*backends)->name)) flaw = "give it a name that no other one has";

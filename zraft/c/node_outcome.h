@@ -19,7 +19,7 @@ struct zraft_outcome {
   zraft::Bytes value = {};
   std::uint64_t number = 0;
   std::vector<zraft_outcome> items = {};  // the outcome of each command, if the request has several
-  zraft_done done = nullptr;              // set only if zraft_callback() has created this outcome
+  zraft_done done = nullptr;              // the callback; null unless zraft_callback() has created this outcome
   void* user = nullptr;
 };
 
@@ -71,7 +71,8 @@ zraft_code give(zraft_outcome* outcome, Result<T> result) {
 }
 
 // Proposes several commands, and delivers their outcomes as the items of `outcome`. `propose` is called with each
-// command and its callback. If `may_block` is an error, a blocking call fails with that error.
+// command and its callback. Blocks unless `outcome` is a callback. If this thread must not block, `may_block` holds the
+// error with which a blocking call fails.
 template <class Propose>
 zraft_code propose_many(const zraft_bytes* commands, std::size_t count, zraft_outcome* outcome,
                         const Result<>& may_block, Propose propose) noexcept {

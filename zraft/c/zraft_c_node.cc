@@ -28,11 +28,12 @@ using host::LocalMember;
 struct zraft_node {
   using Started = Result<std::unique_ptr<host::EmbeddedHost>>;
   std::shared_future<Started> started;
-  // Counts the threads that run requests, until their callbacks have returned. Shared, because a callback may free the
-  // node.
+  // The number of threads that are running a request or its callback. The threads share ownership of the counter,
+  // because a callback may free the node.
   const std::shared_ptr<std::atomic<int>> threads = std::make_shared<std::atomic<int>>(0);
   const ::pid_t process = ::getpid();
-  std::atomic<bool> is_told_to_stop = false;  // on_log has called zraft_node_stop(), perhaps during the start
+  // True once the log callback (on_log) has called zraft_node_stop(). That can happen while the node is still starting.
+  std::atomic<bool> is_told_to_stop = false;
 };
 struct zraft_member {
   std::unique_ptr<LocalMember> handle;
@@ -110,15 +111,15 @@ class Start {
 
 // --- members ---
 
-// Delays the copy of the caller's bytes until an argument is needed, so that the allocation happens inside the noexcept
-// function ask().
+// An argument that converts to a copy of the caller's bytes. The conversion happens inside the noexcept function ask(),
+// so a std::bad_alloc cannot reach a caller in C.
 struct Copied {
   BytesView bytes;
   operator Bytes() const { return Bytes(bytes); }
 };
 
-// Proposes the commands and waits for their outcomes. Uses futures, because a callback gets its error only after all
-// earlier proposals of the handle have ended, also those of other threads.
+// Proposes the commands and waits for their outcomes. Uses futures instead of callbacks, because a callback would get
+// an error late: only after all earlier proposals on `handle` have ended, including those of other threads.
 Result<c::Items> wait_for_many(LocalMember& handle, std::span<const zraft_bytes> commands, Duration timeout) {
   if (const Result<> may = handle.may_block(); !may) return fail(may);
   std::vector<std::future<Result<host::Proposed>>> begun;
@@ -236,7 +237,8 @@ void zraft_node_free(zraft_node* node) {
   node->started.wait();
   zraft_node_stop(node, nullptr);
   const int own = node_of_thread == node ? 1 : 0;
-  if (own == 1) node_of_thread = nullptr;  // a later node may get this address
+  // Forget the pointer, because a later node may be allocated at the same address.
+  if (own == 1) node_of_thread = nullptr;
   for (int left = *node->threads; left > own; left = *node->threads) node->threads->wait(left);
   delete node;
 }

@@ -65,9 +65,9 @@ void AsyncClient::ask_who_leads(const std::string& host) {
   });
 }
 
-// Uses the status of `host` to mark the requests in flight that it may still be working on, which delays their retry. A
-// write at a leader is such a request, because a leader answers it or steps down. Sending the write again would only
-// queue it behind the first attempt, and fill the leader's links.
+// Uses the status of `host` to find the requests in flight that `host` may still be working on, and delays their retry.
+// This includes every session write at a leader, because a leader either answers the write or steps down. A retry would
+// only queue behind the first attempt, and fill the leader's links.
 void AsyncClient::judge_requests(const std::string& host, const net::Status& status) {
   const Instant now = loop_.now();
   const bool leads =
@@ -84,8 +84,8 @@ void AsyncClient::judge_requests(const std::string& host, const net::Status& sta
   }
 }
 
-// Requests the status of hosts that are slow with a query that any member may answer. look_around() does not cover
-// these hosts: it handles only overdue answers of a leader.
+// Requests the status of each host that is slow to answer a query that needs no leader. look_around() does not ask
+// these hosts, because it reacts only to overdue answers of a leader.
 void AsyncClient::probe_slow_readers(Instant now) {
   const Duration pause = settings_.attempt_timeout / 4;
   next_probe_ = now + pause;
@@ -106,10 +106,12 @@ void AsyncClient::learn(const net::Status& status) {
   if (hosts_.take(status)) leave_deposed();
 }
 
-// Checks that each connection leads to the node that the reply names for its address. The reply may be outdated, so a
-// node with another name is not refused: the client only opens a new connection to that address.
+// Compares the node names in `reply` with the nodes that the client's connections lead to. If the names for an address
+// differ, the client opens a new connection to that address. It does not refuse the node, because `reply` may be
+// outdated.
 void AsyncClient::look_for_wrong_nodes(const net::Reply& reply) {
-  std::map<std::string, bool> is_named;  // by address: whether the reply names the connected node
+  // For each connected address: true if the reply gives it the name of the node that the connection leads to.
+  std::map<std::string, bool> is_named;
   const auto compare = [&](const std::string& text) {
     const auto peer = net::parse_peer(text);
     const auto found = peer ? connections_.find(peer->address) : connections_.end();
@@ -126,8 +128,8 @@ void AsyncClient::look_for_wrong_nodes(const net::Reply& reply) {
   }
 }
 
-// Closes each connection whose answer is overdue, unless it leads to the current leader. Compares the node's name too,
-// because the client may know the leader by a second address.
+// Closes each connection on which an answer is overdue, unless it leads to the current leader. Recognises the leader by
+// its address or by its node name, because the client may know the leader by two addresses.
 void AsyncClient::leave_deposed() {
   const std::string leader = hosts_.leader();
   const Instant late = loop_.now() - settings_.attempt_timeout / 8;

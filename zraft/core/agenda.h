@@ -21,8 +21,8 @@ class Agenda {
   [[nodiscard]] raft::Index applied() const { return applied_; }
   [[nodiscard]] std::size_t reads() const { return reads_.size(); }
 
-  // Notes that `count` consecutive requests, starting with `first`, have the log entries from `position` on. Requires:
-  // these entries follow those of earlier calls.
+  // Records that the `count` requests from `first` on were appended to the log as the entries from `position` on.
+  // Requires: these entries follow those of earlier calls.
   void await_entries(Request first, raft::Position position, std::size_t count);
   void await_index(Request read, raft::Index index);
   void complete(Request request) {

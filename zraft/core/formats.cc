@@ -85,7 +85,7 @@ struct Header {
   std::uint8_t format = 0;
   bool begins_anew = false;
   std::uint64_t life = 0, number = 0, stored = 0, length = 0;
-  std::uint32_t checksum = 0;  // of the body
+  std::uint32_t checksum = 0;  // the checksum of the body that follows this header
 
   static void list(auto& self, auto& fields) {
     fields(self.format, self.begins_anew, self.life, self.number, self.stored, self.length, self.checksum);
@@ -105,8 +105,10 @@ std::optional<Header> header_at(BytesView bytes) {
 // The writes and headers that were found in the stored files.
 struct Survey {
   std::map<std::uint64_t, std::pair<Header, BytesView>> whole;  // the complete writes with their bodies, by number
-  std::vector<Header> headers;  // of all writes that were found by reading a file in sequence
-  std::vector<Header> strays;   // found by a search after damage; may be just bytes of a command
+  // The headers that were found by reading each file from its start, including those whose body is damaged.
+  std::vector<Header> headers;
+  // The headers that a search found behind damaged bytes. Such a match may be just a part of a command.
+  std::vector<Header> strays;
 };
 
 Result<> add_file(BytesView file, Survey& survey) {
@@ -130,9 +132,9 @@ Result<> add_file(BytesView file, Survey& survey) {
   return {};
 }
 
-// True if the file is what a crash has left of a member's first write. Losing that write is safe, because the member
-// has promised nothing before it. A damaged later write must not be mistaken for the first, so the header or the start
-// of the body must still identify the write as the first.
+// True if the file holds only the remains of a member's very first write, torn by a crash. Losing that write is safe,
+// because the member has promised nothing yet. A damaged later write must not pass for the first, so the header or the
+// start of the body must still identify the write as the first.
 bool is_first_write(BytesView file) {
   if (file.find_last_not_of('\0') + 1 < write_header_size) return true;
   Header header;
@@ -243,9 +245,9 @@ Bytes encode_write(const RepeatedFields& repeated, const Snapshot* snapshot, std
   return bytes;
 }
 
-// Replays the newest complete write that begins anew (has a snapshot), and the writes that follow it without a gap.
-// Writes after a gap can be ignored, because the member has promised nothing that depends on them, unless some header
-// shows that the missing write was reported as stored.
+// Replays the newest complete write that has a snapshot, and the writes that follow it without a gap. Ignores the
+// writes after a gap, because the member has promised nothing that depends on them. But if any header shows that the
+// missing write was reported as stored, the result is `corrupt`.
 Result<Stored> decode_writes(const std::vector<Bytes>& files) {
   const std::string advice = ". Restore the missing bytes, or delete all writes of this member and call join()";
   Survey survey;

@@ -36,7 +36,7 @@ struct Snapshot {
 // A checksum of the group's first membership, which tells apart two groups with one id. 0 until this member learns it.
 using Origin = std::uint32_t;
 
-// Format 2 adds records with several entries. Only a message or write that contains such a record is marked with it.
+// Format 2 adds records with several entries. A message or write without such a record is still marked as format 1.
 constexpr std::uint8_t first_format = 1;
 constexpr std::uint8_t batch_format = 2;
 constexpr std::uint8_t newest_format = batch_format;
@@ -44,7 +44,7 @@ constexpr std::uint8_t newest_format = batch_format;
 struct Envelope {
   raft::GroupId group;
   Origin origin = 0;
-  Bytes address;  // of the sender
+  Bytes address;  // the address of the sender
   raft::Message message;
   Snapshot snapshot = {};                        // set only if `message` is an OfferSnapshot
   std::uint8_t newest_readable = newest_format;  // the newest format that the sender can read
@@ -55,9 +55,11 @@ struct Envelope {
 
 // The fields that every write contains.
 struct RepeatedFields {
-  std::uint64_t life = 0;    // identifies this incarnation; chosen at random when the member starts without data
+  // A random number that tells the writes of two members apart. It is drawn when the member starts without data.
+  std::uint64_t life = 0;
   std::uint64_t number = 0;  // the number of this write
-  std::uint64_t stored = 0;  // the user had reported all writes up to this number as stored
+  // At the time of this write, the user had reported all writes up to this number as stored.
+  std::uint64_t stored = 0;
   raft::GroupId group;
   raft::NodeId self;
   Origin origin = 0;
@@ -74,15 +76,19 @@ struct RepeatedFields {
                                  std::span<const raft::Record> entries);
 
 struct Stored {
-  RepeatedFields repeated;  // `number` is the highest that was seen, also in a torn write
+  // The fields of the last replayed write. But `number` is the highest number found, even if that write was torn.
+  RepeatedFields repeated;
   Snapshot snapshot;
-  std::vector<raft::Record> entries;  // after the snapshot
+  std::vector<raft::Record> entries;  // the log entries after the snapshot
 };
-// Replays the writes, from the newest complete write that begins anew (has a snapshot) up to the first write that is
-// missing or damaged. That write counts as torn by a crash, and is ignored together with all later writes. The result
-// is `corrupt` instead if a later write shows that the torn write was reported as stored, or if a newer write that
-// begins anew follows damaged bytes in a file. If no complete write begins anew, the result is not_found if the torn
-// write is recognisable as a member's first, and else `corrupt`. Errors: not_found, corrupt, unsupported, wrong_owner.
+// Replays the stored writes. Starts at the newest complete write that has a snapshot, and stops at the first write that
+// is missing or damaged. That write counts as torn by a crash, and is ignored together with all later writes.
+// Errors:
+//   corrupt       a later write shows that the torn write was reported as stored; or a newer write with a snapshot
+//                 follows damaged bytes in a file; or no complete write has a snapshot (but see not_found)
+//   not_found     nothing is stored, except perhaps the torn first write of the member
+//   unsupported   a write has a newer format
+//   wrong_owner   the writes of two members are mixed
 [[nodiscard]] Result<Stored> decode_writes(const std::vector<Bytes>& files);
 
 }  // namespace zraft::core

@@ -36,8 +36,8 @@ constexpr Duration run_max = Duration::nanoseconds(std::int64_t{1} << 61);
 
 Error public_error(const zraft::Error& error) { return {static_cast<Code>(error.code), error.text}; }
 
-// Returns the user's address of a member. Such addresses may be empty or equal, but the core needs distinct ones, so
-// `peer` has the form ID@ADDRESS.
+// Returns the address that the user has given for a member. The user's addresses may be empty or equal, but the core
+// needs distinct ones. So `member.peer` has the form ID@ADDRESS, and this strips the id.
 std::string address_of(const raft::Member& member) { return member.peer.substr(member.peer.find('@') + 1); }
 
 Result<raft::Membership> membership_from(std::vector<Member> members) {
@@ -130,7 +130,7 @@ class CoreMember final : public Raft {
 
  private:
   struct Unstored {
-    raft::WriteId covers;  // this write contains the core's writes up to this id
+    raft::WriteId covers;  // once this write is stored, the core's writes up to this id are durable
     Instant since;
     bool is_reported = false;
   };
@@ -161,19 +161,22 @@ class CoreMember final : public Raft {
   Instant now_ = first_instant;
   RepeatedFields repeated_;
   const std::uint64_t first_write_;
-  Bytes state_;  // the user's state in the core's snapshot
+  Bytes state_;  // the snapshot of the user's state machine that belongs to the core's snapshot
   raft::Core core_;
   Agenda agenda_;
 
-  std::deque<Unstored> unstored_;   // the writes from the oldest unreported one up to RepeatedFields::number
-  bool begins_anew_ = true;         // the next write has a snapshot, and replaces all earlier writes
-  std::optional<raft::Write> due_;  // what the core has requested to write since the last write
-  raft::WriteId written_;           // the last write id that the core knows to be durable
-  // The number of a write that replaces all earlier writes (Write::begins_anew), until the user reports it as stored.
-  // Later writes wait for that report. If the user stored a later write first, it would be deleted with the old file.
+  // The writes that were handed to the user, from the oldest that is not reported as stored up to the newest.
+  std::deque<Unstored> unstored_;
+  bool begins_anew_ = true;  // the next write has a snapshot, and replaces all earlier writes
+  // What the core has requested to store, but was not handed to the user yet.
+  std::optional<raft::Write> due_;
+  raft::WriteId written_;  // the last write id that the core knows to be durable
+  // The number of a write that replaces all earlier writes (Write::begins_anew), while the user has not reported it as
+  // stored. Later writes are held back until then. Otherwise the user could append one to the old file, and then delete
+  // that file.
   std::optional<std::uint64_t> awaited_;
-  // The user gets the task to restore the core's snapshot when the write with this number is stored. Until then, later
-  // entries wait in `waiting_`. So a state machine on disk is never ahead of the log.
+  // The number of the write that must be stored before the user is told to restore the core's snapshot. Until then, the
+  // entries after the snapshot wait in `waiting_`. So a state machine on disk is never ahead of the log.
   std::optional<std::uint64_t> restored_after_ = first_write_;
   std::vector<raft::Record> waiting_;
 
@@ -182,7 +185,8 @@ class CoreMember final : public Raft {
   std::vector<char> gathered_;
   std::size_t gathered_bytes_ = 0;
   std::size_t gathered_count_ = 0;
-  std::map<Request, std::size_t> proposed_;  // the size of each batch that the core has not answered, by first request
+  // The batches of proposals that the core has not answered: the first request of each, and its number of requests.
+  std::map<Request, std::size_t> proposed_;
   std::map<Request, raft::Term> transfers_;
   std::map<raft::NodeId, Sender> senders_;
   std::optional<Offer> offer_;
@@ -234,8 +238,8 @@ Result<Envelope> CoreMember::admit(std::string_view bytes) const {
 Error CoreMember::receive(std::string_view bytes, Time now) {
   Result<Envelope> envelope = admit(bytes);
   if (!envelope) return public_error(envelope.error());
-  // A removed member ignores messages. If its addition was undone, its id may be added again, and this object must not
-  // act as that new member.
+  // A removed member ignores messages. If it was removed because the entry that added it was rolled back, its id may be
+  // added again. This object must not act as that new member.
   if (!has_started() || core_.is_removed()) return {};
   advance(now);
   const raft::NodeId from = envelope->message.from;

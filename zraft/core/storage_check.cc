@@ -40,7 +40,7 @@ class StorageTrial {
  private:
   struct Peer {
     std::unique_ptr<Raft> raft;
-    std::uint32_t state = 0;  // a checksum of the commands
+    std::uint32_t state = 0;  // stands in for the state machine: a checksum of all applied commands
   };
 
   static Options options_of(MemberId id) { return {.group = 1, .self = id, .log_bytes_retained = 0}; }

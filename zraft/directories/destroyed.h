@@ -18,9 +18,9 @@ namespace zraft::directories {
 class Destroyed {
  public:
   static constexpr std::size_t file_count = 64;
-  static constexpr std::size_t entries_in_file = 1'024;  // a full file drops its oldest entry
+  static constexpr std::size_t entries_in_file = 1'024;  // the most entries in one file; a full file drops its oldest
 
-  // Blocks. A damaged file counts as empty, and adds a line to `story`. Errors: io.
+  // Reads the records; blocks. A damaged file counts as empty, and adds a line for the log to `story`. Errors: io.
   [[nodiscard]] static Result<Destroyed> read(storage::Files& files, std::vector<std::string>& story);
 
   [[nodiscard]] std::optional<PeerKey> find(const std::string& group) const;
@@ -45,7 +45,7 @@ class Destroyed {
     static void list(auto& entry, auto& fields) { fields(entry.group, entry.group_id, entry.self); }
   };
 
-  std::array<std::vector<Entry>, file_count> files_;  // oldest first
+  std::array<std::vector<Entry>, file_count> files_;  // the entries of each file, oldest first
 };
 
 }  // namespace zraft::directories

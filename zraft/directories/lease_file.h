@@ -10,8 +10,8 @@
 
 namespace zraft::directories {
 
-// Returns for how long members may have promised to elect no other leader, or 0 if there is no file. Blocking. Errors:
-// corrupt, io.
+// Returns the longest time for which a member may have promised, before the restart, to elect no other leader. Returns
+// 0 if there is no file. Blocking. Errors: corrupt, io.
 [[nodiscard]] Result<Duration> read_lease_file(storage::Files& files);
 // Blocking. Errors: io, no_space.
 [[nodiscard]] Result<> write_lease_file(storage::Files& files, Duration promise);

@@ -31,7 +31,7 @@ bool is_beside_snapshots(const std::string& name) {
   return storage::is_name_of_snapshots(name) || snapshots::is_name_of_mark(name);
 }
 
-// One of the three folders that contain a folder for each member.
+// One of the three folders for snapshots, state machines and sessions. Each has a subfolder for each member.
 struct MemberFolders {
   storage::Files& files;
   const char* path;
@@ -61,7 +61,7 @@ Result<> remove_unfinished(storage::Files& files, raft::GroupId log) {
   if (!names) return fail(names);
   for (const std::string& name : *names) {
     if (!storage::is_partial_name(name) && !storage::is_temporary_name(name)) continue;
-    // Sync first: the file may be a snapshot whose rename is not durable yet.
+    // Sync the directory before the removal. This file may be a complete snapshot whose rename is not durable yet.
     if (Result<> synced = files.sync_directory(directory); !synced) return synced;
     if (Result<> removed = storage::remove_tree(files, storage::join(directory, name)); !removed) return removed;
   }

@@ -35,7 +35,8 @@ namespace zraft::directories {
 struct KnownLogs {
   std::uint64_t directory_id = 0;
   Catalogue listed;
-  std::vector<raft::GroupId> ended;  // logs that occur in the write-ahead log, but not in the catalogue
+  // The ids of logs that have records in the write-ahead log, but that the list of members, `listed`, does not name.
+  std::vector<raft::GroupId> ended;
 };
 
 // Removes the files of members that were destroyed or never completed, staged snapshots, and the unfinished snapshots

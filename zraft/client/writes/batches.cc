@@ -35,8 +35,8 @@ void Proposer::send_again_from(std::uint64_t sequence) {
   send_soon();
 }
 
-// A new session opens only after all attempts in the old session have ended, because their writes may have to be
-// repeated first.
+// If the session has ended, opens the next one only when no attempt is in flight. The writes of such an attempt may
+// have to be repeated in the new session before any later write.
 void Proposer::flush() {
   if (writes_.empty() || next_to_send_ > last_sequence_) return;
   Ended ended;
@@ -48,9 +48,9 @@ void Proposer::flush() {
   tell(ended);
 }
 
-// Sends the waiting writes that fit into the window. There is a window because the group stores the answers of all
-// writes since the oldest write without an outcome. Before version 11 the group does not enforce an order, so ordered
-// writes are sent one at a time.
+// Sends the waiting writes that fit into the window, which begins at the oldest write without an outcome. The window
+// limits the answers that the group must store, because the group keeps all answers from that write on. Before version
+// 11 the group does not enforce an order, so ordered writes are then sent one at a time.
 void Proposer::send_waiting(Instant now, Ended& ended) {
   if (session_->is_starting() || is_backing_off(now)) return;
   is_ordered_ |= options_.keeps_order && client_.group_version() >= versions::v11;
@@ -66,8 +66,8 @@ void Proposer::send_waiting(Instant now, Ended& ended) {
     const std::uint64_t end = writes_.first_number() + std::min(window, limit_.window());
     if (sequence >= end || (options_.keeps_order && write.is_reserved())) return;  // later writes must wait too
     if (write.run != nullptr && write.attempt == 0 && (sequence + write.count() > end || !may_share(write))) {
-      // The writes of this write_all() do not all fit into the window. Wait for it to advance, instead of splitting
-      // them.
+      // Only some writes of this write_all() fit into the window. If possible, wait until all fit, and keep them
+      // together.
       if (may_share(write) && !attempts_.empty() && limit_.window() == SIZE_MAX) return;
       unpack(sequence);
       continue;
@@ -94,9 +94,9 @@ bool Proposer::may_share(const Write& write) const {
          !write.is_unwanted && !write.traits.is_single && !writes_singly_ && client_.group_version() >= versions::v11;
 }
 
-// True if writes with these deadlines may share a request, which lasts until the later deadline. A leader with a busy
-// state machine holds a request back, and refuses it at its deadline. A write with a much earlier deadline would then
-// end with an unknown outcome, although alone it would have been refused in time.
+// True if two writes with these deadlines may share a request. The request gets the later deadline, and a leader with a
+// busy state machine may refuse it only then. A write with a much earlier deadline would have ended before, with an
+// unknown outcome. Sent alone, it would have got the refusal in time.
 bool Proposer::are_close(Instant deadline, Instant other, Instant now) const {
   const auto [earlier, later] = std::minmax(deadline, other);
   return later - earlier <= same_deadline || (limit_.window() == SIZE_MAX && later - earlier <= earlier - now);
@@ -196,10 +196,10 @@ net::RequestBody Proposer::request_for(const Attempt& attempt, std::size_t bytes
   return complete(net::SessionWrites{.commands = raft::Commands(Piece{std::move(buffer), packed}, attempt.count)});
 }
 
-// Returns how many writes directly before `sequence` have ended. The request carries this number, so that the group
-// does not wait for those writes. Otherwise a write that has timed out or was refused would block the later ordered
-// writes until the client acknowledges it. The later writes would then time out too, and the session would never catch
-// up.
+// Returns how many consecutive writes directly before `sequence` have ended. The request carries this number, so that
+// the group does not wait for those writes. Otherwise, in an ordered session, a write that has timed out or was refused
+// would block all later writes until the client reports it as ended. Those writes would time out too, and the session
+// would never catch up.
 std::uint16_t Proposer::ended_before(std::uint64_t sequence) const {
   const auto before = writes_.before(sequence);
   const std::uint64_t open = before == writes_.end() ? acknowledged() : (*before).first + (*before).second.count() - 1;
@@ -222,8 +222,9 @@ void Proposer::on_reply(std::uint64_t number, Repeated&& answer) {
   attempt.count == 1 ? on_result(attempt, std::move(answer)) : on_results(attempt, std::move(answer));
 }
 
-// Accepts a successful reply that arrives after its attempt was withdrawn. Otherwise writes to a host that is always
-// slow would never succeed. A reply from an earlier session does no harm, because its writes have ended by now.
+// Accepts a successful reply that arrives after the client has stopped waiting for its attempt. Otherwise writes to a
+// host that is always slow would never succeed. A reply from an earlier session does no harm, because its writes have
+// ended by now.
 void Proposer::on_late_success(const Attempt& attempt, net::Reply& reply) {
   const auto next = writes_.from(attempt.first);
   if (reply.error.code != Code::ok || next == writes_.end() || (*next).first >= attempt.first + attempt.count) return;
@@ -236,8 +237,8 @@ void Proposer::on_late_success(const Attempt& attempt, net::Reply& reply) {
   }
 }
 
-// Handles the last reply to a batch. A success without results, or an error with Data, means that the host could not
-// send the results, so the writes may have been applied.
+// Handles the last reply to a batch. Two kinds of reply mean that the host could not send the results: a success
+// without results, and an error whose body is net::Data. In both cases the writes may have been applied.
 void Proposer::on_results(const Attempt& attempt, Repeated&& answer) {
   const Code code = answer.reply.error.code;
   auto* const results = code == Code::ok ? std::get_if<net::Results>(&answer.reply.body) : nullptr;
@@ -274,8 +275,8 @@ void Proposer::on_result(const Attempt& attempt, Repeated&& answer) {
   Write* const write = writes_.find(attempt.first);
   if (write == nullptr) return;
   const Error refusal = error;
-  const bool has_expired =
-      error.code == Code::session_expired && data == nullptr;  // with Data, the code comes from the state machine
+  // If the reply has Data, the code is only the state machine's result, and the session has not expired.
+  const bool has_expired = error.code == Code::session_expired && data == nullptr;
   if (error.code == Code::ok)
     error = {Code::timeout_unknown_outcome, answer.host + " sent an invalid answer to a write"};
   if (answer.reply.cause == node::Cause::answer_is_too_large)

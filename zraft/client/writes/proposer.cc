@@ -14,8 +14,8 @@ namespace {
 
 constexpr Duration rest_after = Duration::seconds(10);
 constexpr Duration rest_timeout = Duration::seconds(5);
-// The minimum session timeout inside a node, in attempt timeouts, so that the session outlasts a request even with a
-// long election timeout.
+// For a client inside a node, the session timeout is at least this many times the timeout of one attempt. So the
+// session outlasts a request even with a long election timeout.
 constexpr std::int64_t attempts_in_session = 10;
 
 // True if a new session may succeed after a session has ended with this code.
@@ -84,9 +84,9 @@ bool Proposer::write_all(const raft::Commands& commands, Instant deadline, DoneA
   return true;
 }
 
-// A run is one queue item that stands for all writes of a write_all(). Splits the runs up to `sequence` into single
-// writes, which can end one by one. This rebuilds the whole queue, so it splits some later runs at the same time.
-// References to writes become invalid.
+// Splits each Write::run up to `sequence` into single writes, which can then end one by one. A run is one queue item
+// that stands for all writes of a write_all(). Splitting rebuilds the whole queue, so this also splits some later runs
+// in advance. References to writes become invalid.
 void Proposer::unpack(std::uint64_t sequence) {
   if (packed_ == 0 || sequence <= unpacked_to_) return;
   unpacked_to_ = std::min(last_sequence_, sequence + session_window);
@@ -129,8 +129,8 @@ void Proposer::write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral
   write->command = std::move(command);
   write->deadline = deadline;
   write->done = std::move(done);
-  write->traits = {.is_ephemeral = is_ephemeral,
-                   .bypasses_overload_limit = true};  // an earlier process may have sent this write
+  // An earlier process may have sent this write, so it must not be refused as unsent.
+  write->traits = {.is_ephemeral = is_ephemeral, .bypasses_overload_limit = true};
   has_ended_for_good() ? end_soon(sequence, session_->why_over()) : begin(sequence, 1, deadline);
 }
 
@@ -152,7 +152,8 @@ void Proposer::cancel(std::uint64_t sequence) {
   unpack(sequence);
   Write* const write = writes_.find(sequence);
   if (write == nullptr) return;
-  if (write->attempt != 0 && !attempts_.contains(write->attempt)) return;  // its result is about to be delivered
+  // If the write's attempt has just ended, the write is about to get its result.
+  if (write->attempt != 0 && !attempts_.contains(write->attempt)) return;
   if (write->attempt != 0) leave_attempt(*write);
   if (write->may_be_applied) {
     return end_soon(sequence, {Code::timeout_unknown_outcome, "cancelled before the answer: it may have been applied"});
@@ -245,8 +246,9 @@ void Proposer::forget_session() {
   send_again_from(0);
 }
 
-// Replaces the session. Inside a node, the first write opens the new session, unless the group has just refused that,
-// which can happen if the local member lags. Requires: no attempt is in flight.
+// Replaces the session. For a client inside a node, the first write opens the new session. But if the group has just
+// refused such an opening, as it can when the local member lags, a separate request opens the session. Requires: no
+// attempt is in flight.
 void Proposer::renew_session(Ended& ended) {
   std::vector<std::uint64_t> unknown;
   std::vector<std::uint64_t> late;
@@ -276,8 +278,9 @@ void Proposer::renew_session(Ended& ended) {
   if (options_.rests && rest_timer_ == node::TimerId{}) rest_later();
 }
 
-// Closes the session after `rest_after` without writes. With `keeps_order`, the session stays open while a write has an
-// unknown outcome: if the request to close were lost, that write could take effect after later writes.
+// Sets a timer that closes the session once no write was sent for `rest_after`. With `keeps_order`, the session stays
+// open while a write has an unknown outcome. Otherwise, if the request to close were lost, that write could take effect
+// after the writes of the next session.
 void Proposer::rest_later() {
   const Instant due = writes_.empty() ? sent_at_ + rest_after : loop_.now() + rest_after;
   rest_timer_ = loop_.wake_at(due, [this] {

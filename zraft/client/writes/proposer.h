@@ -27,15 +27,17 @@
 
 namespace zraft::client {
 
-// The maximum distance from the oldest unanswered write to the newest sent write. A leader may allow more for small
-// writes.
+// A write is sent only if its sequence number is less than this far ahead of the oldest unanswered write. A leader may
+// allow a larger distance for small writes.
 constexpr std::uint64_t session_window = 1'024;
 
 // For a Proposer that opens its sessions by itself.
 struct ProposerOptions {
   bool keeps_order = false;  // writes take effect in order or not at all, also across sessions
-  bool is_patient = false;   // in an overload, a write may wait for half of its timeout (WriteLimit::be_patient)
-  bool rests = false;        // closes the session after ten idle seconds, because keep-alives keep a group awake
+  // If true, an overload refuses a write only if it would wait for half of its timeout (WriteLimit::be_patient).
+  bool is_patient = false;
+  // If true, the session closes after ten seconds without writes. Otherwise its keep-alives keep an idle group awake.
+  bool rests = false;
 };
 
 struct WriteTraits {
@@ -87,9 +89,9 @@ class Proposer final : private SessionLease::Owner {
   // client_session.h. Returns 0 if the session has ended, or if too many writes are in flight. Requires, also for
   // write_as(): this object was constructed for a single session.
   std::uint64_t reserve();
-  // Like write(), but with a reserved sequence number. A write with a number from SessionOptions::Known::unanswered
-  // gets its answer, or timeout_unknown_outcome. Errors, besides those of write(): bad_request (the number was not
-  // reserved).
+  // Like write(), but with a sequence number from reserve() or from SessionOptions::Known::unanswered. An earlier
+  // process may have sent a write of the second kind, so that write gets either its answer or timeout_unknown_outcome.
+  // Errors, besides those of write(): bad_request (the number was not reserved).
   void write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral, Instant deadline, Done done);
   // Ends a write soon: with timeout_unknown_outcome if it may be applied, otherwise with `cancelled`. Does nothing if
   // it has ended.
@@ -117,7 +119,7 @@ class Proposer final : private SessionLease::Owner {
     DoneAll done;
   };
   struct Write {
-    Bytes command;  // moves to `shared` when the write is first sent alone
+    Bytes command;  // empty after the write was first sent alone; `shared` then has the command
     Instant deadline;
     Done done;
     WriteTraits traits = {};
@@ -126,8 +128,8 @@ class Proposer final : private SessionLease::Owner {
     bool goes_alone = false;      // a batch has returned no result for this write, so it is retried alone
     std::uint64_t attempt = 0;    // the number of the attempt in flight; 0 while the write waits
     Instant not_before = {};
-    SharedBytes shared = nullptr;                        // the command, for all attempts that carry it alone
-    std::shared_ptr<const Failures> failures = nullptr;  // of earlier attempts; null if none has failed
+    SharedBytes shared = nullptr;                        // the command, once it was sent alone; retries reuse it
+    std::shared_ptr<const Failures> failures = nullptr;  // why earlier attempts failed; null if none has failed
     // If set, this Write stands for all writes of one write_all() until unpack(), and `command` and `done` are unused.
     std::unique_ptr<Run> run = nullptr;
     bool is_unwanted = false;  // cancel_unless_applied() was called for this write
@@ -141,16 +143,20 @@ class Proposer final : private SessionLease::Owner {
     std::uint64_t first = 0;
     std::size_t count = 0;
     Instant sent;
-    Instant deadline;            // the latest deadline of its writes; a write with an earlier one leaves the attempt
+    // The latest deadline of the writes in this attempt. A write with an earlier deadline can end before the attempt.
+    Instant deadline;
     RequestNumber request = {};  // the request in the AsyncClient; 0 if it went to the node of this process
   };
   // After a failure of writes that must stay in order, nothing is sent for a while (retries.cc).
   struct Backoff {
     std::optional<Instant> until;
-    std::size_t attempts_max = SIZE_MAX;       // limit for the attempts in flight
-    bool has_progress = false;                 // a write has ended since the last backoff
-    bool has_refusal = false;                  // a command was refused since the last backoff
-    std::shared_ptr<const Failures> failures;  // of the write that blocks the others; cleared by a success
+    std::size_t attempts_max = SIZE_MAX;  // limit for the attempts in flight
+    // True if a write or an attempt has ended since the last backoff. The next backoff then does not wait for `until`.
+    bool has_progress = false;
+    // True if a command was refused since the last backoff. The next backoff then does not lower `attempts_max`.
+    bool has_refusal = false;
+    // Why the write that caused the backoff has failed. The writes that it blocks report this. A success clears it.
+    std::shared_ptr<const Failures> failures;
   };
   using Ended = std::vector<std::pair<Done, Error>>;
 
@@ -207,14 +213,14 @@ class Proposer final : private SessionLease::Owner {
   const std::size_t writes_max_;
   const std::function<void(const Error&)> on_ending_;
   NumberedQueue<Write> writes_;  // the writes without an outcome, by sequence number
-  // Each Write::run is one item of `writes_`. This counts the further writes that those items stand for.
+  // How many more writes there are than items in `writes_`, because an item with a Write::run stands for several.
   std::size_t packed_ = 0;
   NumberedQueue<Attempt> attempts_;
   WriteLimit limit_{loop_, writes_max_};
   std::uint64_t last_sequence_ = 0;
   std::uint64_t unpacked_to_ = 0;  // unpack() has split every Write::run that began up to this sequence number
   std::uint64_t last_attempt_ = 0;
-  std::uint64_t next_to_send_ = 0;  // no write before it can be sent now
+  std::uint64_t next_to_send_ = 0;  // sending resumes at this sequence number; no earlier write can be sent now
   std::uint64_t window_ = session_window;
   std::uint64_t unknown_ = 0;    // the last write with an unknown outcome; reset to 0 when a later write succeeds
   bool is_ordered_ = false;      // the group enforces the order of this session's writes

@@ -22,7 +22,7 @@
 namespace zraft::client {
 namespace {
 
-// Minimum pause between two scans for late writes.
+// The minimum pause between two scans for writes whose deadline has passed.
 constexpr Duration deadline_scan_interval = Duration::milliseconds(5);
 // An attempt in flight may exceed its deadline by this much, so that a prompt refusal still arrives and the outcome is
 // not unknown.
@@ -58,7 +58,7 @@ void Proposer::send_alone_again(std::uint64_t sequence, bool may_be_applied) {
   if (write == nullptr) return;
   write->attempt = 0;
   write->may_be_applied |= may_be_applied;
-  // The writes of one write_all() stay together, because they share one deadline.
+  // The writes of one write_all() are retried together and not alone, because they share one deadline.
   write->goes_alone = write->run == nullptr;
   send_again_from(sequence);
 }
@@ -176,7 +176,8 @@ Error Proposer::error_at_deadline(const Write& write) const {
           (write.was_sent ? "it did not succeed in time" : "earlier writes were not answered in time") + unchanged};
 }
 
-// Called when an overload begins. Refuses the newest unsent writes, so that the others keep consecutive numbers.
+// Called when an overload begins. Refuses unsent writes, the newest first, so that the remaining writes have
+// consecutive sequence numbers.
 void Proposer::shed() {
   if (writes_.empty()) return;
   unpack(writes_.first_number() + limit_.window());

@@ -14,8 +14,10 @@ namespace {
 constexpr Duration timeout_least = Duration::milliseconds(3);
 constexpr Duration timeout_most = Duration::milliseconds(UINT32_MAX);
 constexpr Duration attempt_least = Duration::milliseconds(50);
-constexpr Duration keep_alive_pause = Duration::milliseconds(100);  // after a keep-alive that failed at once
-// The shortest session timeout that a group accepts; used by the request that verifies the secret of a resumed session.
+// The longest pause before a failed keep-alive is retried.
+constexpr Duration keep_alive_pause = Duration::milliseconds(100);
+// The session timeout in the OpenSession that checks the secret of a resumed session. A wrong secret opens a useless
+// new session, so this is the shortest timeout that a group accepts.
 constexpr Duration proof_timeout = Duration::milliseconds(200);
 constexpr Duration farewell_timeout = Duration::seconds(5);
 
@@ -51,8 +53,9 @@ SessionLease::~SessionLease() {
 
 // --- opening ---
 
-// Opens or resumes the session. The secret of a session is its nonce, so an OpenSession with the right secret returns
-// the id of that session. A wrong secret opens a new session, which expires soon.
+// Opens or resumes the session. To resume with SessionOptions::secret, first checks the secret by sending it as the
+// nonce of an OpenSession. The group answers a known nonce with the id of the existing session. A wrong secret opens a
+// new session instead, which expires soon.
 void SessionLease::open() {
   net::RequestBody body;
   if (options_.resume && !options_.secret) {
@@ -71,8 +74,8 @@ void SessionLease::open() {
                                   }});
 }
 
-// Lets the first write open the session. That needs the version of the group and a committed index, which the member on
-// this host knows without a request to another node.
+// Prepares the session so that its first write opens it. That write needs the group's version and a committed index.
+// Both come from the status of the member on this host, so no request goes to another node.
 void SessionLease::open_by_write() {
   const auto go_on = [this, life = lifetime_.watch()](const net::Reply& reply) {
     if (life.is_over() || is_over()) return;
@@ -101,7 +104,7 @@ void SessionLease::on_opened(Repeated answer) {
   if (error.code != Code::ok) {
     if (is_over()) return;
     if (error.code == Code::session_expired) return end(SessionState::expired, error);
-    // The outcome does not matter: no write of the session was sent, and an unused session just expires.
+    // Report a plain timeout. Even if the group has opened the session, no write was sent in it, and it just expires.
     if (error.code == Code::timeout_unknown_outcome) error.code = Code::timeout;
     return end(SessionState::closed, {error.code, "the session could not be opened: " + error.text});
   }
@@ -176,7 +179,8 @@ void SessionLease::on_kept_alive(const Repeated& answer) {
   if (is_over() || was_closed_) return;
   if (answer.reply.error.code == Code::session_expired) return on_expired(answer.reply.error);
   if (answer.reply.error.code == Code::ok) {
-    loop_.cancel(std::exchange(timer_, {}));  // on_renewed() must set the timer for the next keep-alive
+    // Cancel the timer, so that on_renewed() sets it for the next keep-alive.
+    loop_.cancel(std::exchange(timer_, {}));
     return on_renewed(answer.sent);
   }
   next_keep_alive_ = loop_.now() + std::min(interval() / 4, keep_alive_pause);
@@ -188,7 +192,7 @@ void SessionLease::on_renewed(Instant sent) {
   opening_.reset();
   renewed_ = std::max(renewed_, sent);
   next_keep_alive_ = std::max(next_keep_alive_, renewed_ + interval());
-  // A timer that is already set can stay: it fires too early, and is then set again.
+  // A timer that is already set can stay. It will fire too early, and on_timer() will then set it again.
   if (timer_ == node::TimerId{}) arm();
   // An answer to an old request does not show that the session is connected now.
   if (state_ != SessionState::suspended || renewed_ + interval() * 4 / 3 <= loop_.now()) return;
@@ -277,7 +281,8 @@ void SessionLease::end(SessionState state, Error why) {
   Error reported = why_over();
   const bool was_never_open = id_ == node::SessionId{} && why_over_.code != Code::ok;
   if (was_never_open) reported.code = why_over_.code;
-  if (reported.code == Code::timeout_unknown_outcome) reported.code = Code::timeout;  // no write was sent
+  // The error is for writes that were never sent, so their outcome is known.
+  if (reported.code == Code::timeout_unknown_outcome) reported.code = Code::timeout;
   owner_.on_ended(reported);
   if (life.is_over()) return;
   if (std::optional<Closing> closing = std::exchange(closing_, std::nullopt)) {

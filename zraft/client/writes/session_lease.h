@@ -20,12 +20,14 @@ class SessionLease {
     virtual ~Owner() = default;
     [[nodiscard]] virtual std::uint64_t acknowledged() const = 0;  // all writes up to this sequence number have ended
     virtual void on_writable() = 0;                                // may_write() has become true
-    virtual void on_keep_alive() = 0;  // called before each keep-alive, so after a time without answered writes
+    // Called before each keep-alive. A keep-alive is sent only when no write was answered for a while.
+    virtual void on_keep_alive() = 0;
     // Called first when the session ends, with the error for requests that were not sent. It may destroy the lease.
     virtual void on_ended(const Error& why) = 0;
   };
-  // How the session is opened. by_write: the first write opens it if the group allows that (node/opening.h). id() is
-  // then a random alias that the client has chosen. Only a client inside a node can use by_write.
+  // How the session is opened. With by_write, the first write opens it, if the group's version allows that
+  // (node/opening.h). id() then returns a random number that the client uses in place of the group's id for the
+  // session. Only a client inside a node can use by_write.
   enum class Opens : std::uint8_t { by_request, by_write };
 
   // Requires: the references outlive this object. `on_state` may be null. `random` must have a different seed in every
@@ -53,7 +55,8 @@ class SessionLease {
   // open. Assumes that all clocks run at the same speed, as lease reads do.
   [[nodiscard]] Instant safe_until() const;
   [[nodiscard]] node::SessionId id() const { return id_; }  // 0: not opened yet
-  // The fields that each write must carry until some write is known to have opened the session; nullopt after that.
+  // With Opens::by_write, returns the fields that let a write open the session. Each write must carry them until the
+  // session is known to be open. Otherwise returns nullopt.
   [[nodiscard]] const std::optional<node::Opening>& opening() const { return opening_; }
 
  private:
@@ -87,8 +90,9 @@ class SessionLease {
   node::SessionId id_;
   RequestNumber open_request_;
   std::optional<node::Opening> opening_;
-  bool awaits_version_ = false;  // waits for the group's version, which decides how writes are kept in order
-  Instant renewed_;              // when the newest request that renewed the session was sent
+  // True while the group's version is being requested. The version decides how writes are kept in order.
+  bool awaits_version_ = false;
+  Instant renewed_;  // when the newest request that renewed the session was sent
   Instant next_keep_alive_;
   bool is_keeping_alive_ = false;  // a keep-alive is in flight
   std::optional<Closing> closing_;

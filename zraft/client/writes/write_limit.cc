@@ -12,7 +12,8 @@ namespace {
 
 constexpr Duration limit_period_min = Duration::milliseconds(150);
 constexpr int growths_of_overload = 3;
-constexpr std::size_t backlog_min = 2;  // one write is being applied, and one is in transit
+// Even an overload allows two writes: one that is being applied, and one in transit.
+constexpr std::size_t backlog_min = 2;
 
 }  // namespace
 
@@ -58,8 +59,8 @@ Error WriteLimit::refusal() {
   return {Code::busy, "writes arrive faster than the state machine applies them: send less; nothing was changed"};
 }
 
-// The overload is extended only while the state machine is busy. If the writes are slow for another reason, refusing
-// them does not help.
+// A refusal prolongs the overload only while the state machine is busy. If the writes are slow for another reason,
+// refusing them does not help.
 Result<> WriteLimit::admit_in_overload(std::size_t backlog, Instant deadline) {
   const Instant now = loop_->now();
   is_overloaded_ = now < overloaded_until_;

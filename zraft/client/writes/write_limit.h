@@ -23,13 +23,13 @@ constexpr Duration backlog_time_max = Duration::milliseconds(500);
 // In all functions, `backlog` is the number of the session's writes that have no outcome yet.
 class WriteLimit {
  public:
-  // `backlog_max` is the largest possible backlog. An overload is detected by a growing backlog. A backlog near the
-  // maximum cannot grow, so it always counts as growing.
+  // `backlog_max` is the largest possible backlog. An overload shows as a growing backlog, but a backlog near
+  // `backlog_max` cannot grow. So such a backlog always counts as growing.
   WriteLimit(const node::Loop& loop, std::size_t backlog_max) : loop_(&loop), backlog_max_(backlog_max) {}
 
   // For callers that do not repeat a refused write: in an overload, a write may wait for half of its timeout.
   void be_patient() { is_patient_ = true; }
-  // For callers that limit their writes themselves: no write is refused, and window() still keeps most of them unsent.
+  // Turns off all refusals, for callers that limit their writes themselves. window() still limits the writes in flight.
   void refuse_none() {
     refuses_ = false;
     is_overloaded_ = false;
@@ -41,11 +41,11 @@ class WriteLimit {
   }
   // Call when `count` new writes begin. `backlog` includes them.
   void on_begun(std::size_t backlog, std::size_t count = 1);
-  // Call when `count` writes were applied. Returns true when an overload begins. The session then refuses its unsent
-  // writes beyond kept().
+  // Call when `count` writes were applied. Returns true when an overload begins. The caller must then refuse unsent
+  // writes until the backlog is no larger than kept().
   bool on_applied(std::size_t count, bool is_machine_busy);
-  // Returns how many writes may be in flight. The number is small while an overload may begin, because a write that was
-  // sent cannot be refused.
+  // Returns how many writes may be in flight. There is a limit only during an overload, or while the backlog grows
+  // towards one. The limit keeps writes unsent, because only an unsent write can be refused.
   [[nodiscard]] std::size_t window() const;
   // Returns the size of the backlog at which a write with this deadline is refused in an overload.
   [[nodiscard]] std::size_t kept(Instant deadline) const;
@@ -65,9 +65,11 @@ class WriteLimit {
   const node::Loop* loop_;
   std::size_t backlog_max_;
   Period period_;
-  Duration cost_;            // the average time per applied write in the last period
-  std::size_t highest_ = 0;  // the largest backlog since the backlog first needed more than backlog_time_max
-  int growths_ = 0;          // consecutive periods in which the backlog was too long and grew
+  Duration cost_;  // the average time per applied write in the last period
+  // The largest backlog since applying the backlog began to take longer than backlog_time_max; 0 while it takes less.
+  std::size_t highest_ = 0;
+  // The number of consecutive periods in which the backlog grew and needed more than backlog_time_max to apply.
+  int growths_ = 0;
   bool is_patient_ = false;
   bool refuses_ = true;
   bool is_machine_busy_ = false;

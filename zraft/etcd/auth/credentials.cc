@@ -129,8 +129,9 @@ Duration Credentials::renewal_interval() const {
   return Duration::seconds(static_cast<std::int64_t>(settings_.token_seconds)) / renewals_in_lifetime;
 }
 
-// Returns the lifetime of a simple token: the configured time plus two renewal intervals. Tokens are renewed only once
-// per interval, so the extra time keeps a token that was used at the last moment valid until its renewal.
+// Returns the lifetime of a simple token: the configured time plus two renewal intervals. A node reports the use of a
+// token only once per interval. The extra time keeps a token that was used just before its expiry valid until that
+// report.
 Duration Credentials::lifetime() const { return renewal_interval() * (renewals_in_lifetime + 2); }
 
 std::optional<std::string> Credentials::draw_token(kv::LogIn& login) const {

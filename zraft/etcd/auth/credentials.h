@@ -41,9 +41,9 @@ class Credentials {
   // Selects the member that checks a password. `leader_if_any` means the leader, or this node's member if no leader
   // answers soon.
   enum class Judge : std::uint8_t { leader, leader_if_any, own_member };
-  // Refuses the call's JWT if the user's password has changed since the JWT was issued. The store does not check this:
-  // as in etcd, it accepts an outdated JWT for all requests that touch no key, so that one login can make several
-  // changes to users.
+  // Refuses the call's JWT if the user's password has changed since the JWT was issued. The store's own check is not
+  // enough: for requests that touch no key, it accepts an outdated JWT. etcd does the same, so that one login can make
+  // several changes to users.
   void check_password_of_jwt(const Answers& call, Judge who, Then<void> then);
 
  private:
@@ -56,8 +56,9 @@ class Credentials {
   const AuthSettings settings_;
   const std::optional<Jwt> jwt_;
   const Calendar calendar_;
-  std::set<Bytes> used_;                         // digests of the simple tokens used since the last renewal
-  std::map<std::string, Jwt::Claims> verified_;  // cache by token: verifying takes longer than most requests
+  std::set<Bytes> used_;  // digests of the simple tokens used since the last renewal
+  // The claims of the JWTs that were already verified, by token. Verifying takes longer than most requests.
+  std::map<std::string, Jwt::Claims> verified_;
   node::Lifetime lifetime_;
 };
 

@@ -170,7 +170,8 @@ std::optional<std::string> Jwt::sign(const Claims& claims) const {
   try {
     body_text = body.dump();
   } catch (const nlohmann::json::exception&) {
-    return std::nullopt;  // the user name is not UTF-8, and a repaired name could belong to another user
+    // The user name is not valid UTF-8. Replacing the invalid bytes could yield the name of another user.
+    return std::nullopt;
   }
   const std::string text = url_base64(head.dump()) + "." + url_base64(body_text);
   const Bytes signature = key_->signature_of(text);

@@ -74,8 +74,8 @@ std::string log_line_of(const kv::ChangeAccounts& change) {
       change.what);
 }
 
-// Returns the status of a change in a group whose version does not support accounts. A deletion fails with "not found",
-// because no user or role exists. Other changes fail with `why`, which advises an upgrade.
+// Returns the error for a change of users or roles in a group whose version is too old to have them. A deletion fails
+// with "not found", because no user or role exists. Other changes fail with `why`, which advises an upgrade.
 Status in_older_group(const kv::ChangeAccounts& change, const Status& why) {
   if (std::holds_alternative<kv::DeleteUser>(change.what)) return status_of(kv::Denial::user_not_found);
   return std::holds_alternative<kv::DeleteRole>(change.what) ? status_of(kv::Denial::role_not_found) : why;
@@ -264,7 +264,7 @@ void check_password(const AuthContext& auth, const kv::User& user, const Bytes& 
       });
 }
 
-// If authentication is off, the error tells a client that has a password to continue without logging in.
+// Logs a user in. If authentication is off, replies with the error that makes clients continue without logging in.
 void authenticate(const AuthContext& auth, const pb::AuthenticateRequest& request, const LoginReply& reply) {
   const kv::ReadAccounts query{AccountsPart::password, request.name().substr(0, kv::AccountTable::name_bytes_max + 1)};
   read_accounts(auth.group, nullptr, query,

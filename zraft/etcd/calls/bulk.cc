@@ -25,7 +25,8 @@ constexpr std::int64_t few_keys = 4;
 enum class Source : std::uint8_t { own_revision, before, after };
 using Sources = std::map<const kv::Operation*, Source>;
 
-// Returns the range that reads the bulk of an operation. Requires: the operation is not a nested transaction.
+// Returns a range that reads the key-value pairs which the operation returns, or nullopt if it returns none. Requires:
+// the operation is not a nested transaction.
 std::optional<kv::RangeOperation> bulk_of(const kv::Operation& operation) {
   if (const auto* put = std::get_if<kv::PutOperation>(&operation.what)) {
     if (put->wants_previous) return kv::RangeOperation{.keys = {.key = put->key}};
@@ -53,8 +54,9 @@ void flatten(const std::vector<kv::Operation>& branch, std::vector<const kv::Ope
   }
 }
 
-// Maps each operation to the first Source, in the order of the enum, from which its bulk can be read. Omits operations
-// that have no bulk, or whose bulk is not in the history.
+// Finds, for each operation, the revision at which the key-value pairs that it returns can be read later. Prefers the
+// Sources in the order of the enum. Omits an operation if it returns no pairs, or pairs from a state in the middle of
+// the transaction.
 Sources sources_of(const kv::Txn& request) {
   Sources sources;
   for (const auto* branch : {&request.then, &request.otherwise}) {
@@ -77,7 +79,7 @@ Sources sources_of(const kv::Txn& request) {
   return sources;
 }
 
-// Changes `copy`, a copy of `branch`, so that the operations in `sources` return no bulk.
+// Changes `copy`, a copy of `branch`, so that the operations in `sources` return no key-value pairs.
 void remove_bulk(const std::vector<kv::Operation>& branch, const Sources& sources, std::vector<kv::Operation>& copy) {
   for (std::size_t at = 0; at < branch.size(); ++at) {
     auto& what = copy[at].what;
@@ -140,8 +142,8 @@ bool may_have_much_bulk(const kv::Txn& request, bool counts_single_keys) {
   });
 }
 
-// The ranges go into the `otherwise` branch, which never runs. That is enough, because rights are checked for both
-// branches.
+// Puts a range for each previous key into the `otherwise` branch of a transaction without conditions. That branch never
+// runs, but the store checks the rights for both branches.
 kv::Txn rights_for_previous(const kv::Txn& request) {
   std::vector<const kv::Operation*> all;
   flatten(request.then, all);

@@ -19,7 +19,8 @@ namespace zraft::etcd {
 // that its operations return.
 [[nodiscard]] kv::Txn without_bulk(const kv::Txn& request);
 
-// True if the bulk of either branch may have more than a few keys.
+// True if either branch may return more than a few key-value pairs. Operations on a single key count only if
+// `counts_single_keys` is true.
 [[nodiscard]] bool may_have_much_bulk(const kv::Txn& request, bool counts_single_keys = true);
 
 // Returns a transaction that only checks rights: it reads nothing, but needs the right to read the previous keys that
@@ -32,11 +33,12 @@ namespace zraft::etcd {
 void drop_bulk(const kv::Txn& request, kv::TxnResult& result);
 
 struct Bulk {
-  kv::OperationResult* result = nullptr;  // the result whose bulk was left out
-  kv::RangeOperation range = {};          // reads the bulk, at a fixed revision
+  kv::OperationResult* result = nullptr;  // the result from which the key-value pairs were left out
+  kv::RangeOperation range = {};          // reads those pairs, at a fixed revision
 };
 
-// Lists the bulk that was left out of `result`, in the order of the results. `result` comes from without_bulk(request).
+// Lists the key-value pairs that are missing from `result`, as ranges to read, in the order of the operations.
+// Requires: `result` is the result of without_bulk(request).
 [[nodiscard]] std::vector<Bulk> missing_bulk(const kv::Txn& request, kv::TxnResult& result);
 
 }  // namespace zraft::etcd

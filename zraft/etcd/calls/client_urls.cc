@@ -16,8 +16,8 @@
 namespace zraft::etcd {
 namespace {
 
-// The first pause before the members are asked for their addresses again. It is short, so that this node learns a new
-// member's address before that member can fail.
+// The first pause before the members are asked for their client addresses again. It is short, because a new member that
+// fails before it has answered stays without an address.
 constexpr Duration address_pause_min = Duration::milliseconds(100);
 constexpr Duration address_pause_max = Duration::seconds(5);
 
@@ -46,8 +46,9 @@ void ClientUrls::on_status() {
   ask(address_pause_min);
 }
 
-// Refreshes the addresses, and retries with backoff while a member has never answered or the answers are not saved. If
-// a member reports no address, retries for some seconds too, because its port may open late.
+// Requests the client addresses of all members. Repeats that with backoff while a member has never answered, or while
+// the addresses are not saved. Also repeats it for some seconds if a member reports no address, because its port may
+// open late.
 void ClientUrls::ask(Duration pause) {
   refresh([this, pause] {
     group_.loop().cancel(std::exchange(timer_, {}));
@@ -92,7 +93,8 @@ void ClientUrls::take(raft::NodeId id, const net::Reply& reply) {
   addresses_[id] = found->etcd_address;
 }
 
-// Drops former members only while this node is healthy: a member that has just started may have an old membership.
+// Saves the addresses. Forgets those of former members only while this node is healthy, because a member that has just
+// started may have an old membership.
 void ClientUrls::save() {
   if (group_.status().problem().empty()) {
     std::erase_if(addresses_,

@@ -27,12 +27,14 @@ namespace pb = ::etcdserverpb;
 
 constexpr std::int64_t timeouts_for_transfer = 10;
 constexpr Duration defragment_time = Duration::seconds(3600);
-constexpr std::uint64_t other_files_bytes = std::uint64_t{16} << 20;  // space for sessions and users in a snapshot
+// How much a fully defragmented snapshot may exceed the store's data, because it also holds sessions and users.
+constexpr std::uint64_t other_files_bytes = std::uint64_t{16} << 20;
 
 const Status no_downgrade{Status::Code::failed_precondition, "etcdserver: no inflight downgrade job"};
 const Status no_target_version{Status::Code::invalid_argument, "etcdserver: invalid downgrade target version"};
 
-constexpr std::uint32_t hash_of_no_keys = 1'084'519'789;  // etcd's value; JSON would omit a hash of 0
+// The hash that etcd reports for an empty store. 0 would not do, because JSON omits a field that is 0.
+constexpr std::uint32_t hash_of_no_keys = 1'084'519'789;
 const kv::KeyRange hashed_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 
 // Returns the store's replicated alarms, and the local alarm of this node's member. Only this node lists the local
@@ -102,8 +104,8 @@ void list_alarms(GroupClient& group, pb::AlarmType type, const Reply<pb::AlarmRe
     }
     reply(answer);
   };
-  // If this member has only a local alarm, the read is local too: with a full disk, the member may be unable to serve a
-  // read through the leader.
+  // If only this member has an alarm, read its local state. With a full disk, it may be unable to serve a read through
+  // the leader.
   const bool has_own = alarm_of(group) != Health::Alarm::none && group.reads().alarms().empty();
   const kv::RevisionQuery query = group.query_of_alarms();
   has_own ? group.read_here(nullptr, query, then) : group.read(nullptr, query, then);
@@ -167,8 +169,9 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
  public:
   Defragmentation(GroupClient& group, Reply<pb::DefragmentResponse> reply) : group_(group), reply_(std::move(reply)) {}
 
-  // A new snapshot needs a log entry after the previous snapshot. So this writes an entry, and then uses a read to wait
-  // until the entry is applied. As in etcd, a member without a leader still does what it can: it skips both steps.
+  // Starts one round. A new snapshot needs a log entry after the previous snapshot, so this first writes an entry, and
+  // waits with a read until it is applied. Without a leader, it skips the write and the read, and still tries the
+  // snapshot, because etcd defragments without a leader too.
   void go_on() {
     if (member().leader.empty()) return save(false);
     group_.write(nullptr, kv::KeepHistory{}, [self = shared_from_this()](auto&& written) {
@@ -259,7 +262,8 @@ void hash(GroupClient& group, PagedReads& reads, kv::Revision revision, const Re
   });
 }
 
-// Adds a call that first refreshes the member's status, so that an operator sees the effect of a recent change.
+// Registers a method that refreshes the status of this node's member before it calls `serve`, so that an operator sees
+// the effect of a recent change.
 template <class Request, class Answer, class Serve>
 void add_with_new_member(Methods& methods, const std::string& name, ServedGroups groups, Serve serve) {
   add<Request, Answer>(methods, name, [groups, serve](const Request& request, const Reply<Answer>& reply) {

@@ -19,15 +19,16 @@ namespace zraft::etcd {
 
 class CostlyCalls {
  public:
-  // If `needs_room` is true, a call also waits while the port applies backpressure (Answers::has_room()).
+  // `allowance` is the memory that all running calls share. If `needs_room` is true, a call also waits while the port
+  // applies backpressure (Answers::has_room()).
   // Requires: the loop outlives this object.
   CostlyCalls(node::Loop& loop, const node::Allowance& allowance, bool needs_room);
   ~CostlyCalls() = default;
   CostlyCalls(const CostlyCalls&) = delete;
   CostlyCalls& operator=(const CostlyCalls&) = delete;
 
-  // Calls `serve` with the request and a reply once `cost` fits into the allowance. Refuses the call if it has waited
-  // too long.
+  // Calls `serve` with the request and a reply once `cost` bytes of the shared memory are free. Refuses the call if it
+  // has waited too long.
   template <class Request, class Answer, class Serve>
   void run(std::size_t cost, const Request& request, const Reply<Answer>& reply, const Serve& serve) {
     if (auto admitted = admit(reply.answers(), cost)) return serve(request, Reply<Answer>(std::move(admitted)));

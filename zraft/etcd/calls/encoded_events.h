@@ -15,7 +15,8 @@ namespace zraft::etcd {
 
 class EncodedEvents {
  public:
-  // Returns the encoded events of the page. The page caches them, so only the first watch does the encoding.
+  // Returns the events of a page of changes, encoded. The page caches the result, so it is encoded once for all
+  // watches.
   [[nodiscard]] static std::shared_ptr<const EncodedEvents> of(const WatchHub::Page& page, bool with_previous);
 
   EncodedEvents(const WatchHub::Page& page, bool with_previous);

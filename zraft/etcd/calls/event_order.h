@@ -25,9 +25,10 @@ class EventOrder {
   struct Events {
     std::int64_t watch = 0;
     kv::Revision first = 0;
-    kv::Revision header = 0;             // the revision that the responses report
-    std::vector<Pieces> responses = {};  // all but the last are fragments
-    bool wants_fragments = false;        // the client has requested fragments, so responses must not be joined
+    kv::Revision header = 0;  // the revision that the responses report
+    // The encoded events of each response; all but the last are marked as fragments.
+    std::vector<Pieces> responses = {};
+    bool wants_fragments = false;  // the client has requested fragments, so responses must not be joined
   };
 
   // Requires: the events of each watch are added in their order.
@@ -35,8 +36,9 @@ class EventOrder {
   [[nodiscard]] std::vector<Events> take();
   [[nodiscard]] bool is_empty() const { return waiting_.empty(); }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
-  // False if too many Events are queued. The caller should then stop splitting pages by revision. The events then lose
-  // their order across watches, as they do in etcd when a stream is overloaded.
+  // Returns true while the caller may add the changes of a watch as separate Events for each revision. Once too many
+  // Events are queued, the caller should add larger ones. The events of different watches are then no longer in
+  // revision order, as in etcd when a stream is overloaded.
   [[nodiscard]] bool can_split() const { return waiting_.size() < parts_max; }
 
  private:

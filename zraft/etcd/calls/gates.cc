@@ -16,16 +16,16 @@ namespace {
 // A client retries a stream that ends with this code, and is then checked anew.
 const Status roles_changed{Status::Code::unavailable, "etcdserver: permission denied: the client's roles have changed"};
 
-// True if the store must check the user before the call begins. The other methods need no such check, because they
-// reach the store before they do any work. AuthDisable is listed because host/store/store_users.cc assumes that a token
-// in that request was already checked to be root's.
+// True if the store must check the user in a separate step, before the call begins. All other methods send their
+// request to the store before they do any work, and are checked then. AuthDisable needs the separate step because
+// host/store/store_users.cc assumes that a token in that request is known to be root's.
 bool needs_store_first(const roles::Right& right) {
   return right.name.starts_with("Cluster/") || right.name.starts_with("Maintenance/") || right.name == "Auth/UserAdd" ||
          right.name == "Auth/UserChangePassword" || right.name == "Auth/AuthDisable";
 }
 
-// True for the lease calls for which this node must check that the user's password has not changed since the JWT was
-// issued. The store refuses an outdated JWT for keys, but lets root use any lease.
+// True for the calls that name an existing lease. For them, this node must check that the user's password has not
+// changed since the JWT was issued. The store refuses such a JWT for keys, but lets root use any lease.
 bool names_lease(const roles::Right& right) {
   return right.name == "Lease/LeaseRevoke" || right.name == "Lease/LeaseTimeToLive";
 }
@@ -35,8 +35,8 @@ bool lists_alarms(const google::protobuf::Message& request) {
          static_cast<const etcdserverpb::AlarmRequest&>(request).action() == etcdserverpb::AlarmRequest::GET;
 }
 
-// Passes a request on once its caller has passed all checks. Takes at most one request, and ignores the end of the
-// input.
+// Checks the rights of the caller, and then passes the request to the wrapped call. Takes at most one request, and
+// ignores the end of the input.
 class GatedCall final : public Call {
  public:
   GatedCall(ServedGroup& group, const roles::Right& right, std::shared_ptr<Answers> answers,
@@ -61,8 +61,9 @@ class GatedCall final : public Call {
       if (!life.is_over()) passed ? (this->*next)() : answers_->finish(passed.error());
     };
   }
-  // The leader checks the password of a JWT, because this node's member may lag. For a read, this node's member does
-  // the check if there is no leader, so that an operator can still take a snapshot.
+  // Checks that the user's password has not changed since the JWT was issued. Asks the leader, because this node's
+  // member may lag. A read asks this node's member if there is no leader, so that an operator can still take a
+  // snapshot.
   void check_token() {
     if (right_.user == roles::User::any) return ask_store();
     using enum Credentials::Judge;

@@ -27,7 +27,8 @@ namespace {
 using Shape = LargeAnswers::Shape;
 
 constexpr std::size_t small_answer_bytes = std::size_t{16} << 10;
-constexpr std::size_t few_operations = 8;  // the memory reserved for any call covers this many operations
+// A transaction with up to this many operations needs no more memory than every call reserves.
+constexpr std::size_t few_operations = 8;
 
 // How a request reaches the store.
 enum class Way : std::uint8_t { write, read, read_here };
@@ -69,8 +70,9 @@ void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<
   });
 }
 
-// Like run_without_bulk(), for a request that has not been tried yet. First checks the right to read the previous keys,
-// because the trimmed request no longer needs that right.
+// Like run_without_bulk(), for a request that the store has not seen yet. First checks the client's right to read the
+// previous keys that the request asks for. The store would not check it, because run_without_bulk() does not ask for
+// them.
 void run_sparingly(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
                    Shape shape) {
   kv::Txn rights = rights_for_previous(request);
@@ -86,7 +88,8 @@ bool must_wait(const Answers& caller, const kv::TxnResult& result) {
   return !caller.has_room() && bulk_bytes(result) > small_answer_bytes;
 }
 
-// Answers under backpressure. Drops the bulk of the result, and reads the bulk again as the client receives it.
+// Answers a client that is under backpressure. Drops the key-value pairs from the result, and reads them again from the
+// store as fast as the client receives them.
 void answer_later(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
                   kv::TxnResult result, Shape shape) {
   if (way != Way::write) return run_without_bulk(large, way, answers, std::move(request), shape);
@@ -96,8 +99,8 @@ void answer_later(const LargeAnswers& large, Way way, const std::shared_ptr<Answ
 }
 
 // Sends a range that needs more than one page, or whose first page must wait for the client. Most ranges fit into one
-// page, so the first page was read without protecting its revision from compaction (HeldState). If a compaction has
-// freed that revision since, the range runs again.
+// page, so `first` was read without protecting its revision from compaction. This adds the protection (HeldState), and
+// runs the range again if a compaction has already freed the revision.
 void continue_range(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers,
                     const kv::RangeOperation& range, kv::TxnResult first) {
   auto& page = std::get<kv::RangeResult>(first.results.at(0).what);
@@ -200,14 +203,14 @@ bool is_serializable(const pb::TxnRequest& request, bool has_leader) {
   return std::ranges::all_of(request.success(), is_one) && std::ranges::all_of(request.failure(), is_one);
 }
 
-// `Message` is the type that `send` takes: kv::RevisionCommand or kv::RevisionQuery. The callback owns the message, so
-// a retry needs no copy.
+// Runs a transaction through `send`, a function of GroupClient that takes a `Message`: kv::RevisionCommand or
+// kv::RevisionQuery. The callback owns the message, so a retry needs no copy.
 template <class Message, class Send>
 void run_transaction(const LargeAnswers& large, Way way, kv::Txn operations, const Reply<pb::TxnResponse>& reply,
                      Send send) {
-  // From group version 12 on, the store itself limits a result to what fits into memory. may_have_much_bulk() then
-  // ignores operations on single keys, because most keys are small, and reading them one by one from the history is
-  // slow.
+  // On a node with little memory, a large result is read from the history afterwards. From group version 12 on,
+  // operations on single keys do not count as large: the store itself limits a result to what fits into memory, most
+  // keys are small, and reading them one by one is slow.
   if (!large.has_room_for_bulk && may_have_much_bulk(operations, !large.group.status().store_has(versions::v12))) {
     return run_sparingly(large, way, reply.answers(), std::move(operations), Shape::transaction);
   }

@@ -29,7 +29,8 @@ using google::protobuf::io::CodedOutputStream;
 using Pace = PagedReads::Pace;
 using SortedBy = kv::RangeOperation::SortedBy;
 
-constexpr std::size_t keys_per_page_max = 2'000;  // for sorted lists, whose keys are read one by one
+// The most keys in one page of a sorted list. Each of these keys needs a range operation of its own.
+constexpr std::size_t keys_per_page_max = 2'000;
 
 // Returns the protobuf tag and length that precede a nested message. Requires: field < 16.
 Bytes field_head(int field, std::size_t length) {
@@ -85,9 +86,9 @@ struct List {
 
   Bulk bulk;
   Bytes before = {};     // the bytes of the answer between the previous list and this list
-  std::size_t size = 0;  // encoded size; in the second pass, the bytes still to send
+  std::size_t size = 0;  // the encoded size of the list; while it is being sent, the bytes that remain
   bool has_more = false;
-  bool is_kept = true;  // all pages so far are cached in `pages`
+  bool is_kept = true;  // true while `pages` caches every page that was read so far
   std::deque<KeptPage> pages = {};
   std::deque<SortedKey> keys = {};
   std::size_t bytes_of_keys = 0;
@@ -166,7 +167,7 @@ class LargeAnswer : public std::enable_shared_from_this<LargeAnswer> {
   std::size_t at_ = 0;        // index of the current list in this pass
   std::size_t measured_ = 0;  // total size of the lists before `at_`
   Bytes rest_;                // the bytes of the answer after the last list
-  // Memory for the bulk that a write has returned and that the history cannot rebuild.
+  // Reserves memory for the key-value pairs that a write has returned itself, because they are not in the history.
   node::Allowance::Share own_bulk_;
   bool has_failed_ = false;
 };
@@ -284,7 +285,7 @@ Layout LargeAnswer::layout_of(kv::OperationResult& result, bool is_outermost) {
 }
 
 Layout LargeAnswer::layout_of(kv::TxnResult& result, bool is_outermost) {
-  // In the order of the alternatives of kv::OperationResult.
+  // The field numbers in ResponseOp, in the order of the alternatives of kv::OperationResult.
   constexpr std::array<int, 4> fields = {
       pb::ResponseOp::kResponseRangeFieldNumber, pb::ResponseOp::kResponsePutFieldNumber,
       pb::ResponseOp::kResponseDeleteRangeFieldNumber, pb::ResponseOp::kResponseTxnFieldNumber};
@@ -360,7 +361,7 @@ void LargeAnswer::send_sorted() {
        !list.keys.empty() && bytes < shared_.reads.page_bytes() && page.then.size() < keys_per_page_max;
        list.keys.pop_front()) {
     bytes += list.keys.front().size;
-    // Sets `page_bytes` because the store then does not limit the size of the whole result.
+    // `page_bytes` marks this as a paged read, to which the store does not apply its size limit for results.
     page.then.emplace_back().what.emplace<kv::RangeOperation>(
         kv::RangeOperation{.keys = {.key = std::move(list.keys.front().key)},
                            .revision = list.bulk.range.revision,
@@ -379,8 +380,8 @@ void LargeAnswer::send_sorted() {
   });
 }
 
-// The first pass has measured the list, and the second pass sends it here. The two sizes can differ only if the group
-// was replaced by another with the same name.
+// Sends one page of the current list, whose total size was measured earlier. The pages can exceed that size only if the
+// group was replaced meanwhile by another with the same name.
 void LargeAnswer::send_page(BytesView encoded) {
   std::size_t& left = lists_[at_].size;
   if (encoded.size() > left) return fail({.code = Status::Code::aborted, .text = "the group was replaced"});

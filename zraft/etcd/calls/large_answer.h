@@ -21,8 +21,9 @@ namespace zraft::etcd {
 struct LargeAnswers {
   enum class Shape : std::uint8_t { transaction, only_operation };  // the response type that the client gets
 
-  // Sends the answer and ends the call. `result` comes from without_bulk(request), except that a range result may
-  // already hold its first page. Requires: `held` was frozen after the request had run.
+  // Sends the answer and ends the call. `result` lacks its key-value pairs (see without_bulk()), which this reads from
+  // `held`. Only a range result may already hold its first page. Requires: HeldState::freeze() was called on `held`
+  // after the request had run.
   void send(std::shared_ptr<Answers> answers, std::shared_ptr<HeldState> held, const kv::Txn& request,
             kv::TxnResult result, Shape shape) const;
 

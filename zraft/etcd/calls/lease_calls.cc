@@ -125,8 +125,9 @@ void list(GroupClient& group, std::shared_ptr<LeaseList> all, kv::Renewal after,
   });
 }
 
-// While etcd's authentication is off, the renewals of clients that may write all keys are batched. A batch may be
-// denied because of another client, so after a denial this call sends its renewals in requests of its own.
+// The call LeaseKeepAlive. While etcd's authentication is off, it batches its renewals with those of other clients, if
+// its client may write all keys. A batch may be denied because of another client. So after a denial, this call sends
+// its renewals in requests of its own.
 class KeepAliveCall final : public Call {
  public:
   KeepAliveCall(ServedGroup& group, node::Allowance renewals, std::shared_ptr<Answers> answers)

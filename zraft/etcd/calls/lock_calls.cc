@@ -41,8 +41,8 @@ void fill_place(elections::CampaignResponse& answer, const Bytes& name, Candidat
   leader.set_lease(place.lease);
 }
 
-// Records which user the call's token belongs to, because the token may expire while the call waits. The user's right
-// to the lock is still required during the wait.
+// Looks up the user of the call's token now, and stores the name in the call. The user's right to the lock must hold
+// for the whole wait, and the token may expire meanwhile.
 void prove_user(GroupClient& group, const std::shared_ptr<Answers>& answers, const node::Lifetime& call,
                 node::Task then) {
   if (answers->token().empty()) return then();

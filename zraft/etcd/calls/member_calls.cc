@@ -61,8 +61,8 @@ void list_members(const Roster& roster, const Reply<pb::MemberListResponse>& rep
   std::ranges::any_of(members, is_unknown) ? roster.urls.refresh(list) : list();
 }
 
-// If the linearizable read fails, only `unavailable` fails the call: a group whose store cannot serve this API still
-// has members to list.
+// A linearizable request first reads from the store. The call fails only if that read fails with `unavailable`. Other
+// errors are ignored, because a group whose store cannot serve this API still has members to list.
 void member_list(const Roster& roster, const pb::MemberListRequest& request,
                  const Reply<pb::MemberListResponse>& reply) {
   const auto list = [roster, reply] { roster.group.status().learn([roster, reply] { list_members(roster, reply); }); };

@@ -29,7 +29,7 @@ struct CountedMethod {
 struct MetricValues {
   std::string version = {};
   const net::PeerStatus* member = nullptr;       // null: no member runs on this node
-  const monitoring::MemberLoad* load = nullptr;  // null: not known
+  const monitoring::MemberLoad* load = nullptr;  // the load figures of that member; null if they are not known
   std::uint64_t pending_writes = 0;              // writes in flight from this node
   std::uint64_t failed_writes = 0;
   HealthCounts health = {};

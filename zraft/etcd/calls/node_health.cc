@@ -33,7 +33,7 @@ Health::Alarm alarm_of(const GroupClient& group) {
   if (member.has_different_data) return Health::Alarm::corrupt;
   const node::Obstacle obstacle = member.condition.obstacle;
   if (node::is_of_full_log(obstacle)) return Health::Alarm::no_space;
-  // Ignores Obstacle::alarm in the status, and takes the store's alarms from reads().alarms() instead. Writes through
+  // The status shows an alarm of the store as Obstacle::alarm. Use reads().alarms() instead, because writes through
   // this node's etcd port update that list sooner than the status.
   const bool lacks_space =
       !member.condition.can_write && node::is_lack_of_space(obstacle) && obstacle != node::Obstacle::alarm;
@@ -79,8 +79,8 @@ Health NodeHealth::now() {
   return health;
 }
 
-// Avoids GroupClient::read(), which would make the store start to keep a history, and would fall back to the leader if
-// this node's member fails.
+// Sends the query directly to this node's member. GroupClient::read() would make the store start to keep a history, and
+// would hide a failure of this member by asking the leader.
 void NodeHealth::confirm(MoveOnlyFunction<void(const Health&)> then) {
   if (const Health health = now(); !health.problem().empty()) return then(health);
   net::Query read{.group = group_.options().name,
@@ -99,9 +99,10 @@ void NodeHealth::confirm(MoveOnlyFunction<void(const Health&)> then) {
                       });
 }
 
-// Waits until the member has applied its log up to `last`, and reports a problem if it stalls. A read is no proof of
-// that: it needs neither the disk nor bandwidth, so it succeeds while writes hang. The first call passes 0 for `last`,
-// which stands for the current end of the log. A new leader may truncate the log below `last`.
+// Waits until the member has applied its log up to `last`, and reports a problem if it stalls. A successful read does
+// not show that writes work, because a read needs neither the disk nor bandwidth. The first call passes 0 for `last`,
+// which stands for the current end of the log. If a new leader truncates the log below `last`, waits only for the new
+// end.
 void NodeHealth::await_writes(raft::Index last, MoveOnlyFunction<void(const Health&)> then) {
   group_.status().learn([this, life = lifetime_.watch(), last, then = std::move(then)]() mutable {
     if (life.is_over()) return;
