@@ -15,21 +15,23 @@ namespace {
 constexpr std::size_t mebibyte = std::size_t{1} << 20;
 constexpr std::size_t gibibyte = std::size_t{1} << 30;
 constexpr std::size_t plenty_of_memory = 64 * gibibyte;
-// On a node with at least this much memory, the store's largest result is a small part of the memory. So a request may
-// load such a result at once.
+// A node with at least this much memory lets a request load its whole result in one step, because even the store's
+// largest possible result then takes only a small part of the memory.
 constexpr std::size_t memory_for_bulk = 5 * gibibyte / 2;
-// The node may write one concurrent snapshot for each such amount of its memory.
+// The node may write (its memory limit / this) snapshots at the same time, and at least one.
 constexpr std::size_t memory_for_snapshot = 1300 * mebibyte;
-// The node may run one concurrent read of a whole list for each such amount of its memory.
+// The node may run (its memory limit / this) calls at the same time that return a list without paging, such as the list
+// of all leases.
 constexpr std::size_t memory_for_list = 256 * mebibyte;
 constexpr std::size_t fields_of_operation = 12;
-// what a message may add to the request limit, as in etcd
+// A gRPC message may exceed the size limit of a request by this much, as in etcd.
 constexpr std::size_t message_overhead = std::size_t{512} << 10;
-// HTTP/2's initial window (RFC 9113, 6.9.2), which a client may use anyway.
+// HTTP/2's default flow-control window (RFC 9113, 6.9.2). A client may send this much even if the server announces a
+// smaller window.
 constexpr std::size_t least_window = 65'535;
 
-// Returns the page size for a memory limit. A page is a small part of the memory, so that many clients can each hold
-// one.
+// Returns how many bytes of a large range or watch result are read at a time (one page), on a node with `limit` bytes
+// of memory. A page is a small part of the memory, so that many clients can each hold one.
 std::uint32_t page_bytes_for(std::size_t limit) {
   constexpr std::size_t page_bytes_min = std::size_t{64} << 10;
   return static_cast<std::uint32_t>(std::clamp<std::size_t>(limit / 2'048, page_bytes_min, range_page_bytes));

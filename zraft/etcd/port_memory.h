@@ -23,7 +23,8 @@ class PortMemory {
   [[nodiscard]] Limits limits_of_transport(const PortLimits& port) const;
   void set_in(ServedGroupOptions& group) const;
   [[nodiscard]] WatchLimits limits_of_watches(const PortLimits& port) const;
-  // Returns a new allowance each time, so that watches cannot use up the memory for the streams that renew leases.
+  // Returns a memory allowance for streaming calls. Each call of this function creates a separate allowance, so that
+  // watches cannot use up the memory of the streams that renew leases.
   [[nodiscard]] node::Allowance streams() const;
   [[nodiscard]] node::Allowance renewals() const;
   [[nodiscard]] std::size_t snapshots() const;  // how many snapshots may be written at a time

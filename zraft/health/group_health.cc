@@ -106,7 +106,7 @@ class GroupHealth {
         members_, [&](const MemberStatus* row) { return row->status.group_id == id_ && row->status.self == self; });
     return found == members_.end() ? nullptr : *found;
   }
-  // Returns the row with the error if the node of `member` does not answer, or null if it answers.
+  // If the node of `member` does not answer, returns the status entry that holds the error. Otherwise returns null.
   [[nodiscard]] const MemberStatus* silence_of(const raft::Member& member) const {
     const auto found = failed_.find(member.peer);
     const bool answers = found == failed_.end() || found->second->error.code == Code::not_found;
@@ -119,7 +119,7 @@ class GroupHealth {
     for (const MemberStatus* row : members_) {
       const net::PeerStatus& other = row->status;
       if (other.group_id == id_) continue;
-      if (client::is_beyond_recovery(other, reports_)) continue;  // see add_copies_beyond_recovery()
+      if (client::is_beyond_recovery(other, reports_)) continue;  // add_copies_beyond_recovery() reports such a member
       if (other.leader.empty() && client::is_needless(other, reports_)) {
         tell_left_over(*row);
       } else if (other.is(MemberRole::loading)) {
@@ -134,8 +134,8 @@ class GroupHealth {
     return !told.empty();
   }
 
-  // Returns the --hosts value for a command that deletes `copy`. It includes a node of the group that continues,
-  // because check_deletion() needs that group's status.
+  // Returns the --hosts value for a command that deletes the member `copy`. The value also names a node of the group
+  // that is kept, because the command needs that group's status to check that the deletion is safe.
   [[nodiscard]] std::string hosts_for(const MemberStatus& copy) const {
     return led_ == nullptr || led_->address == copy.address ? copy.address : copy.address + "," + led_->address;
   }
@@ -147,7 +147,7 @@ class GroupHealth {
     tell(text + "run: " + client::shell_line(line), {Remedy::run, row.peer, line});
   }
 
-  // Reports a member from before a recovery. It may have writes that the recovered group does not have.
+  // Reports a member whose group was recovered without it. The member may have writes that the recovered group lacks.
   void tell_former(const MemberStatus& row) {
     const std::string text = row.peer + ": its group was rebuilt without it, and ";
     if (!row.status.is(MemberRole::damaged)) return tell(text + "it stops when it hears of that", {Remedy::wait});
@@ -276,7 +276,8 @@ class GroupHealth {
       has_stayed = has_stayed || row->address == net::address_in(listed->peer);
       moved.insert(listed->peer + " answers at " + row->address);
     }
-    // One voter at its listed address is enough: the others connect to it, and it learns their new addresses.
+    // The voters find each other if one of them still has the address that the membership lists: the others connect to
+    // that voter, and it learns their new addresses.
     if (!has_stayed && moved.size() > 1) {
       return tell(text + "its nodes have other addresses than the group lists: " + with_commas(moved) +
                   ". Give them the listed addresses again, or follow \"If all addresses have changed\" in the manual");
@@ -299,7 +300,8 @@ class GroupHealth {
     return with_commas(peers);
   }
 
-  // Returns the listed member that the empty node `forming` would replace, or null if there is none.
+  // `forming` is a node that waits to get a member of the group. Returns the member that it would replace, or null if
+  // the membership lists none for that node.
   [[nodiscard]] const raft::Member* member_for(const MemberStatus& forming) const {
     const auto found = std::ranges::find_if(membership_.members, [&](const raft::Member& member) {
       const bool has_its_name = !has_etcd_flags_ && net::name_in(member.peer) == net::name_in(forming.peer);
@@ -308,8 +310,8 @@ class GroupHealth {
     return found == membership_.members.end() ? nullptr : &*found;
   }
 
-  // True if the empty node `forming` can get a member although the group has no leader. That is possible only if the
-  // group is new, or if the node replaces one of two voters and the other voter has survived.
+  // True if `forming`, a node that waits to get a member, can get one although the group has no leader. That is
+  // possible only if the group is new, or if the node replaces one of two voters and the other voter has survived.
   [[nodiscard]] bool can_join(const MemberStatus& forming) const {
     const raft::Member* const lost = member_for(forming);
     if (lost == nullptr) return false;
@@ -342,7 +344,8 @@ class GroupHealth {
     if (led_ == nullptr && member.problem.empty()) return;
     const std::string problem = client::problem_of(member);
     if (problem.empty()) return;
-    // An interrupted change has started this member, and has not added it. The group does not count on it.
+    // True if a membership change was interrupted after starting this member and before adding it to the group. The
+    // group does not depend on such a member.
     const bool is_unlisted = membership_.find(member.self) == nullptr && member.last == raft::Index{};
     if (is_unlisted && member.problem.empty() && !member.is(MemberRole::loading)) return;
     if (member.is(MemberRole::damaged) && led_ != nullptr && client::check_deletion(member, reports_)) {
@@ -371,8 +374,8 @@ class GroupHealth {
     return ", with at least " + std::to_string(best->memory_needed >> 20) + " MiB of memory";
   }
 
-  // Reports what stops the group's reads or writes, from the leader's condition. If the leader does not answer, uses
-  // the condition of a follower, which knows at least the limits of the store.
+  // Reports what stops the group's reads or writes, as the leader describes it in its status. If the leader does not
+  // answer, uses the status of a follower, which shows at least whether the store has reached a limit.
   void check_conditions() {
     const MemberStatus* decisive = led_;
     for (const MemberStatus* row : members_) {
@@ -384,8 +387,8 @@ class GroupHealth {
       Problem& told = tell_condition(*decisive, may_pass ? Remedy::wait : Remedy::decide);
       told.stops = condition.can_read ? Stops::writes : Stops::everything;
     }
-    // A leader that is short of disk space expects to hand over leadership, but cannot see whether another voter has
-    // space. So that is checked here.
+    // A leader that is short of disk space still reports that it can write, because it expects to hand over leadership.
+    // It cannot see whether another voter has space, so that is checked here.
     const bool has_any_room = std::ranges::any_of(membership_.voters, [this](raft::NodeId id) {
       return find(id) == nullptr || !node::is_of_disk(find(id)->status.condition.obstacle);
     });
@@ -397,8 +400,8 @@ class GroupHealth {
     }
   }
 
-  // Adds the obstacle of `row` to the problems, and returns that problem. Reuses the problem if check_member() has
-  // already reported the same text.
+  // Adds a problem for whatever hinders the member `row` (node::Condition), and returns that problem. If check_member()
+  // has already reported the same text, returns the existing problem.
   Problem& tell_condition(const MemberStatus& row, Remedy remedy) {
     const node::Condition& condition = row.status.condition;
     const bool is_shared = node::is_of_store(condition.obstacle);
@@ -423,8 +426,8 @@ class GroupHealth {
     tell(text + others + "run: " + client::shell_line(line), {Remedy::decide, row.peer, line});
   }
 
-  // Reports what a node without a member is waiting for. If the node was started with etcd's flags, the command that
-  // adds it comes from its status, because only the node knows the arguments.
+  // Reports what a node that has no member yet is waiting for. For a node started with etcd's flags, the advice to add
+  // it repeats a command from the node's own status, because only that node knows the arguments.
   void check_forming(const MemberStatus& row) {
     const std::string& problem = row.status.problem;
     Advice advice{Remedy::wait, row.peer};
@@ -504,7 +507,8 @@ class GroupHealth {
 
 }  // namespace
 
-// A member of `_roles` is replaced and not only deleted, because every node needs the roles.
+// For `_roles`, the group that stores the access roles, the command replaces the member instead of only deleting it,
+// because every node needs the roles.
 std::string how_to_give_up(const MemberStatus& copy) {
   if (copy.status.serves_only_peers) return rejoining_of_etcd;
   const std::string& group = copy.status.group;

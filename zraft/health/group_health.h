@@ -21,7 +21,7 @@ constexpr const char* rejoining_of_etcd =
 // The input that the checks of all groups share.
 struct Evidence {
   const client::ClusterStatus& cluster;
-  std::map<std::string, const client::MemberStatus*> failed;  // the rows with an error, by peer
+  std::map<std::string, const client::MemberStatus*> failed;  // the status queries that ended with an error, by peer
   std::vector<Spare> spares;
   EtcdNotes notes;
 };
@@ -32,7 +32,8 @@ struct CheckedGroup {
   const client::MemberStatus* led = nullptr;  // a member that knows a leader; null: none does
 };
 
-// Appends to `problems`. `present`: the rows with this name for which is_present() holds.
+// Checks the group `name`, and appends its problems to `problems`. `present` holds the statuses that the nodes have
+// reported under this name, filtered by is_present().
 CheckedGroup check_group(const std::string& name, const std::vector<const client::MemberStatus*>& present,
                          const Evidence& evidence, std::vector<Problem>& problems);
 // Appends the problems that the group `_roles` causes for the other groups (roles_health.cc). Call check_group() first.

@@ -60,10 +60,10 @@ void start_nodes_before_recovery(const std::map<std::string, const MemberStatus*
   }
 }
 
-// Reports the problems of spares, the nodes that stand by to replace a silent voter. A paused spare is not a problem:
-// an operator pauses it for maintenance, and waits for `zraft health` to succeed during that maintenance. `members`
-// holds the members of all groups, and the spares are added to it. A spare that is also a member has been checked
-// already.
+// Reports the problems of spares, the nodes that stand by to replace a silent voter. A paused spare is not a problem,
+// because `zraft health` must succeed during the maintenance for which the operator has paused it.
+//
+// `members` holds the peers that have been checked already, as members of some group. This function adds the spares.
 void add_spares(const Evidence& evidence, const std::map<std::string, CheckedGroup>& groups,
                 std::set<std::string>& members, std::vector<Problem>& to) {
   for (const Spare& spare : evidence.spares) {
@@ -128,8 +128,8 @@ void add_unready_nodes(const client::ClusterStatus& cluster, std::vector<Problem
   }
 }
 
-// Reports that no node has a member of any group. If only idle spares were queried, reports that instead: they know no
-// group, so they cannot show whether clients are served.
+// Called when no node has reported a member of any group, and reports that. If all queried nodes are idle spares, it
+// advises to query another node instead, because a spare knows no group and cannot show whether clients are served.
 void add_lack_of_groups(const Evidence& evidence, std::vector<Problem>& to) {
   const auto is_spare = [&evidence](const auto& node) {
     return std::ranges::count(evidence.spares, node.second.name,
@@ -147,7 +147,7 @@ void add_lack_of_groups(const Evidence& evidence, std::vector<Problem>& to) {
                       "are lost, stop that node, and look at the copy: " + client::shell_line(line),
                   {Remedy::decide, row.peer, line}});
   }
-  // A node without groups has no row.
+  // Not even a removed member was found, so the nodes have no groups at all.
   if (to.empty()) {
     to.push_back({"",
                   "the nodes have no groups: if they had some, mount their disks and restart them, or run "
@@ -178,7 +178,8 @@ std::vector<Problem> problems_of(const client::ClusterStatus& cluster, const Etc
     for (const raft::Member& member : group.membership.members) members_of_all.insert(member.peer);
     if (name != roles::roles_group) continue;
     check_roles(rows, group, problems);
-    // Lists the problems of `_roles` first, because the advice for other groups works only while the roles are known.
+    // Moves the problems of `_roles` to the front. The commands advised for other groups work only while the nodes can
+    // read the access roles from that group.
     std::ranges::rotate(problems, problems.begin() + before);
   }
   add_spares(evidence, checked, members_of_all, problems);

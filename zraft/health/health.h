@@ -20,7 +20,7 @@ namespace zraft::health {
 struct Advice {
   enum class Action : std::uint8_t { decide, wait, start, run, run_stopped, restart_with };
   Action action = Action::decide;
-  std::string node = {};  // "name@host:port", or only the address
+  std::string node = {};  // the node that the action concerns: "name@host:port", or only the address
   std::vector<std::string> command = {};
 };
 
@@ -35,8 +35,8 @@ struct Problem {
   node::Obstacle cause = node::Obstacle::none;
 };
 
-// Functions that read the values which the etcd API stores in a membership's notes (etcd/group/notes.h). They are null
-// if there are no such notes.
+// Functions that read the etcd API's own data about members, which is stored in raft::Membership::notes
+// (etcd/group/notes.h). The functions are null if there is no such data.
 struct EtcdNotes {
   raft::Term (*first_term)(const net::PeerStatus& member) = nullptr;
   std::uint64_t (*public_id)(const raft::Membership& membership, raft::NodeId id) = nullptr;
@@ -47,7 +47,7 @@ struct EtcdNotes {
 
 struct Spare {
   enum class State : std::uint8_t { ready, paused, unreachable, misnamed };
-  std::string peer;  // as the settings of a node name it
+  std::string peer;  // the spare's NAME@HOST:PORT, as written in the setting `spares`
   State state = State::ready;
   std::string why = {};   // the reason, if the state is unreachable or misnamed
   std::size_t votes = 0;  // number of groups in which the node is a voter, and so no longer a spare

@@ -10,7 +10,8 @@
 
 namespace zraft::host {
 
-// Posts a last task and waits for it, because tasks run in order. A stopped host destroys the promise, ending the wait.
+// Posts a task to the host and waits for it. Tasks run in order, so all earlier ones have then run. If the host has
+// stopped, it drops the task, which destroys the promise and also ends the wait.
 EmbeddedAccess::~EmbeddedAccess() {
   std::promise<void> last;
   const std::future<void> is_last = last.get_future();

@@ -32,16 +32,20 @@ struct StoreMemoryPool;
 struct ShardSeams {
   node::Loop& loop;
   node::Network& network;
-  node::Worker& log_worker;  // only for log segments, because any group may be waiting for their I/O
-  node::Worker& worker;      // tasks that one group or request waits for: batches for a state machine, the catalogue
-  node::Worker& snapshot_worker;   // long tasks; may be the same as `worker` if there is no limit to the threads
-  storage::Files& files;           // the directory of the catalogue
+  // Runs only the I/O of log segments. It gets no other tasks, because any group may be waiting for that I/O.
+  node::Worker& log_worker;
+  // Runs tasks that only one group or request waits for, such as applying a batch to a state machine, or writing the
+  // catalogue (the list of the shard's members on disk).
+  node::Worker& worker;
+  // Runs long tasks, such as snapshots. It may be the same worker as `worker` if that one has no limit on its threads.
+  node::Worker& snapshot_worker;
+  storage::Files& files;           // the directory of the catalogue, which lists the shard's members
   storage::Files& log_files;       // the directory of the log; may be the same as `files`
   storage::Files& snapshot_files;  // the directory of the snapshots; may be the same as `files`
-  // Called with the view of a group whenever the view may have changed. May be null.
+  // Called whenever a group's GroupView (its state and leader, as seen here) may have changed. May be null.
   std::function<void(const std::string& group, GroupView view)> on_view = nullptr;
-  // Bytes added to the size of a snapshot when the cost of its transfer is estimated (node::Node::Options). For the
-  // simulator, whose states are small.
+  // Bytes added to the size of a snapshot when the cost of its transfer is estimated (node::Node::Options). The
+  // simulator sets this, because its snapshots are much smaller than real ones.
   std::uint64_t snapshot_overhead = 0;
   // True if each connection identifies its other side (node::Principal), so that access roles are enforced.
   bool names_nodes = false;
@@ -82,8 +86,8 @@ struct Callers {
 class HostServices {
  public:
   virtual ~HostServices() = default;
-  // Serves one request from the network or from this process. The receiver of the reply sets its id.
-  // Watches need a connection.
+  // Serves one request from the network or from this process. The reply has no request id; `answer` must fill it in. A
+  // Watch cannot be served this way, because it needs a connection.
   virtual void serve(net::Request&& request, const roles::Caller& caller, Answer answer) = 0;
   [[nodiscard]] virtual std::string address() const = 0;  // the listen address, with the actual port
   [[nodiscard]] virtual net::Hello hello() const = 0;

@@ -23,8 +23,9 @@ const Error needs_root{Code::denied,
 
 }  // namespace
 
-// Records the deletion on disk first, so that after a crash the node does not mistake the member for a lost one. The
-// caller's rights are checked up to that write; the node performs the later steps with its own rights.
+// Destroys a member. Records the deletion on disk first, so that after a crash the node does not mistake the member for
+// one that was lost by accident. The caller's rights are checked only before that record is written. The later steps
+// run with the node's own rights.
 void Host::destroy(net::Request request, const roles::Caller& caller, Answer answer) {
   const auto body = std::get<net::DestroyPeer>(request.body);
   // Refuses an empty name: clients before version 13 used it to mean all groups, and sent it to each member.
@@ -106,9 +107,9 @@ void Host::check_deletion(const net::DestroyPeer& body, std::uint32_t timeout_ms
               [this, timeout_ms, end](const auto& copy) { copy ? ask_about(*copy, timeout_ms, end) : end({}); });
 }
 
-// Queries the other members, to decide whether `copy`, this node's member, may be deleted. If it may, queries them
-// again, and announces the deletion in that query. So a concurrent membership change either shows in the replies, or
-// knows of this deletion.
+// Decides whether `copy`, this node's member, may be deleted, by querying the other members. If the answers allow it,
+// queries the members a second time, and tells them of the deletion in that query. So either the replies show a
+// concurrent membership change, or the member that makes the change knows of this deletion.
 void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
                      const std::function<void(const Result<>&)>& then) {
   if (client::is_needless(copy, {})) return then({});
@@ -124,9 +125,10 @@ void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
   const auto judge = [copy](Survey survey, const std::set<std::string>& silent) {
     survey.others.push_back(copy);
     net::PeerStatus& own = survey.others.back();
-    // The role `removed` alone proves nothing, because a recovery of the group may have stopped the member. If all
-    // nodes answer and the group still runs on them, the replies would show any recovery. The role is then trusted:
-    // clearing the membership makes check_deletion() accept it.
+    // A member in the state `removed` is not always safe to delete: a recovery of the group may have stopped it, and
+    // lost its newest writes. But if all nodes answer and the group still runs on them, the replies would show such a
+    // recovery. In that case the member's membership is cleared below, which makes check_deletion() trust the state
+    // `removed`.
     const bool is_found = std::ranges::any_of(survey.others, [&own](const net::PeerStatus& row) {
       const bool is_same = row.group_id == own.group_id || raft::continues(row.membership, own.group_id);
       return is_same && !row.is(net::MemberRole::removed);

@@ -9,11 +9,12 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::size_t record_overhead = sizeof(raft::Record) + 40;  // includes its end offset and its buffer's header
-constexpr std::int64_t logs_least_part = 32;                        // the logs get at least 1/32 of the memory limit
+// The memory of a log record besides its payload. The 40 bytes cover its end offset and the header of its buffer.
+constexpr std::size_t record_overhead = sizeof(raft::Record) + 40;
+constexpr std::int64_t logs_least_part = 32;  // the logs get at least 1/32 of the memory limit
 constexpr std::size_t client_links_least_bytes = std::size_t{2} << 20;
 constexpr std::size_t member_bytes = std::size_t{12} << 10;  // memory of an idle, empty member
-constexpr std::size_t members_least = 64;                    // members allowed even if the memory is full
+constexpr std::size_t members_least = 64;                    // this many members may start even if the memory is full
 constexpr int vacancies_max = 16;
 
 std::size_t memory_after(const raft::LogWindow& log, raft::Index index) {
@@ -31,7 +32,7 @@ std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAcc
   memory->events = {account, {.kind = node::MemoryKind::events, .eighths = 2}};
   memory->connections = {account,
                          {.kind = node::MemoryKind::connections, .eighths = 6, .least = client_links_least_bytes}};
-  // Sessions get only two eighths, because a snapshot copies them.
+  // Sessions get only two eighths of the free memory, because writing a snapshot needs a second copy of them.
   memory->sessions = {account, {.kind = node::MemoryKind::stores, .eighths = 2}};
   memory->watches = {account, {.kind = node::MemoryKind::watches, .eighths = 6}};
   memory->requests = {account, {.kind = node::MemoryKind::requests, .eighths = 2}};
@@ -39,8 +40,9 @@ std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAcc
   return memory;
 }
 
-// Beyond `members_least`, a new member must take the place of an ended one (`vacancies`), or more than an eighth of the
-// memory must be free. So empty members leave memory for data and clients.
+// The first `members_least` members always fit. A further member fits if it takes the place of one that has ended
+// (`vacancies`), or if more than an eighth of the memory is free. So many empty members cannot take the memory that
+// data and clients need.
 bool HostMemory::has_room_for_member() const {
   return account == nullptr || members < members_least || vacancies > 0 ||
          account->free_for_long_lived() > account->limit() / 8;
@@ -82,7 +84,8 @@ void MemberMemory::count() {
   });
 }
 
-// A member's fair share of the log memory. If no member exceeds it, are_logs_long() is false.
+// Returns a member's fair share of the log memory: half of the allowance for logs, divided by the number of members. So
+// while no member exceeds its share, are_logs_long() is false.
 std::size_t MemberMemory::fair_bytes() const { return all_->logs.size() / 2 / all_->members; }
 
 raft::Index MemberMemory::last_saved() const {
@@ -90,7 +93,8 @@ raft::Index MemberMemory::last_saved() const {
   return std::clamp(node_.core().snapshot().last.index, log.base().last.index, log.last().index);
 }
 
-// The memory of the entries up to `up_to` that no snapshot covers, plus the memory that the state keeps for them.
+// Returns the memory that a snapshot at `up_to` would free: the entries from the last snapshot to `up_to`, plus what
+// the state machine holds until those entries are in a snapshot.
 std::size_t MemberMemory::unsaved_bytes(raft::Index up_to) const {
   const raft::LogWindow& log = node_.core().log();
   const raft::Index first = last_saved();
@@ -120,8 +124,8 @@ bool MemberMemory::relieve(bool may_save) {
 }
 
 // A follower's limit is 1.5 times the leader's, because a follower with a full log drops all new entries, even
-// deletions. On a follower only committed entries count, because it needs further entries to learn that earlier ones
-// are committed.
+// deletions. A follower also counts only its committed entries. It may need further entries to learn that earlier ones
+// are committed, so uncommitted entries must not make it refuse those.
 bool MemberMemory::is_log_full() const {
   const raft::Core& core = node_.core();
   const std::size_t used = all_->logs.used();

@@ -24,18 +24,23 @@ namespace zraft::host {
 // the same object. A default-constructed object has no limits.
 struct HostMemory {
   std::shared_ptr<node::MemoryAccount> account = {};
-  node::Allowance stores = {};  // `stores` and `reserve` are only counted, not enforced: see quota_manager.h
+  // The memory of the key-value stores, and the extra memory (`reserve`) that deleting all their keys would take. These
+  // two allowances only count usage; quota_manager.h enforces the limits.
+  node::Allowance stores = {};
   node::Allowance reserve = {};
   node::Allowance logs = {};
-  node::Allowance events = {};       // only its size is used: events are charged to `connections`
+  // Only gives the limit for the watch events of one log entry. The memory of events is charged to `connections`.
+  node::Allowance events = {};
   node::Allowance connections = {};  // this and the next three allowances are for clients
   node::Allowance sessions = {};
   node::Allowance watches = {};
   node::Allowance requests = {};
   node::Allowance waiting_writes = {};  // writes queued at leaders, including forwarded ones
   std::atomic<std::size_t> members = 0;
-  std::atomic<int> vacancies = 0;  // ended members (at most 16) that may be replaced even if memory is full
-  // The largest command that a node with the same settings and more memory may send, even if this node would refuse it.
+  // How many members have ended without a new one starting, up to 16. That many may start even if the memory is full.
+  std::atomic<int> vacancies = 0;
+  // The size of the largest command that another node may replicate to this one. A node with the same settings but more
+  // memory accepts commands that this node would refuse from a client.
   std::size_t command_bytes_of_peers = 0;
 
   [[nodiscard]] bool are_logs_long() const { return logs.used() > logs.size() / 2; }
@@ -68,7 +73,8 @@ class MemberMemory {
   [[nodiscard]] std::size_t excess() const { return log_.bytes() > fair_bytes() ? log_.bytes() : 0; }
   // Frees most of the log's memory, or starts a snapshot that will. Returns true if it has requested a snapshot.
   bool relieve(bool may_save);
-  // True if the log must accept no new commands for now. The condition clears without any further command.
+  // True if the log uses too much memory, and must accept no new commands for now. A snapshot ends this state, so no
+  // further command is needed for that.
   [[nodiscard]] bool is_log_full() const;
   // The bytes that the events of one entry may take, summed over all watches.
   [[nodiscard]] std::size_t room_for_events() const { return all_->events.size(); }

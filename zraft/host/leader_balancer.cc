@@ -15,10 +15,10 @@ namespace {
 
 constexpr Duration balancing_interval_min = Duration::seconds(1);
 constexpr Duration pause_after_failed_transfer = Duration::seconds(60);
-// A node moves no leader to another node that leads at most 1/16 fewer groups.
+// A node transfers leaderships only to a node whose count of leaderships is more than 1/16 below its own.
 constexpr std::uint32_t tolerated_part = 16;
-// One balancing step moves only 1/16 of the difference between the leader counts of two nodes. Several nodes may choose
-// the same target before it reports a new count.
+// One balancing step moves only 1/16 of the difference between the leader counts of two nodes. A larger step could
+// overshoot, because several nodes may choose the same target before it reports its new count.
 constexpr std::size_t steps_for_gap = 16;
 constexpr std::size_t transfers_in_step_max = 16;
 constexpr std::size_t members_in_step_max = 256;
@@ -27,8 +27,8 @@ bool is_clearly_less(std::uint32_t other, std::uint32_t own) {
   return other < own && own - other > std::max<std::uint32_t>(own / tolerated_part, 1);
 }
 
-// Leaders move only in groups of version 14 or later, because an older member does not learn whether a client has
-// chosen it as the leader.
+// True if the balancer may transfer this group's leadership. The group must have version 14 or later. An older member
+// does not learn that a client has chosen it as the leader, so the balancer could undo that choice.
 bool may_move(Group& group) {
   const raft::Core& core = group.node().core();
   const auto* const role = std::get_if<raft::Leader>(&core.role());
@@ -76,8 +76,8 @@ std::optional<std::uint32_t> LeaderBalancer::count() const {
   return takes_part ? std::optional(own.groups.load()) : std::nullopt;
 }
 
-// Only one shard of a node takes a step in each interval. So the beats (periodic messages between hosts) report the new
-// leader counts before the next step.
+// Returns true if this shard may transfer leaderships now. Only one shard of a node may do so in each interval, so that
+// the hosts can exchange their new leader counts before the next transfers.
 bool LeaderBalancer::claim_step(Instant seen) {
   return shard_.host.leaders->next_step.compare_exchange_strong(seen, next_check_);
 }

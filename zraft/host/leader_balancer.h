@@ -37,7 +37,8 @@ struct LeaderCount {
   std::atomic<Instant> next_step = Instant{};  // no shard moves leaders before this time
 };
 
-// Adds 1 to LeaderCount::groups while its member counts as a leader. Runs on the loop of its shard.
+// Keeps one member's contribution to LeaderCount::groups up to date: 1 while the member counts as a leader for
+// balancing, and otherwise 0. Runs on the loop of the member's shard.
 class CountedLeader {
  public:
   // Requires: the arguments outlive this object.
@@ -66,14 +67,15 @@ class CountedLeader {
 // Transfers leaderships of one shard's groups to nodes that lead fewer groups. Runs on the shard's loop.
 class LeaderBalancer {
  public:
-  using Members = std::vector<std::pair<directories::PeerKey, Group*>>;  // sorted
+  using Members = std::vector<std::pair<directories::PeerKey, Group*>>;  // the shard's members, sorted by key
   static constexpr Duration reached_for = Duration::seconds(10);
   static constexpr Duration pause_after_trouble = Duration::seconds(300);
 
   // Requires: the arguments outlive this object.
   LeaderBalancer(ShardContext& shard, const Members& members) : shard_(shard), members_(members) {}
 
-  // Returns the number of groups that this node leads, to report in its beats, or nullopt if it is not balancing now.
+  // Returns the number of groups that this node leads, for its periodic messages to the other hosts. Returns nullopt
+  // while balancing is off or paused at this node.
   [[nodiscard]] std::optional<std::uint32_t> count() const;
   void on_beat();
 

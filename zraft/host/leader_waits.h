@@ -20,7 +20,8 @@ class LeaderWaits {
   // The longest wait. It is short, because a client searches for the leader itself if a reply is slow
   // (client::Settings::attempt_timeout).
   static constexpr Duration wait_max = Duration::milliseconds(100);
-  static constexpr std::size_t requests_max = 10'000;  // per member; if more wait, they all resume
+  // The limit on waiting requests per member. If it is exceeded, all of them resume at once.
+  static constexpr std::size_t requests_max = 10'000;
 
   // Requires: the loop outlives this object.
   explicit LeaderWaits(node::Loop& loop) : loop_(loop) {}
@@ -28,7 +29,8 @@ class LeaderWaits {
   LeaderWaits(const LeaderWaits&) = delete;
   LeaderWaits& operator=(const LeaderWaits&) = delete;
 
-  // Calls `resume` after release(), and at the latest after `wait_max`, or halfway to the deadline.
+  // Makes a request wait until `member` knows a leader. Calls `resume` at the first of these times: after release(),
+  // after `wait_max`, or halfway to `deadline`.
   void add(directories::PeerKey member, Instant deadline, node::Task resume);
   // True if requests are waiting at `member`. A later request must then wait too, or it would overtake them.
   [[nodiscard]] bool has(directories::PeerKey member) const { return waits_.contains(member); }

@@ -17,7 +17,8 @@ namespace {
 
 bool is_ok(const Status& status) { return status.code == Status::Code::ok; }
 
-// `operations_left`: the limit on operations, minus the sizes of the enclosing transactions.
+// Checks the size and the operations of a transaction. A transaction's size is the length of its longest list:
+// comparisons, success or failure. `operations_left` is the size limit minus the sizes of the enclosing transactions.
 Status check_sizes(const pb::TxnRequest& request, int operations_left);
 
 Status check_one(const pb::RequestOp& operation, int operations_left) {

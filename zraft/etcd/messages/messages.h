@@ -20,7 +20,8 @@ namespace pb = ::etcdserverpb;
 [[nodiscard]] Status check(const pb::RangeRequest& request);
 [[nodiscard]] Status check(const pb::PutRequest& request);
 [[nodiscard]] Status check(const pb::DeleteRangeRequest& request);
-[[nodiscard]] Status check(const pb::TxnRequest& request, int operations_max);  // the limit is per branch
+// `operations_max` limits the list of comparisons and each of the two branches separately.
+[[nodiscard]] Status check(const pb::TxnRequest& request, int operations_max);
 // Returns the number of operations and comparisons in the transaction, including those of nested transactions.
 [[nodiscard]] std::size_t operations_in(const pb::TxnRequest& request);
 

@@ -36,18 +36,19 @@ class Call {
   virtual ~Call() = default;
   virtual void on_message(const google::protobuf::Message& request) = 0;
   virtual void on_last_message() {}  // called when the client has closed its side
-  virtual void on_drained() {}       // called when queued_bytes() has become 0
+  virtual void on_drained() {}       // called when all queued answers have been sent
   // Ends the call with the status `why`, from outside the call. An override first sends the answers that it has
   // buffered.
   virtual void abort(Answers& answers, const Status& why) { answers.finish(why); }
 };
 
 struct Method {
-  std::unique_ptr<google::protobuf::Message> request;  // a message of the request type
+  // An instance of the method's request type, into which requests are parsed.
+  std::unique_ptr<google::protobuf::Message> request;
   std::unique_ptr<google::protobuf::Message> answer;
   bool is_stream = false;  // false: one request, one answer
   std::function<std::unique_ptr<Call>(std::shared_ptr<Answers>)> begin;
-  bool has_one_request = false;  // for a stream: the client sends only one request
+  bool has_one_request = false;  // true for a streaming method whose client sends only one request
   std::shared_ptr<CallCounts> counts = std::make_shared<CallCounts>();
   // If set, the streams of this method take their memory from this allowance, so that they cannot starve other streams.
   // While the allowance is full, a new gRPC stream gets `unavailable`, so that its client tries another node.

@@ -22,8 +22,10 @@ namespace {
 
 const Status json_no_leader{.code = Status::Code::unavailable, .text = "etcdserver: no leader"};
 const Status json_too_late{.code = Status::Code::deadline_exceeded, .text = "context deadline exceeded"};
-constexpr std::size_t json_step_bytes = std::size_t{64} << 10;    // encoded bytes that one step converts to JSON
-constexpr Duration json_room_pause = Duration::milliseconds(50);  // minimum time between retries of a waiting call
+// A large answer is converted to JSON in steps of this many protobuf bytes.
+constexpr std::size_t json_step_bytes = std::size_t{64} << 10;
+// The shortest pause between two retries of a call that waits for a free slot, or for backpressure to end.
+constexpr Duration json_room_pause = Duration::milliseconds(50);
 constexpr std::string_view line_begin = R"({"result":)";
 constexpr std::string_view line_end = "}\n";
 
@@ -72,7 +74,7 @@ void GatewayCall::start(http::HttpRequest raw) {
   }
   const auto name = method_of_path(request.path);
   if (!name || !service_.options().has_json) return show_page(request);
-  // etcd's gateway answers this with the status 501.
+  // etcd's gateway answers any other HTTP method with 501, which is the HTTP status for `unimplemented`.
   if (request.method != "POST") return finish({.code = Status::Code::unimplemented, .text = "Method Not Allowed"});
   Method* const method = service_.find(*name);
   if (method == nullptr) return finish(service_.unimplemented(*name));
@@ -137,7 +139,7 @@ void GatewayCall::show_page(const http::Request& request) {
     set_token(request.token);
     return options.overview(*this, request.get_param_value("groups"), respond_as("application/json"));
   }
-  // /livez needs no fresh status of the member, because any process that answers counts as alive.
+  // /livez skips the refresh of the health data, because any process that answers counts as alive.
   if (!options.refresh_health || request.path.starts_with("/livez")) return show_health(request);
   options.refresh_health([weak = weak_from_this(), request] {
     const auto self = weak.lock();
@@ -236,7 +238,8 @@ void GatewayCall::send_encoded(Pieces answer) {
   write_waiting();
 }
 
-// Converts and writes one step of the first waiting answer. The next step follows when the client has read this one.
+// Converts up to `json_step_bytes` of the first queued answer to JSON, and writes the result. The next part is
+// converted only when the client has read this one.
 void GatewayCall::write_waiting() {
   if (answer_ == nullptr || waiting_.empty() || answer_->unsent_bytes() > 0 || waiter_ != nullptr) return;
   if (!answer_->has_room()) {
@@ -268,8 +271,8 @@ void GatewayCall::begin_parts_of(const Pieces& whole) {
   if (!is_finished()) begin_json(size_of(whole), line_bytes_of(whole));
 }
 
-// Returns the size of the one HTTP chunk that holds an answer which is written in several steps. Returns 0 for a unary
-// call, where each step is a chunk of its own.
+// In a stream, each answer is one line of JSON and one HTTP chunk, even if it is written in several parts. Returns the
+// size of that line. Returns 0 for a unary call, which sends each part as a separate chunk.
 std::size_t GatewayCall::line_bytes_of(const Pieces& answer) const {
   return is_stream_ ? line_begin.size() + json_size_of(*method_->answer, answer) + line_end.size() : 0;
 }
@@ -297,7 +300,7 @@ bool GatewayCall::write_json(BytesView encoded) {
   if (!is_answer_open_) writer_.reset();
   line_left_ -= std::min(line_left_, json.size());
   if (!is_answer_open_ && is_stream_) {
-    // Pads the chunk with spaces, because json_size_of() may overestimate.
+    // The announced size of the HTTP chunk comes from json_size_of(), which may overestimate. Spaces fill the rest.
     json.append(line_left_ - std::min(line_left_, line_end.size()), ' ');
     json += line_end;
   }

@@ -32,7 +32,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   void start(http::HttpRequest raw) override;
   void detach() override;  // also destroys the call
   void on_sent() override;
-  void check(Instant now) override;  // ends a stream that requires a leader, if there is none
+  void check(Instant now) override;  // ends a streaming call that requires a leader, if this node has lost its leader
   void stop() override { end({.code = Status::Code::unavailable, .text = "etcdserver: server stopped"}); }
 
   void send(const google::protobuf::Message& answer) override;
@@ -58,7 +58,8 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
  private:
   struct Waiting {
     http::Backlog encoded;
-    std::size_t line_bytes = 0;  // size of the answer's HTTP chunk; 0: each step of the conversion is a chunk
+    // The size of the one HTTP chunk for this answer's JSON. If 0, each converted part is sent as a separate chunk.
+    std::size_t line_bytes = 0;
   };
 
   void show_page(const http::Request& request);
@@ -81,15 +82,15 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   CountedCall counted_call_;
   Service::Presence presence_;
   node::Allowance::Share stream_;
-  // The memory reserved for the call and for its request. Both are held until this object is destroyed. A request in
-  // flight delays that destruction.
+  // The memory reserved for the call and for its request, until this object is destroyed. While the group still works
+  // on the request, this object stays alive, so the memory stays reserved.
   node::Allowance::Share call_share_;
   node::Allowance::Share request_share_;
   Instant deadline_ = Instant::never();
   node::TimerId timer_;  // fires at the deadline
   bool requires_leader_ = false;
   bool is_stream_ = false;
-  bool has_parts_ = false;  // the HTTP answer has begun
+  bool has_parts_ = false;  // true once a first part of the HTTP response has been written
   Bytes unary_answer_;
   std::list<Waiting> waiting_;
   std::size_t waiting_bytes_ = 0;

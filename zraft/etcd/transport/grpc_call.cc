@@ -15,7 +15,8 @@ namespace {
 constexpr HttpField status_ok{":status", "200", true};
 constexpr HttpField grpc_content_type{"content-type", "application/grpc", true};
 
-constexpr std::size_t refused_call_bytes = 512;  // memory of a refused call until its client reads the status
+// The memory that a refused call occupies until its client has read the error status.
+constexpr std::size_t refused_call_bytes = 512;
 
 Status no_leader() { return {.code = Status::Code::unavailable, .text = "etcdserver: no leader"}; }
 
@@ -84,8 +85,9 @@ void GrpcCall::hold(BytesView data) {
   });
 }
 
-// Tries to reserve memory for the request that begins with `start`. Returns false if the request must wait, or if its
-// prefix is incomplete. An oversized request is admitted without memory, because the reader will refuse it.
+// Admits the request that begins with `start`, by reserving memory for it. Returns false if the request must wait for
+// memory, or if its gRPC length prefix is incomplete. An oversized request is admitted without a reservation, because
+// `reader_` will refuse it.
 bool GrpcCall::admit(BytesView start) {
   Service& service = session()->service();
   const std::optional<std::size_t> size = announced_length(start);
@@ -96,7 +98,8 @@ bool GrpcCall::admit(BytesView start) {
   return true;
 }
 
-// Tries to admit the waiting request, and then reads `held_`. Returns false if the request must keep waiting.
+// Tries to reserve memory for the waiting request, and then parses the bytes that were buffered in `held_`. Returns
+// false if the request must keep waiting.
 bool GrpcCall::read_held() {
   if (!admit(held_)) return false;
   static_cast<void>(session()->count_waiting(*this, 0));
@@ -243,7 +246,7 @@ void GrpcCall::finish(Status status) {
   if (is_finished()) return;
   counted_call_.end(status.code, session()->service().now());
   session()->service().destroy_later(std::exchange(call_, nullptr));
-  Bytes().swap(held_);  // an assignment would keep the memory
+  Bytes().swap(held_);  // frees the buffer; assigning an empty string would not
   static_cast<void>(session()->count_waiting(*this, 0));
   if (call_share_ == nullptr) count(refused_call_bytes);
   if (!status.text.empty()) text_ = percent_encode(status.text);

@@ -62,15 +62,17 @@ class GrpcCall final : public Http2Stream, public Answers {
   CountedCall counted_call_;
   Service::Presence presence_;
   std::unique_ptr<Call> call_;
-  // The memory reserved for the call, until this object is destroyed. A request in flight delays that destruction.
+  // The memory reserved for the call, until this object is destroyed. While the group still works on the request, this
+  // object stays alive, so the memory stays reserved.
   node::Allowance::Share call_share_;
   std::shared_ptr<http::Admission::Ticket> ticket_;
-  std::optional<std::size_t> admitted_;  // size of the unary request; nullopt until the request is admitted
-  Bytes held_;                           // the request's bytes that have arrived before its admission
+  // The size of the unary request. nullopt until the request is admitted, that is, until memory is reserved for it.
+  std::optional<std::size_t> admitted_;
+  Bytes held_;  // bytes of the request that arrived before memory was reserved for it
   MessageReader reader_;
-  std::size_t counted_ = 0;  // the reader's memory, as last reported to the session
+  std::size_t counted_ = 0;  // the bytes buffered in `reader_`, as last reported to Http2Session::count_received()
   Instant deadline_ = Instant::never();
-  Duration waited_;  // time spent waiting for the request
+  Duration waited_;  // how long the call has waited for the current request to arrive in full
   bool is_complete_ = false;
   bool requires_leader_ = false;
   std::string text_;  // the status text, percent-encoded

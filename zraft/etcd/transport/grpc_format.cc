@@ -46,7 +46,7 @@ std::expected<std::size_t, Status> MessageReader::length_of(BytesView prefix) {
 }
 
 std::expected<std::optional<BytesView>, Status> MessageReader::take(BytesView& input) {
-  Bytes().swap(decompressed_);  // an assignment would keep the memory
+  Bytes().swap(decompressed_);  // frees the buffer; assigning an empty string would not
   auto message = take_as_sent(input);
   if (!message || !*message || !is_compressed_) return message;
   return decompress(**message);
@@ -82,7 +82,7 @@ std::expected<std::optional<BytesView>, Status> MessageReader::decompress(BytesV
 
 std::expected<std::optional<BytesView>, Status> MessageReader::take_as_sent(BytesView& input) {
   if (is_complete_) {
-    Bytes().swap(buffer_);  // an assignment would keep the memory
+    Bytes().swap(buffer_);  // frees the buffer; assigning an empty string would not
     is_complete_ = false;
   }
   if (buffer_.empty() && input.size() >= prefix_size) {

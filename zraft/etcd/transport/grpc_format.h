@@ -43,7 +43,7 @@ class MessageReader {
 
   const std::size_t size_max_;
   Bytes buffer_;        // an incomplete message with its prefix
-  Bytes decompressed_;  // the last message
+  Bytes decompressed_;  // the message that take() has last returned, if it was compressed
   bool is_complete_ = false;
   bool can_decompress_ = false;
   bool is_compressed_ = false;  // the current message is compressed

@@ -93,7 +93,7 @@ void Http2GatewayCall::go_on() {
   if (is_paused || !is_complete_) return;
   call_ = std::make_shared<GatewayCall>(session()->service(), *this);
   http::HttpRequest request = std::exchange(request_, {});
-  request_.method = request.method;  // for respond()
+  request_.method = request.method;  // respond() still needs the method, to omit the body for HEAD
   if (ticket_ != nullptr) ticket_->on_complete();
   request.memory = std::move(ticket_);
   call_->start(std::move(request));

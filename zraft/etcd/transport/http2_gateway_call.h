@@ -45,12 +45,14 @@ class Http2GatewayCall final : public Http2Stream, public http::HttpAnswer {
 
   http::HttpRequest request_;
   std::shared_ptr<GatewayCall> call_;  // null until the request is complete
-  Duration waited_;                    // time spent waiting for the request
+  Duration waited_;                    // how long the stream has waited for the request to arrive in full
   // The memory reserved for the body. Passes to `call_` with the request.
   std::shared_ptr<http::Admission::Ticket> ticket_;
-  // The memory that this stream reports to the session while `call_` does not account for it.
+  // The memory of this stream and its headers, as reported to Http2Session::count_received(). 0 while `call_` runs,
+  // because `call_` has its own reservation.
   std::size_t overhead_ = 0;
-  // Body bytes reported to the session; 0 once the request is admitted or waits for admission.
+  // The size of the partly received body, as reported to Http2Session::count_received(). 0 once the request has a
+  // memory reservation or waits for one, because the body is then counted there.
   std::size_t counted_ = 0;
   std::optional<std::size_t> length_;  // the value of Content-Length, if the client sent it
   bool is_complete_ = false;

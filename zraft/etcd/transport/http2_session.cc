@@ -23,10 +23,10 @@ namespace {
 constexpr std::int32_t connection_window = 16 << 20;
 constexpr std::uint64_t cancelled_burst = 20'000;
 constexpr std::uint64_t cancelled_per_second = 2'000;
-// Go's gRPC sends a BDP (bandwidth-delay product) ping with this content to size its window. After each
-// acknowledgement, the next answer triggers another ping, which costs up to two more packets per request. So the
-// acknowledgement is delayed until the next check(), unless the answers fill a quarter of the client's initial window
-// (`probe_bytes`). Less data would not enlarge the window.
+// Go's gRPC sizes its flow-control window with pings that have this content (BDP, bandwidth-delay product). It sends a
+// new ping with the first answer after each acknowledgement, which costs up to two more packets per request. So the
+// server delays the acknowledgement until the next check(). It acknowledges earlier once it has sent `probe_bytes` of
+// answers, a quarter of the client's initial window. Less data would not make the client enlarge its window.
 constexpr std::array<std::uint8_t, 8> probe_content = {2, 4, 16, 16, 9, 14, 7, 7};
 constexpr std::size_t probe_bytes = std::size_t{16} << 10;
 
@@ -35,7 +35,8 @@ constexpr std::size_t frame_bytes_usual = 64;  // frame overhead of an answer, b
 // How long a connection stays silent while the service is not ready (Service::holds()). The client tries its other
 // addresses meanwhile.
 constexpr Duration hold_time = Duration::seconds(2);
-// Empty SETTINGS, and a GOAWAY without an error that names no stream as served (RFC 9113, 6.5 and 6.8).
+// Two encoded frames: an empty SETTINGS, and a GOAWAY with NO_ERROR and last stream id 0, which means that no request
+// was served (RFC 9113, 6.5 and 6.8).
 constexpr std::array<std::uint8_t, 9> empty_settings = {0, 0, 0, 4};
 constexpr std::array<std::uint8_t, 17> goaway_before_streams = {0, 0, 8, 7};
 
@@ -64,7 +65,8 @@ struct Fields {
 
 bool ends_request(const nghttp2_frame& frame) { return (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0; }
 
-// Uses the wording of Go's library, which scripts of etcd's users search for. Hides values that may be secret.
+// Returns the debug log line for a header field. The wording is that of Go's HTTP/2 library, because scripts written
+// for etcd search the log for it. Values that may be secret are hidden.
 std::string describe_field(std::string_view name, std::string_view value) {
   const bool is_public = name.starts_with(':') || name == "content-type" || name == "user-agent" || name == "te" ||
                          name == "grpc-timeout" || name == "hasleader";
@@ -125,7 +127,8 @@ struct Http2Session::Callbacks {
     return 0;
   }
 
-  // An answer can be complete before the request is. Then the client need not send the rest.
+  // Called after a frame is sent. If the answer has ended while the request is still arriving, resets the stream, so
+  // that the client need not send the rest.
   static int on_sent(nghttp2_session* session, const nghttp2_frame* frame, void* /*data*/) {
     const bool is_answer = frame->hd.type == NGHTTP2_DATA || frame->hd.type == NGHTTP2_HEADERS;
     if (is_answer && ends_request(*frame) &&
@@ -196,7 +199,8 @@ struct Http2Session::Callbacks {
       nghttp2_option_set_no_auto_window_update(option, 1);
       // Go's clients of etcd put a whole URL into :authority, which nghttp2 would refuse.
       nghttp2_option_set_no_http_messaging(option, 1);
-      // The default rate limit would close connections on which many calls reach their deadline.
+      // A client resets the stream of each call that reaches its deadline. With nghttp2's default limit on the rate of
+      // resets, many such calls would close the connection.
       nghttp2_option_set_stream_reset_rate_limit(option, cancelled_burst, cancelled_per_second);
       return option;
     }();
@@ -266,10 +270,10 @@ bool Http2Session::is_over() const {
   return nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0;
 }
 
-// Ends the silence that a connection keeps while the service is not ready. A gRPC client sends no call before it has
-// the server's SETTINGS, but reports an error if they never come. So the client gets SETTINGS and GOAWAY: it
-// reconnects, and keeps its calls queued or sends them to other nodes. `hold_time` limits the rate of these attempts. A
-// client that does not wait for SETTINGS has already sent its requests, and gets the answers.
+// Called when the connection has sent nothing for `hold_time`, because the service is not ready. A gRPC client sends no
+// call before it has the server's SETTINGS, but reports an error if they never come. So the server now sends SETTINGS
+// and GOAWAY. The client reconnects, at most once per `hold_time`, and keeps its calls queued or sends them to other
+// nodes. A client that has sent requests without waiting for SETTINGS gets its answers.
 void Http2Session::end_hold() {
   hold_ = nghttp2_session_get_last_proc_stream_id(session_) == 0 ? Hold::dismisses : Hold::serves;
   drain_clients();
@@ -285,7 +289,8 @@ bool Http2Session::check(Instant now) {
   return true;
 }
 
-// Returns false if the client sends pings and does not read their acknowledgements.
+// Acknowledges a ping, now or later. Returns false if too many acknowledgements are queued, because the client does not
+// read them.
 bool Http2Session::take_ping(std::span<const std::uint8_t, 8> content) {
   if (has_probe_ || !std::ranges::equal(content, probe_content)) {
     return nghttp2_submit_ping(session_, NGHTTP2_FLAG_ACK, content.data()) == 0;

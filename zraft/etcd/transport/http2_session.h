@@ -43,8 +43,8 @@ class Http2Session final : public http::Protocol {
   [[nodiscard]] const http::ConnectionControl& connection() const { return connection_; }
   void submit_head(Http2Stream& stream, std::span<const HttpField> fields, bool has_body);
   void on_appended(Http2Stream& stream, std::size_t size);
-  // Called when a stream's request is admitted. Acknowledges the input that arrived while the stream was paused, and
-  // widens the stream's flow-control window if `request_bytes` exceeds it.
+  // Called when memory has been reserved for a stream's request. Lets the client send again, by acknowledging the input
+  // that arrived during the wait. Also widens the stream's flow-control window if `request_bytes` exceeds it.
   void resume(Http2Stream& stream, std::size_t request_bytes);
   [[nodiscard]] std::size_t streams() const { return streams_.size(); }
   // Records that a stream now buffers `bytes` while it waits for admission. Returns false, and records nothing, if that
@@ -80,10 +80,12 @@ class Http2Session final : public http::Protocol {
   std::size_t received_bytes_ = 0;
   node::Allowance::Charge waiting_bytes_{service_.limits().waiting_bytes};
   std::uint64_t last_turn_ = 0;
-  std::size_t unsent_bytes_ = 0;      // unsent bytes of answers, without shared pieces
-  std::size_t sent_since_probe_ = 0;  // body bytes sent since the last BDP ping was acknowledged
-  bool has_probe_ = false;            // a BDP ping, with which Go's gRPC sizes its window, is unacknowledged
-  bool has_settings_ = false;         // the client's SETTINGS frame has arrived
+  // Unsent bytes of answers. Excludes buffers that several answers share, which their creator accounts for.
+  std::size_t unsent_bytes_ = 0;
+  std::size_t sent_since_probe_ = 0;  // bytes of answers sent since the ping of `has_probe_` was last acknowledged
+  // True while the server delays the acknowledgement of a ping with which Go's gRPC sizes its flow-control window.
+  bool has_probe_ = false;
+  bool has_settings_ = false;  // the client's SETTINGS frame has arrived
   Duration age_;
 };
 

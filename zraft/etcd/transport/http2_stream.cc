@@ -12,7 +12,8 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr std::size_t field_overhead = 32;  // RFC 9113, section 6.5.2
+// The bytes that each field adds to the size of a header list, besides its name and value (RFC 9113, 6.5.2).
+constexpr std::size_t field_overhead = 32;
 
 }  // namespace
 

@@ -63,7 +63,7 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
   virtual void on_gone() = 0;
   virtual void on_drained() = 0;  // no part of the answer is left to send
   virtual void on_check(Instant now) = 0;
-  virtual void stop() = 0;  // the server stops
+  virtual void stop() = 0;  // called when the server stops
 
   [[nodiscard]] std::int32_t id() const { return id_; }
   [[nodiscard]] const http::Backlog& unsent() const { return body_; }
@@ -72,10 +72,11 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
   [[nodiscard]] std::span<const HttpField> trailers() const { return {trailers_, trailers_size_}; }
 
   std::size_t position = 0;  // index in the session's list of streams
-  bool is_deferred = false;  // nghttp2 waits for more of the body
-  bool is_paused = false;    // flow control: input is not acknowledged until Http2Session::resume()
+  bool is_deferred = false;  // true while nghttp2 waits for more of the answer's body
+  // True while input is not acknowledged, so that flow control stops the client. Http2Session::resume() clears it.
+  bool is_paused = false;
   std::size_t unacknowledged = 0;
-  std::size_t waiting = 0;  // bytes buffered while the request waits for admission
+  std::size_t waiting = 0;  // bytes of the request that are buffered while it waits for a memory reservation
 
  protected:
   [[nodiscard]] Http2Session* session() const { return session_; }  // null after detach()
@@ -83,7 +84,8 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
   // Sends the headers of an answer with a body, before its first part.
   void begin_answer(std::span<const HttpField> fields);
   [[nodiscard]] bool has_begun() const { return has_begun_; }
-  // After appending to body(), call on_appended() with the number of bytes that were copied.
+  // Returns the unsent body of the answer. After appending to it, call on_appended() with the number of bytes added,
+  // not counting buffers that are shared with other answers.
   [[nodiscard]] http::Backlog& body() { return body_; }
   void on_appended(std::size_t size);
   // Ends the body of the answer. The texts of the trailers must live as long as the stream.

@@ -57,7 +57,7 @@ std::optional<http::Response> checks_page(const http::Request& request, const st
   const bool is_root = request.path == root;
   std::erase_if(checks, [&](const ProbeCheck& check) {
     if (!is_root) return request.path != root + "/" + check.name;
-    // etcd has no check `member`, so the page lists that check only when it fails.
+    // The check named "member" does not exist in etcd, so the page lists it only when it fails.
     return is_excluded(request, check.name) || (check.name == "member" && check.problem.empty());
   });
   if (!is_root && checks.empty()) return std::nullopt;

@@ -20,7 +20,9 @@ struct Health {
   std::string local_reads = {};  // why serializable reads cannot be answered here
   std::string leader = {};       // why requests that need a leader cannot be answered
   bool is_learner = false;
-  std::string alarm_reason = {};  // why the alarm is raised; empty for the store's alarm, which needs no explanation
+  // Why the no_space alarm is reported. Empty if the alarm is the one recorded in the store, which needs no
+  // explanation.
+  std::string alarm_reason = {};
 
   // Returns why clients should use another node, or an empty string if this node is healthy.
   [[nodiscard]] const std::string& problem() const { return member.empty() ? leader : member; }

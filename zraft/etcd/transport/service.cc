@@ -19,7 +19,8 @@ namespace {
 
 // A reused message keeps the memory of its strings. So a request larger than this is parsed into a new message object.
 constexpr std::size_t kept_max = std::size_t{64} << 10;
-constexpr std::size_t unary_call_bytes = std::size_t{3} << 10;  // memory of a call with a small request, in all layers
+// The memory that a unary call with a small request takes, summed over all layers of the server.
+constexpr std::size_t unary_call_bytes = std::size_t{3} << 10;
 constexpr std::size_t usual_header_bytes = 1'024;
 
 ServiceOptions with_body_limit(ServiceOptions options) {

@@ -31,8 +31,8 @@ struct Limits : http::Limits {
   [[nodiscard]] std::size_t json_message_bytes() const { return message_bytes / 3 * 4 + 4096; }
 
   std::size_t calls_per_connection = 10'000;
-  // Limit for the concurrent calls of one connection, and for the JSON calls of all connections. Further calls wait.
-  // 0 means no limit.
+  // The limit on the concurrent calls of one connection. The same number also limits the JSON calls of all connections
+  // together. Further calls wait. 0 means no limit.
   std::size_t streams = 0;
   std::size_t request_bytes = std::size_t{1536} << 10;  // unary request limit, as etcd's --max-request-bytes
   std::size_t message_bytes = std::size_t{2048} << 10;  // size limit of any message
@@ -44,31 +44,35 @@ struct Limits : http::Limits {
   node::Allowance admitted_bytes = std::size_t{512} << 20;
   // Memory for the received bytes of requests that wait for admission. A request that does not fit is refused.
   node::Allowance waiting_bytes = std::size_t{512} << 20;
-  // A new stream's flow-control window: what its client can send before the request is admitted.
+  // The flow-control window of a new stream: how much its client can send before memory is reserved for the request.
   std::uint32_t first_window = 1 << 20;
   // After this time without a leader, streams with the header `hasleader` end. A normal election takes less time.
   Duration time_without_leader = Duration::seconds(2);
 };
 
 struct ServiceOptions {
-  Limits limits = {};                       // the service derives `body_bytes` from `message_bytes`
+  // The service overwrites `limits.body_bytes` with json_message_bytes().
+  Limits limits = {};
   std::string version = "3.6.0";            // the answer to GET /version
   std::vector<std::string> own_names = {};  // this node's names, for http::is_same_site()
   // Returns advice on what to use instead of an unknown method. Null: the answer only names the method.
   std::function<std::string(std::string_view method)> instead = {};
   std::function<std::string()> problem = {};  // why this node reaches no leader; empty or null: no problem
   std::function<Health()> health = {};        // the health for probes; if null, they use only `problem`
-  // Updates `health`, and then calls its argument. Null if `health` is always up to date.
+  // Refreshes the data that `health` returns, and then calls its argument. Null if that data is always up to date.
   std::function<void(MoveOnlyFunction<void()>)> refresh_health = {};
   // Runs a read that needs the leader, and then reports the health. If null, probes use `health` without this read.
   std::function<void(MoveOnlyFunction<void(const Health&)>)> confirm_health = {};
   std::function<void(MoveOnlyFunction<void(std::string)>)> metrics = {};  // null: the port has no /metrics
-  // Passes the dashboard's data to the callback, for the groups that match the string. Null: the port has no dashboard.
+  // Passes the dashboard's data to the callback. The string argument selects the groups to show. If null, the port has
+  // no dashboard.
   std::function<void(const Answers&, std::string, MoveOnlyFunction<void(std::string)>)> overview = {};
   std::shared_ptr<HealthCounts> health_counts = std::make_shared<HealthCounts>();
-  bool has_json = true;     // false: the port serves gRPC and the pages, but no JSON API
+  // If false, the port serves gRPC and pages such as /health, but not the JSON API.
+  bool has_json = true;
   LogSink header_log = {};  // gets each header field of HTTP/2; may be null
-  // If true, HTTP/2 clients get no response at first, and then a GOAWAY, until Service::release().
+  // If true, the service starts as not ready: until Service::release(), it stays silent on each HTTP/2 connection for a
+  // while, and then sends GOAWAY.
   bool is_held = false;
   // Memory for all streaming calls; further calls are refused.
   node::Allowance streams = node::Allowance(std::size_t{1} << 30);
@@ -95,15 +99,15 @@ class Service final : public http::Application {
   [[nodiscard]] Status unimplemented(std::string_view name) const;
 
   [[nodiscard]] Health health() const;
-  // Records since when this node has had no leader. Call it whenever ServiceOptions::problem may have changed, because
-  // even the first request of a connection may depend on that time.
+  // Updates the time since which this node has had no leader. Call it whenever ServiceOptions::problem may have
+  // changed. The time must be current even while no client is connected, because the first request may depend on it.
   void look_for_leader();
   [[nodiscard]] bool has_lost_leader();
   [[nodiscard]] bool lacks_leader();  // like has_lost_leader(), but without waiting for Limits::time_without_leader
 
-  // Returns true while the service is held: from a start with ServiceOptions::is_held until release(). A held service
-  // sends nothing in HTTP/2, like an etcd that is not ready, so gRPC clients wait or use other nodes. release() later
-  // flushes `connection`, unless forget() is called first.
+  // Returns true while the service is not ready: it was started with ServiceOptions::is_held, and release() has not
+  // been called. Until then it sends nothing in HTTP/2, like an etcd that is not ready, so gRPC clients wait or use
+  // other nodes. A true result also registers `connection`, so that release() flushes it. forget() undoes that.
   [[nodiscard]] bool holds(http::ConnectionControl& connection);
   void forget(http::ConnectionControl& connection) { held_.erase(&connection); }
   void release();
@@ -123,7 +127,8 @@ class Service final : public http::Application {
                                                  std::size_t others) const;
 
   void destroy_later(std::unique_ptr<Call> call);
-  // Destroys the ended calls now: a later task would run after the objects that they use have gone.
+  // Destroys the ended calls at once. Normally a later task does that, but it would run after the objects that the
+  // calls use are gone.
   void on_stopped() override;
 
  private:
@@ -144,7 +149,7 @@ class Service final : public http::Application {
 // The memory that is reserved for a streaming call, including what the call may queue under backpressure.
 constexpr std::size_t streaming_call_bytes = std::size_t{8} << 10;
 
-// The flow-control window of a stream whose request is admitted.
+// The flow-control window of a stream once memory is reserved for its request.
 constexpr std::uint32_t stream_window = 1 << 20;
 
 // The status for a call that the node has no memory for.

@@ -19,9 +19,9 @@ class Access {
   // The listener is called after each change of the roles, until it returns false.
   void listen(std::function<bool(const roles::HasLost&)> listener) { listeners_.push_back(std::move(listener)); }
 
-  // admit() decides whether the caller may make a request that concerns no keys. If the decision depends on what the
-  // other nodes report about the roles, the request waits for their answers. It does not fail with `loading`, because
-  // clients would not retry it.
+  // admit() checks that the access roles allow the caller to make a request that concerns no keys, and passes the
+  // result to `then`. If this node must first ask the other nodes for the roles, the request waits for their answers.
+  // Failing with `loading` instead would not work, because clients would not retry the request.
   using Admitted = MoveOnlyFunction<void(Result<net::Request>)>;
   void admit(net::Request request, const roles::Caller& caller, Admitted then, bool has_waited = false);
 

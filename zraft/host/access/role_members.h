@@ -23,11 +23,11 @@ class RoleMembers {
  public:
   explicit RoleMembers(const HostParts& parts) : parts_(parts) {}
 
-  // Starts to add the node of `member` to `_roles`. Returns the error with which the caller refuses its membership
-  // change until that node has joined.
+  // Starts to add the node of `member` to the group `_roles`. Until the node has joined, the caller must refuse to add
+  // `member` to any other group. Returns the error for that refusal.
   [[nodiscard]] Error enrol(const raft::Member& member);
-  // Starts to give a leaving node the role retired_node(), which lets it read the roles if it joins again. Returns the
-  // error with which the caller refuses to remove the node until it has that role.
+  // Starts to give a node that leaves `_roles` the role retired_node(), which lets it read the roles if it joins again.
+  // Until the node has that role, the caller must refuse to remove it. Returns the error for that refusal.
   [[nodiscard]] Error retire(const std::string& node);
   // Called when another group has committed this membership. Promotes learners of `_roles` if `_roles` would otherwise
   // survive fewer failures than that group.
@@ -43,9 +43,9 @@ class RoleMembers {
 
   const HostParts parts_;
   HostContext& host_ = parts_.host;
-  // The subjects of the changes in progress. A subject is a peer, a node, or `_roles` itself.
+  // One key for each change in progress: the peer for enrol(), the node name for retire(), or "_roles" for a promotion.
   std::set<std::string> in_progress_;
-  std::pair<std::string, Error> last_failure_;   // the subject of the last change that failed, and its error
+  std::pair<std::string, Error> last_failure_;  // the last change that failed: its key in `in_progress_`, and its error
   std::unique_ptr<client::AsyncClient> client_;  // null until the first change
 };
 

@@ -23,8 +23,11 @@
 namespace zraft::host {
 namespace {
 
-// The file in which this node records that its cluster has roles. Each line is one of: ADDRESS (of a member of
-// `_roles`), `member` (see `had_member_`), `rival` ADDRESS (see `rival_`), GROUP_ID "USER" (a root user of etcd).
+// The file in which this node records that its cluster has access roles. Each line has one of these forms:
+//   ADDRESS          a member of the group `_roles` runs there
+//   member           this node has had a member of `_roles`
+//   rival ADDRESS    a member of a second, larger group named `_roles` runs there
+//   GROUP_ID "USER"  this etcd user has the role root in that group
 constexpr const char* guarded_file = "zraft.guarded";
 constexpr const char* has_rival =
     "has another group _roles than its cluster, and refuses clients; follow zraft health, with the certificate of a "
@@ -32,7 +35,7 @@ constexpr const char* has_rival =
 constexpr std::size_t guarded_bytes_max = std::size_t{1} << 30;
 constexpr std::size_t roots_max = 100;  // the limit on saved root users per group
 constexpr std::size_t met_max = 1'024;
-constexpr Duration roles_pause = Duration::milliseconds(250);  // between two polls
+constexpr Duration roles_pause = Duration::milliseconds(250);  // the pause between two polls of the other nodes
 // How long the answers of a poll stay valid, so that many new groups can share one poll.
 constexpr Duration answers_last = Duration::seconds(2);
 constexpr Duration save_pause = Duration::seconds(5);  // before a failed save is retried
@@ -103,7 +106,8 @@ void RoleTracker::on_report(roles::KnownRoles own) {
     set_rival({});
   } else if (is_over) {
     set_open();
-    polled_at_ = loop_.now();  // delays the next poll, so that the other members can be destroyed too
+    // Delays the next poll, so that the operator's command has time to destroy the other members of `_roles` too.
+    polled_at_ = loop_.now();
   } else if (own_.state == State::off) {
     set_guarded(member_addresses_);
   }
@@ -206,17 +210,19 @@ bool RoleTracker::is_destroyed(raft::GroupId group) const {
   return formations_.destroyed(roles::roles_group) == directories::PeerKey{group, {}};
 }
 
-// False if this node has roles of its own, and `row` belongs neither to their group nor to a group recovered from it.
-// Somebody may have created a second group named `_roles` on empty nodes.
+// True if `row` belongs to the `_roles` group whose roles this node's member has read, or to a group recovered from
+// that one. Also true if this node has read no roles. The check is needed because somebody may have created a second
+// group named `_roles` on empty nodes.
 bool RoleTracker::is_own_group(const net::PeerStatus& row) const {
   return own_.roles.empty() || row.group_id == own_.group || raft::continues(row.membership, own_.group);
 }
 
 // True if an operator has destroyed `_roles`. Called when no answer shows a member of the group. That alone is no
-// proof, because nodes that have lost their disks have no member either. So another node must report that the whole
-// group is destroyed. Or every node must report that its own member is destroyed, because a client before version 13
-// destroys a group member by member. A node before version 13 records no destruction, and does not update
-// `zraft.guarded`. So after a downgrade to such a version, it is enough that every node answers not_found.
+// proof, because nodes that have lost their disks have no member either. One of these must hold too:
+//   - Another node reports that the whole group is destroyed.
+//   - Every node reports that its own member is destroyed. A client before version 13 destroys one member at a time.
+//   - This node was downgraded for a while to a version before 13, and every node answers not_found. Such a version
+//     records no destruction, and does not update `zraft.guarded`.
 bool RoleTracker::has_ended(const Rows& rows) const {
   bool is_gone = false;
   bool are_all_destroyed = true;
@@ -229,9 +235,9 @@ bool RoleTracker::has_ended(const Rows& rows) const {
   return is_gone || are_all_destroyed;
 }
 
-// Sets `rival_` if a second group named `_roles` lists this node, and runs on more nodes than the `_roles` of this
-// node's member. Any group can list this node as a learner. So a listing as a learner counts only if this node's own
-// group runs on no other node.
+// Sets `rival_` if a second group named `_roles` lists this node as a voter, and runs on more nodes than this node's
+// own `_roles` group. Any group can list this node as a learner, so such a listing counts only if the own group runs on
+// this node alone.
 void RoleTracker::find_rival(const Rows& rows) {
   std::map<raft::GroupId, std::set<std::string>> nodes{{own_.group, {host_.options.name}}};
   const raft::Membership* own = nullptr;
@@ -290,9 +296,9 @@ void RoleTracker::take(const Rows& rows) {
   roles::KnownRoles found = roles::unknown_roles_of(group.group_id, group.membership);
   if (found.addresses.empty()) found.addresses.insert(best->address);
   if (!is_new) set_guarded(found.addresses);
-  // A member that is loading looks like a member of an established group, so an earlier poll may have recorded that the
-  // cluster has roles (set_guarded()). Reverts that if the group turns out to be new. Otherwise this node would refuse
-  // the group's creator, and the group would never have a leader.
+  // An earlier poll may have recorded that the cluster has roles (set_guarded()), because a member that is still
+  // loading looks like a member of an established group. If the group turns out to be new, that record is removed here.
+  // Otherwise this node would refuse the client that creates the group, and the group would never get a leader.
   const auto is_silent_member = [this](const client::MemberStatus& row) {
     return member_addresses_.contains(row.address) && row.error.code != Code::ok && row.error.code != Code::not_found;
   };
@@ -315,7 +321,7 @@ void RoleTracker::join(const std::vector<net::PeerStatus>& copies) {
                                         .own_id = own_id_,
                                         .is_called = !parts_.services.callers().hosts.empty()});
   const bool is_listed = std::ranges::any_of(copies, [this](const auto& row) { return row.membership.find(own_id_); });
-  // If the step fails, the next poll repeats it.
+  // The code below does not retry a failed request to join, because the next poll repeats it.
   const auto* const replacing = std::get_if<Replace>(&step);
   is_replacing_ = replacing != nullptr || (is_replacing_ && std::holds_alternative<Wait>(step) && is_listed);
   if (replacing != nullptr) {

@@ -51,8 +51,8 @@ class RoleTracker {
 
   // Records the users of etcd who have the role root in this group. `users` is empty if authentication is off.
   void on_roots(raft::GroupId group, const std::vector<Bytes>& users);
-  // True if the client had the rights of etcd's root user, or authentication was off, when this node's member of the
-  // group last ran.
+  // True if `client` was a root user of etcd in this group when this node's member of the group last ran. Also true if
+  // authentication was off at that time.
   [[nodiscard]] bool was_root(raft::GroupId group, const node::Principal* client) const;
 
   // True if the request starts a member and must first wait in after_poll(), because the other nodes of its group may
@@ -103,20 +103,24 @@ class RoleTracker {
   // False if certificates carry no names. Roles then have no effect, and this node never polls.
   const bool may_ask_ = host_.seams.front().names_nodes;
   roles::KnownRoles roles_;        // the roles in effect
-  roles::KnownRoles own_;          // as reported by this node's member of `_roles`
-  roles::KnownRoles from_others_;  // as reported by the other nodes
+  roles::KnownRoles own_;          // the roles that this node's member of `_roles` has reported
+  roles::KnownRoles from_others_;  // the roles that the other nodes have reported
   // The addresses of the members of `_roles`, as saved in `zraft.guarded`. Empty if this node knows of no such group.
   std::set<std::string> member_addresses_;
-  std::set<std::string> met_;         // the addresses of other nodes to include in the next poll
-  std::set<std::string> asked_;       // the addresses that the last poll has queried
-  std::set<std::string> heard_;       // the addresses in `asked_` that have answered
-  std::vector<std::string> awaited_;  // Options::initial_nodes; cleared once a majority of them has answered
+  std::set<std::string> met_;    // the addresses of other nodes to include in the next poll
+  std::set<std::string> asked_;  // the addresses that the last poll has queried
+  std::set<std::string> heard_;  // the addresses in `asked_` that have answered
+  // The addresses from Options::initial_nodes. An empty node treats the roles as unknown until a majority of them has
+  // answered. The list is then cleared.
+  std::vector<std::string> awaited_;
   std::map<raft::GroupId, std::set<std::string>> roots_;  // etcd's root users; no entry if authentication is off
-  std::optional<roles::KnownRoles> rival_;                // a larger `_roles` that lists this node (rule 7)
-  raft::NodeId own_id_;                                   // the random id for this node's next member of `_roles`
+  // Set if a second group named `_roles` lists this node, and is larger than this node's own (rule 7 above).
+  std::optional<roles::KnownRoles> rival_;
+  raft::NodeId own_id_;  // the random id for this node's next member of `_roles`
   Instant polled_at_;
   bool had_member_ = false;  // whether this node had a member of `_roles`; saved in `zraft.guarded`
-  // True while `_roles` may be about to list `own_id_`. No other member of `_roles` may start here meanwhile.
+  // True while this node's request to replace its lost member of `_roles` by one with `own_id_` may still take effect.
+  // No other member of `_roles` may start here meanwhile.
   bool is_replacing_ = false;
   bool is_starting_ = false;
   bool is_polling_ = false;

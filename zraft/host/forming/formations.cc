@@ -16,17 +16,19 @@ namespace {
 
 constexpr Duration formation_pause_min = Duration::milliseconds(10);
 constexpr Duration formation_pause = Duration::milliseconds(100);
-// With many groups being formed, the longest pause between two polls of a group grows by this much per group.
+// The longest pause between two polls of a group is at least this value times the number of groups being formed.
 constexpr Duration formation_pause_for_each = Duration::milliseconds(1);
 constexpr Duration formation_pause_for_operator = Duration::seconds(1);
 constexpr Duration pause_after_disk_error = Duration::seconds(5);  // before the next attempt
 constexpr Duration wait_reminder = Duration::seconds(30);
-// How long an EnsureGroup from another node keeps a formation alive. The sender repeats the request.
+// How long this node keeps trying to form a group after another node's EnsureGroup request. The sender repeats the
+// request.
 constexpr Duration remote_request_lifetime = Duration::seconds(10);
 constexpr std::int64_t attempts_of_a_client = 10;
-constexpr std::size_t answers_max = 1'000;  // the limit on requests that wait for one formation
+constexpr std::size_t answers_max = 1'000;  // the limit on EnsureGroup requests that wait for one group
 
-// Returns a callback that passes the formation and its own arguments to `then`, unless the formation has gone.
+// Wraps `then` in a callback that holds only a weak reference to `formation`. The callback calls then(formation,
+// arguments...), or does nothing if the formation has been destroyed.
 template <class Formation>
 auto while_formed(const std::shared_ptr<Formation>& formation, auto then) {
   return [weak = std::weak_ptr(formation), then = std::move(then)](auto&&... arguments) mutable {
@@ -103,7 +105,7 @@ void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetS
       } else if (is_own) {
         rows.clear();
       } else if (std::ranges::all_of(rows, is_candidate)) {
-        // Uses the name that has answered, because the address may now belong to another node.
+        // Uses the name that the answering node has given, because the address may now belong to another node.
         round->survey.without.push_back(client.node_at(address) + "@" + address);
       }
       for (net::PeerStatus& row : rows) {
@@ -113,7 +115,7 @@ void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetS
         round->survey.others.push_back(std::move(row));
       }
       if (--round->missing > 0) return;
-      // A fixed order keeps the text of a Wait step the same from round to round.
+      // Sorted, so that the message which says why the node waits does not change with the order of the answers.
       std::ranges::sort(round->survey.others, {}, &net::PeerStatus::peer);
       then(std::move(round->survey), std::move(round->silent));
     };
@@ -149,8 +151,8 @@ void Formations::on(const net::EnsureGroup& body, Answer answer) {
   }
   if (!good) return answer(reply_of(good));
   const Shared formation = is_new ? begin(desired) : known->second;
-  // If this node has set the desired group itself, that takes precedence over the request of another node. The
-  // exception is `is_renewed`: the group has been destroyed, and the request may create it again.
+  // If this node has asked for the group itself, its description of the group takes precedence over the one in another
+  // node's request. The exception is `is_renewed`: the group was destroyed here, and the request may create it again.
   const bool is_renewed = body.may_begin_again && (body.is_lasting ? destroyed_.is_recent(body.group)
                                                                    : destroyed_.find(body.group).has_value());
   if (is_new || formation->until || (formation->prepare ? is_renewed : body.is_lasting)) {
@@ -168,14 +170,14 @@ void Formations::on(const net::EnsureGroup& body, Answer answer) {
 void Formations::on(const net::DestroyPeer& body, MoveOnlyFunction<void(Result<>)> go_on) {
   const auto announced = announced_.find(body.group);
   const bool has_group = parts_.shards.has(body.group, body.group_id);
-  // True if this node has no member of the group, and is only a candidate, that is, it waits to get one. Then the group
-  // lists a member that this node has lost, or the request names the candidate.
+  // True if this node has no member of the group, and waits to get one. The DestroyPeer then names either a member
+  // whose data this node has lost, or the waiting node itself.
   const bool is_awaited = !parts_.shards.has(body.group) && announced != announced_.end();
   if (body.only_at || (!has_group && !is_awaited)) return go_on({});
   const bool is_of_candidate = is_awaited && announced->second.group_id == body.group_id;
   announced_.erase(body.group);
-  // Ending the formation also cancels a step in progress. A front end, or a caller that still waits, requests the group
-  // again.
+  // Stops forming the group, and cancels any step in progress. If a front end or a waiting caller still wants the
+  // group, it sends a new request.
   if (const auto formation = formations_.find(body.group); formation != formations_.end()) {
     end(Shared(formation->second), {Code::not_found, "its member of " + body.group + " was destroyed"});
   }
@@ -259,7 +261,8 @@ void Formations::poll(const Shared& formation) {
                         }));
 }
 
-// Passes `news` to the waiting requests, and schedules the next round. The pause grows while the step stays the same.
+// Answers the waiting EnsureGroup requests with `news`, and schedules the next poll of the other nodes. The pause
+// before that poll grows while next_step() keeps returning the same step.
 void Formations::poll_later(const Shared& formation, const Error& news) {
   for (Answer& answer : std::exchange(formation->answers, {})) answer(reply_of(news));
   const Duration longest =
@@ -276,9 +279,10 @@ void Formations::ask_others(const Shared& formation, std::optional<net::PeerStat
   if (member) {
     addresses.clear();
     announced_.erase(desired.group);
-    // In two cases, also queries the desired nodes. A removed member reports no membership, and the advice for it
-    // depends on whether the others were recovered from an older copy. A member without entries may know too few
-    // members to find the leader, which may have replaced it.
+    // In two cases the member's own membership is not enough, so the nodes in `desired.addresses` are queried too:
+    //   - A removed member reports no membership. The advice for it depends on whether the other members were recovered
+    //     from an older copy.
+    //   - A member without entries may know too few members to find the leader, which may have replaced it.
     const bool knows_too_few = member->is(net::MemberRole::removed) || member->last == raft::Index{};
     if (knows_too_few) addresses.insert(desired.addresses.begin(), desired.addresses.end());
     for (const raft::Member& one : member->membership.members) {
@@ -363,8 +367,8 @@ void Formations::start(const Shared& formation, const net::StartPeer& peer) {
                         }));
 }
 
-// Before it requests the replacement, queries the address under which the group lists this node. Another node with the
-// same name may be running there.
+// Asks the group to replace this node's lost member. First makes sure that the address listed for that member has been
+// queried, because another node with the same name may be running there.
 void Formations::take(const Shared& formation, const Replace& step) {
   if (!formation->asked.contains(net::address_in(step.lost_peer))) return poll(formation);
   const auto then = [this, step](const Shared& it, const net::Reply& reply) {
@@ -393,8 +397,9 @@ void Formations::take(const Shared& formation, const GiveWay& step) {
       while_formed(formation, [this](const Shared& it, const net::Reply& /*reply*/) { take(it, Wait{}); }));
 }
 
-// Called when the node at `address` runs a copy of this node's directory. Marks as removed the members here that the
-// other node has too. Does nothing if any of them has a newer log here, because this node may then have moved.
+// Called when the node at `address` runs a copy of this node's data directory. Marks each local member as removed that
+// the other node runs too. Does nothing if one of these members has a newer log here than there, because this node may
+// then be the original, at a new address.
 void Formations::yield_to_twin(const std::string& address) {
   const auto yield = [this](const Statuses& twins, const net::Reply& reply) {
     const auto* const own = std::get_if<net::Status>(&reply.body);
@@ -423,9 +428,9 @@ void Formations::take(const Shared& formation, const Wait& step) {
   // Only a leader is sure to know the current membership.
   const bool is_sure = step.about.is(net::MemberRole::leader);
   const bool is_on_purpose = step.what >= For::removed || (step.what == For::second_addition && is_sure);
-  // If the group has no member for this node, the caller of EnsureGroup must get that result. If no request is waiting
-  // now, the formation is kept until the caller repeats its request, which it does periodically. A new formation would
-  // have to find the leader again.
+  // True if the leader shows that this node is not meant to be a member. The caller of EnsureGroup must get that
+  // result. If no request is waiting now, the formation is kept until the caller repeats its request, which it does
+  // periodically. A new formation would have to find the leader again.
   const bool needs_no_member = !formation->prepare && step.what == For::addition && is_sure;
   if (needs_no_member && !formation->answers.empty()) return end(formation, {});
   const bool is_settled = needs_no_member || (!formation->prepare && is_on_purpose);
@@ -434,7 +439,8 @@ void Formations::take(const Shared& formation, const Wait& step) {
   const auto announced = announced_.find(formation->desired.group);
   if (announced != announced_.end()) {
     announced->second = candidate_of(formation->desired);
-    // This node has seen a group of this name in use. Without the id, a node that founds a new group does not count it.
+    // This node has seen a group of this name in use, so it must not help to found a second one. A founder counts only
+    // the waiting nodes that report its cluster id in `group_id`, so that field is cleared.
     if (!formation->used_at.empty()) announced->second.group_id = {};
     announced->second.addition = step.addition;
     announced->second.problem = "it waits to join its cluster" + (words.empty() ? "" : ": " + words);

@@ -19,10 +19,11 @@
 
 namespace zraft::host {
 
-// Queries the nodes at `addresses` for their members of a group, and passes the answers to `then`. If a member knows a
-// leader, its `peer` is changed to the address at which it has answered, because a copied data directory still reports
-// the address of the original. `silent` lists the nodes that did not answer in time, or belong to another cluster than
-// `cluster`. If `asker` is this node's hello, answers from this node itself count only for Survey::own_at.
+// survey_nodes() queries the nodes at `addresses` for their members of a group, and passes the answers to `then`.
+//   - If a member knows a leader, its `peer` gets the address at which it has answered, because a copied data directory
+//     still reports the address of the original.
+//   - `silent` lists the nodes that did not answer in time, or that do not belong to `cluster`.
+//   - If `asker` is this node's hello, an answer from this node itself only adds its address to Survey::own_at.
 using TakeSurvey = std::function<void(Survey survey, std::set<std::string> silent)>;
 void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetStatus& question,
                   const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster = {},
@@ -32,9 +33,9 @@ class Formations {
  public:
   static constexpr std::size_t count_max = 100'000;
 
-  // A hook with which the caller of want() does its own part of a step first. The hook calls `go_on` on the loop of the
-  // host; after an error, the step is not performed. If the desired group starts with existing data, the hook starts
-  // the founding member itself.
+  // A hook that runs before each step, so that the caller of want() can do work of its own. The hook must call `go_on`
+  // on the loop of the host. If it passes an error, the step is not performed. If the group is founded with existing
+  // data, the hook itself starts the first member.
   using Prepare = std::function<void(const Step& step, MoveOnlyFunction<void(Result<>)> go_on)>;
 
   Formations(const HostParts& parts, directories::Destroyed destroyed);
@@ -62,7 +63,7 @@ class Formations {
   // Adds to a GetStatus reply what this node knows of `group` without having a member: that it is a candidate, or that
   // its member was destroyed. An empty `group` means all groups.
   void add_status(const std::string& group, net::Reply& reply) const;
-  // The status that this node reports for each group for which it is a candidate, and has no member yet.
+  // Returns, by group name, the status that this node reports for each group in which it waits to get a member.
   [[nodiscard]] const std::map<std::string, net::PeerStatus>& announced() const { return announced_; }
 
  private:
@@ -74,7 +75,7 @@ class Formations {
     raft::NodeId own_id = {};            // the random id for this node's next member
     std::set<std::string> asked = {};    // the addresses queried in this round
     std::vector<Answer> answers = {};    // callbacks of the waiting EnsureGroup requests; called after the next step
-    std::set<std::string> learnt = {};   // addresses of members, from the answers of other nodes
+    std::set<std::string> learnt = {};   // member addresses found in the answers; the next round queries them
     std::set<std::string> used_at = {};  // the addresses at which a group of this name was seen in use
     std::string step = {};               // a description of the last step
     Instant step_since = {};
@@ -109,7 +110,8 @@ class Formations {
   std::map<std::string, Shared> formations_;
   std::map<std::string, net::PeerStatus> announced_;
   std::map<std::string, std::vector<node::Task>> held_;
-  // The clients exist only while there are formations. `former_client_` is kept until its requests have ended.
+  // The clients for the queries to other nodes. They exist only while some group is being formed. `client_` is replaced
+  // periodically, and then lives on as `former_client_` until its requests have ended.
   std::unique_ptr<client::AsyncClient> client_;
   std::unique_ptr<client::AsyncClient> former_client_;
   Instant client_until_;

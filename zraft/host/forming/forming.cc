@@ -30,8 +30,8 @@ bool is_unelected_founder(const DesiredGroup& desired, const net::PeerStatus& ro
   return row.last != raft::Index{} && desired.rules->first_term(row) == row.term;
 }
 
-// Checks each voter of `member`'s group except `self`. If the voter has answered, it must be ready and satisfy `holds`.
-// Otherwise it must satisfy `lacks_member`.
+// True if each voter of `member`'s group, except `self`, passes a test. A voter whose status is in `survey` must
+// satisfy `holds`, and must not be loading or damaged. A voter without a status must satisfy `lacks_member`.
 bool do_all_show(const Survey& survey, const net::PeerStatus& member, raft::NodeId self, const auto& holds,
                  const auto& lacks_member) {
   return std::ranges::all_of(member.membership.members, [&](const raft::Member& voter) {
@@ -77,7 +77,8 @@ Step step_over(const DesiredGroup& desired, const Survey& survey, const net::Pee
     return Error{Code::conflict, "this node was the only voter of " + desired.group +
                                      ", and has lost its data. Recover the group from a learner, or restore a backup"};
   }
-  // The founder of an earlier release expects the first members to take the ids that it has given them.
+  // True if the founder (the member that has started the group) is from an earlier release. Such a founder expects the
+  // first members to use the ids that it has listed, so this node joins with the id of `lost`.
   const bool is_early = row.version_newest < versions::v14 || raft::founder_in(now, row.term) != row.self;
   if (is_founder && is_early) return join_as(desired, row, lost);
   if (!is_founder && !row.is(MemberRole::leader) && !client::can_go_on_alone(row, lost.id)) {
@@ -95,13 +96,14 @@ Step step_over(const DesiredGroup& desired, const Survey& survey, const net::Pee
 
   const bool has_moved = desired.self != raft::NodeId{} && survey.own_at.contains(desired.address) &&
                          !survey.own_at.contains(address_in(lost.peer));
-  // Goes on if other nodes are connected to this one: a node behind a NAT may not reach its own address, although the
-  // others do.
+  // Waits if the address that the group lists for this node does not lead here. A node behind a NAT may be unable to
+  // reach its own address, so it does not wait if other nodes have connected to it.
   if (!has_moved && !survey.own_at.contains(address_in(lost.peer)) && !survey.is_called) {
     return Wait{For::answer, "the group lists it as " + lost.peer + ", and that address does not lead to this node",
                 "Stop this node if it is a second one with that name. If it has moved, correct its own address"};
   }
-  // The client that restores a group starts the other members itself, with the ids that the founder lists.
+  // True if the group is being restored from a backup. The restoring client then starts the other members itself, with
+  // the ids in the membership.
   const bool is_restored = is_founder && !is_blank(row) && !row.membership.notes.contains({});
   const auto runs = [&](raft::NodeId id) { return runs_elsewhere(survey, row.group_id, id); };
   if (is_restored && raft::is_quorum(now, runs)) return Wait{};
@@ -141,7 +143,7 @@ Step step_into(const DesiredGroup& desired, const Survey& survey, const net::Pee
                 "To add one, run: " + client::shell_line(adding), row, adding};
   }
   const raft::NodeId id = self->id;
-  // A record with an empty key means that the group was destroyed here while this node had no member yet.
+  // If `survey.destroyed` holds a key of zeros, the group was destroyed here before this node had a member.
   if (is_among_destroyed(survey.destroyed, {row.group_id, id}) || survey.destroyed == directories::PeerKey{}) {
     return Wait{For::destroyed, "its member of " + desired.group + " was destroyed on purpose",
                 "To get a new one, run: " +
@@ -208,7 +210,8 @@ Step found_with(const DesiredGroup& desired, const Survey& survey, const Statuse
   return Found{.start = std::move(start), .needs_delay = !has_all};
 }
 
-// Decides which node founds the group. `candidates`: the other candidates of the same cluster.
+// Decides which node founds the group. `candidates` holds the statuses of the cluster's other nodes that also wait to
+// get a member. They are not Raft candidates.
 Step elect_founder(const DesiredGroup& desired, const Survey& survey, const Statuses& candidates) {
   const bool has_data = desired.last != raft::Position{};
   for (const net::PeerStatus& row : candidates) {
@@ -268,17 +271,17 @@ Step step_of_candidate(const DesiredGroup& desired, const Survey& survey) {
 
 // --- with a member ---
 
-// True if `row` shows that the group goes on without `member`, which may never be notified. One case returns false: a
-// recovery has replaced the group, and `member` is a voter that can campaign. When it campaigns, it is told to stop,
-// and its host marks it as removed on disk (raft/lineage.h).
+// True if `row` shows that the group continues without `member`. Nobody may ever tell the member so. Returns false if a
+// recovery has replaced the group and `member` is a voter that can campaign, because such a member does find out: when
+// it campaigns, it is told to stop, and its host marks it as removed on disk (raft/lineage.h).
 bool is_left_out(const net::PeerStatus& member, const net::PeerStatus& row) {
   const bool campaigns = member.membership.is_voter(member.self) && !member.is(MemberRole::incomplete);
   return client::was_left_out(member, row) && (row.group_id == member.group_id || !campaigns);
 }
 
-// True if the group lists another member for this node, and has never used `member`. False if the id of `member` marks
-// it as the replacement of the listed member (client::successor_of()), because an operator's change may be about to put
-// it in place.
+// True if `row` shows that the group has never used `member`, and lists a different member for this node. Returns false
+// if `member` has an id that client::successor_of() derives from the listed member's id, because an operator may then
+// be about to replace the listed member with `member`.
 bool is_superseded(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& member,
                    const net::PeerStatus& row) {
   const bool decides = row.is(MemberRole::leader) || is_unelected_founder(desired, row);
@@ -289,8 +292,8 @@ bool is_superseded(const DesiredGroup& desired, const Survey& survey, const net:
 }
 
 // True if the client that creates the group has started fewer members than a quorum, and the other nodes are empty. The
-// group is then stuck: only a founder or a leader could give those nodes members, but it has no founder and cannot
-// elect a leader.
+// group is then stuck. Only a leader, or a node that has founded the group by itself, could give the empty nodes
+// members. A group created by a client has no such founder, and without a quorum it cannot elect a leader.
 bool is_half_created(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& member) {
   const auto is_unelected = [&desired](const net::PeerStatus& row) {
     return !has_seen_election(*desired.rules, row) && !is_unelected_founder(desired, row);
@@ -336,7 +339,8 @@ Step step_of_member(const DesiredGroup& desired, const Survey& survey, const net
   for (const net::PeerStatus& rival : survey.others) {
     if (rival.group_id == member.group_id || raft::continues(rival.membership, member.group_id)) continue;
     const bool may_yield = is_unused && desired.rules->may_yield(member, rival);
-    // Two founders may each have too few of the other nodes for a majority. The group with the smaller id then wins.
+    // Two nodes may each have founded a group of this name, and neither may have enough nodes for a majority. The group
+    // with the smaller id is then kept.
     const bool is_preferred = is_blank(member) && is_unelected_founder(desired, member) &&
                               is_unelected_founder(desired, rival) && rival.group_id < member.group_id;
     if (may_yield && (!rival.leader.empty() || is_preferred)) return GiveWay{member, address_in(rival.peer)};
@@ -344,8 +348,9 @@ Step step_of_member(const DesiredGroup& desired, const Survey& survey, const net
     return Wait{For::choice, rival.peer + " has begun the cluster again, without the data of this node",
                 "See zraft health", rival};
   }
-  // Destroys this member (GiveWay) if no member has any data. That happens when the founder has lost its disk, or has
-  // destroyed its own member. Learners are checked too, because after an election a learner may still have the data.
+  // Destroys this member (GiveWay) if no member has any data. That happens when the node that founded the group has
+  // lost its disk, or has destroyed its own member. Learners are checked too, because after an election a learner may
+  // still have the data.
   const auto is_empty = client::has_no_log_to_lead;
   const auto is_gone = [&survey](const raft::Member& voter) {
     return std::ranges::count(survey.without, voter.peer) != 0 ||
@@ -407,8 +412,8 @@ void note_groups_in_use(const DesiredGroup& desired, const Survey& survey, std::
   }
 }
 
-// The membership in the request only tells the new member whom to answer. Each priority is raised to at least 1,
-// because a membership is valid only if some voter may lead.
+// The request carries the membership of `through`, without this node. It only tells the new member whose messages to
+// answer. Each priority in it is raised to at least 1, because a membership is valid only if some voter may lead.
 net::StartPeer start_of_joiner(const net::PeerStatus& through, raft::NodeId id, std::string peer) {
   raft::Membership others = through.membership;
   for (const raft::Member& own : through.membership.members) {
@@ -440,8 +445,8 @@ bool has_seen_election(const FormingRules& rules, const net::PeerStatus& member)
   return rules.first_term(member).value_or(first_entries.term) < member.term;
 }
 
-// A log that starts at index 1 and ends in the first term is blank too. In that term, a founder appends only the
-// membership changes of its first members.
+// A longer log also counts as blank if it starts at index 1 and ends in the first term. That term holds no user data,
+// only the membership changes with which the group's first members join.
 bool is_blank(const net::PeerStatus& member) {
   return member.last <= first_entries.index ||
          (member.first == raft::Index{1} && member.last_term == first_entries.term);

@@ -44,9 +44,9 @@ using Statuses = std::vector<net::PeerStatus>;
 using client::first_entries;
 using client::is_candidate;
 
-// How long a node waits before a step that the late answer of a slow node could prove wrong. The wait also reveals
-// members of an earlier group, even if the DesiredGroup does not name them: such members connect to this node at least
-// once a second.
+// How long a node waits before it takes a step that a slow node's late answer could prove wrong. The delay is longer
+// than a second, because members of an earlier group connect to this node at least once a second. So the node learns of
+// them even if the DesiredGroup does not name them.
 constexpr Duration forming_delay = Duration::milliseconds(1'100);
 
 // The input of next_step(): what a node knows after one round of queries.
@@ -57,45 +57,54 @@ struct Survey {
   std::vector<std::string> without = {};               // the peers that answered, but have no member
   std::optional<net::PeerStatus> member = {};          // this node's own member, if it has one
   std::optional<directories::PeerKey> destroyed = {};  // the last member that an operator has destroyed here
-  bool may_begin_again = false;                        // a new group was requested after that destruction
-  // The address of a node that connects as if this node had a member, but does not answer queries.
+  bool may_begin_again = false;  // true if a new group was requested after `destroyed` was recorded
+  // The address of a node that has connected to reach a member here, but does not answer queries. Empty if there is
+  // none.
   std::string silent_caller = {};
   std::string calling_etcd = {};            // the address from which an etcd member has just connected
   std::map<std::string, Statuses> at = {};  // the statuses in `others`, by the address that was queried
   std::set<std::string> used_at = {};       // the addresses at which a group of this name was seen in use
-  Duration uptime = forming_delay;          // of this node
+  Duration uptime = forming_delay;          // how long this node has been running
   raft::GroupId new_id = {1};               // a random id for the group, in case this node founds it
-  raft::NodeId own_id = {};                 // a random member id; kept until a member has started with it
-  std::set<std::string> own_at = {};        // the addresses that lead to this node
-  bool is_called = true;                    // another node is connected to this one, to reach a member
-  std::set<std::string> twin_at = {};       // the addresses that lead to another node with this node's name
+  // A random id for this node's next member. It stays the same from round to round until that member has started.
+  raft::NodeId own_id = {};
+  std::set<std::string> own_at = {};   // the addresses that lead to this node
+  bool is_called = true;               // true if another node has connected to this one to reach a member
+  std::set<std::string> twin_at = {};  // the addresses that lead to another node with this node's name
 };
 
 struct Found {
   net::StartPeer start = {};
-  bool needs_delay = false;  // a slow node may still answer, so act only if the step stays the same for forming_delay
+  // If true, the node founds the group only after next_step() has returned this step for `forming_delay`, because a
+  // slow node may still answer.
+  bool needs_delay = false;
 };
 struct Replace {
   net::ChangeMembers change = {};
-  net::PeerStatus through = {};  // the member that decides on the change
+  net::PeerStatus through = {};  // the member to which `change` is sent
   std::string lost_peer = {};    // the NAME@HOST:PORT under which the group lists this node
   raft::NodeId id = {};          // the id of this node's new member, once the change has succeeded
-  bool needs_delay = false;      // wait for forming_delay: the group's creator may yet start the listed member
+  // If true, the node first waits for `forming_delay`, because the client that restores the group may still start the
+  // listed member.
+  bool needs_delay = false;
 };
 struct Join {
   net::StartPeer start = {};
-  net::PeerStatus through = {};  // a member of the group
+  net::PeerStatus through = {};  // the existing member from whose status `start` was built
 };
 struct GiveWay {
   net::PeerStatus member = {};
-  std::string address = {};  // of a member of the competing group; empty if there is none
-  bool needs_delay = false;  // wait for forming_delay: the group's creator may yet start the other members
+  // The address of a member of the other group with this name, which this node joins instead. Empty if there is none.
+  std::string address = {};
+  // If true, the node first waits for `forming_delay`, because the client that creates the group may still start the
+  // other members.
+  bool needs_delay = false;
 };
 struct Wait {
   enum class For : std::uint8_t {
     moment,           // a short wait that is not logged
     answer,           // the answer of a node that is not ready
-    nodes,            // more of the first members must run
+    nodes,            // more nodes of the initial membership must be running
     founder,          // another node is to found the group
     group,            // other nodes must create the group, because this node never founds it
     addition,         // an operator must add a member for this node
@@ -103,8 +112,9 @@ struct Wait {
     replacement,      // an operator must replace the member; a leader before version 14 cannot do it
     leader,           // this node gets no vote until the others have elected a leader
     choice,           // an operator must choose between this member's data and another group
-    removed,          // this member was removed. This value and the later ones are logged at once
-    twin,             // a copy of this member runs at the member's address, from another directory
+    // This node's member was removed. A wait with this or a later value is logged without the usual delay.
+    removed,
+    twin,  // a copy of this member runs at the member's address, from another directory
     destroyed,
   };
   For what = For::moment;
@@ -117,8 +127,8 @@ struct Formed {};  // the member of this node knows a leader
 // The result of next_step(). An Error means that the node cannot get a member.
 using Step = std::variant<Found, Replace, Join, GiveWay, Wait, Formed, Error>;
 
-// Hooks that adapt the rules at the top of this file. A front end overrides them if it stores its own facts about the
-// group and its members. The default implementations are the rules of the library.
+// Hooks that adapt the rules at the top of this file. The defaults apply to groups of the library. A front end, such as
+// the etcd API, overrides them if it stores its own facts about the group and its members.
 class FormingRules {
  public:
   virtual ~FormingRules() = default;
@@ -142,27 +152,29 @@ struct DesiredGroup {
   std::string group = {};
   std::string backend = {};
   std::string node = {};                    // the name of this node
-  std::string address = {};                 // at which the other nodes reach this node
+  std::string address = {};                 // the address at which the other nodes reach this node
   raft::Membership first = {};              // the first membership, if this node founds the group
   raft::NodeId self = {};                   // this node's id in `first`
-  std::vector<std::string> addresses = {};  // of the other nodes
+  std::vector<std::string> addresses = {};  // the addresses of the other nodes
   // The node founds a group only with nodes that report the same cluster id. 0 if this node never founds one.
   std::uint64_t cluster_id = 0;
-  bool needs_all = false;                    // if false, a majority of the voters is enough to found the group
+  // If true, all voters of `first` must be running to found the group. If false, a majority is enough.
+  bool needs_all = false;
   bool keeps_ids = false;                    // if false, the founder replaces the ids in `first` with new ones
-  raft::Position last = {};                  // the end of the data that this node brings; 0 if it has none
-  raft::Version version = versions::newest;  // the latest that this node supports
+  raft::Position last = {};                  // the last log position of this node's existing data; 0 if it has none
+  raft::Version version = versions::newest;  // the newest protocol version that this node supports
   std::shared_ptr<const FormingRules> rules = std::make_shared<FormingRules>();
 };
 
 [[nodiscard]] Step next_step(const DesiredGroup& desired, const Survey& survey);
 
-// Updates `used_at` from one round of answers. `used_at` holds the addresses at which this empty node has seen a group
-// that has had an election (rule 6). While the set is not empty, the node must not report itself as a candidate of its
-// cluster.
+// Updates `used_at` from one round of answers. The set holds the addresses at which this empty node has seen a group of
+// this name that has had an election. While the set is not empty, the node must not offer to help found another group
+// of that name (rule 6).
 void note_groups_in_use(const DesiredGroup& desired, const Survey& survey, std::set<std::string>& used_at);
 
-// True if the node's record `destroyed` covers `member`. A record without a member id covers the whole group.
+// True if `member` is the member that this node has recorded as `destroyed`. If `destroyed` has no member id, it stands
+// for all members of its group.
 [[nodiscard]] inline bool is_among_destroyed(std::optional<directories::PeerKey> destroyed,
                                              directories::PeerKey member) {
   return destroyed == member || destroyed == directories::PeerKey{member.first, {}};

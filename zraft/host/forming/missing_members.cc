@@ -13,7 +13,7 @@ namespace zraft::host {
 namespace {
 
 constexpr Duration survey_pause = Duration::seconds(1);
-// The pause between two polls is at least this long for each member that the other nodes report.
+// The pause between two polls is at least this value times the number of members that the other nodes report.
 constexpr Duration survey_pause_for_each = Duration::milliseconds(2);
 constexpr Duration turned_away_memory = Duration::seconds(30);
 constexpr std::size_t turned_away_max = 100'000;
@@ -23,7 +23,8 @@ constexpr std::size_t names_told_max = 3;
 
 }  // namespace
 
-// Does not poll with serves_only_peers (set by etcd's flags), because such a node has only the one configured group.
+// Polls the other nodes when this node starts its first member. Skips the poll if `serves_only_peers` is set, as with
+// etcd's flags, because such a node has only the one configured group.
 void MissingMembers::on_start(const raft::Membership& membership) {
   if (std::exchange(has_started_member_, true) || parts_.host.options.serves_only_peers) return;
   for (const raft::Member& member : membership.members) {

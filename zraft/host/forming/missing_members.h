@@ -46,13 +46,15 @@ class MissingMembers {
   node::Loop& loop_ = parts_.host.loop();
   // For each group in which this node's member is missing, the peer that has reported it. The key is the group's name.
   std::map<std::string, std::string> missing_;
-  std::set<std::string> silent_;         // the addresses that did not answer the last poll
-  std::set<std::string> addresses_;      // addresses to poll, besides those of the connected nodes
-  std::set<raft::GroupId> turned_away_;  // the groups that have caused a poll; cleared at `forget_at_`
+  std::set<std::string> silent_;     // the addresses that did not answer the last poll
+  std::set<std::string> addresses_;  // addresses to poll, besides those of the connected nodes
+  // Groups whose messages found no member here, and so have caused a poll. Each causes only one, until the set is
+  // cleared at `forget_at_`.
+  std::set<raft::GroupId> turned_away_;
   Instant forget_at_;
   bool has_started_member_ = !parts_.shards.is_empty();
-  bool is_first_poll_ = false;  // the poll after the start of the first member has not ended yet
-  bool is_polling_ = false;     // a poll is in progress, or the pause after it
+  bool is_first_poll_ = false;  // true during the poll that follows the start of this node's first member
+  bool is_polling_ = false;     // true during a poll, and during the pause after it
   bool must_poll_again_ = false;
   std::optional<Instant> warn_at_;
   std::unique_ptr<client::AsyncClient> client_;

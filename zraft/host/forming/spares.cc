@@ -215,8 +215,8 @@ void Spares::enlist(const net::PeerStatus& leader, const raft::Member& spare) {
 }
 
 // Requests the membership change. The leader refuses it if the members have changed, if a new voter has not caught up,
-// or if too few voters have answered lately. Missing answers are normal in an idle group. The request wakes the group,
-// so a refused request is repeated once, before the group is idle again.
+// or if too few voters have answered lately. The last case is normal in an idle group, which sends no messages. The
+// request itself wakes the group, so a refused request is repeated once, before the group becomes idle again.
 void Spares::change(const net::PeerStatus& leader, const net::ChangeMembers& wanted, const std::string& news,
                     bool may_repeat) {
   changing_.insert(leader.group_id);

@@ -50,7 +50,7 @@ class Spares {
   struct Led {
     raft::Term term = {};
     std::map<raft::NodeId, Instant> silent_since = {};
-    std::uint64_t round = 0;  // the last round in which the group had a silent member
+    std::uint64_t round = 0;  // the number of the last poll() in which the group had a silent member
     std::size_t attempts = 0;
     std::set<std::string> logged = {};
     // The leader's status and the voter to replace. Set while the group waits in `queue_`.

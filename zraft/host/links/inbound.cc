@@ -15,7 +15,8 @@ namespace {
 
 constexpr std::size_t hello_bytes_max = std::size_t{4} << 10;
 
-// A host that listens on all interfaces is reached at the address from which it connected.
+// Returns the address at which to reach a host that has announced the listen address `told`. If `told` means all
+// interfaces, uses its port with the IP address of `remote`, from which the host has connected.
 std::string reachable_at(const std::string& told, const std::string& remote) {
   auto address = net::parse_address(told);
   if (!address || address->port == 0) return {};
@@ -26,7 +27,7 @@ std::string reachable_at(const std::string& told, const std::string& remote) {
   return net::to_text(*address);
 }
 
-// True if the hello is from another host, or from a front end of a node.
+// True if the hello is from another host, or from a client inside a node, such as the one behind its etcd API.
 bool is_of_node(const net::Hello& hello) {
   return hello.role == net::Hello::Role::host || hello.origin != net::Origin::outside;
 }
@@ -96,8 +97,8 @@ Result<> Inbound::take(node::FrameKind kind, const SharedBytes& body) {
   if (kind == node::FrameKind::beat && is_host) {
     const auto beat = net::decode_beat(*body);
     if (!beat) return fail(beat);
-    // A beat (the periodic heartbeat between two hosts) counts for the groups of all shards, although only one shard of
-    // the other host has sent it.
+    // A beat is the periodic heartbeat between two hosts. One shard of the other host has sent it, but it counts for
+    // the groups of all shards, so every shard here gets it.
     shards_.at_each([beat = *beat](Shard& shard) {
       if (shard.mesh() != nullptr) shard.mesh()->heard_beat(beat);
     });
@@ -125,17 +126,19 @@ Result<> Inbound::route(Result<net::PeerFrame> frame) {
   return {};
 }
 
-// Moves the connection to the shard of its first message or request, because the later ones are likely for that shard
-// too. A client of the library works with one group. Another host opens a connection for each of its shards. If both
-// hosts have had the same number of shards, the groups of one shard there are also on one shard here.
+// Moves the connection to the shard that its first message or request is for, because the later ones are likely for
+// that shard too:
+//   - A client of the library works with one group.
+//   - Another host opens one connection for each of its shards. If both hosts have had the same number of shards, the
+//     groups of one shard there are also on one shard here.
 void Inbound::place(std::size_t shard) {
   is_placed_ = true;
   if (shard == 0) return;
   after_move_.emplace();
   host_.loop().post([this, shard, life = lifetime_.watch()] {
     if (life.is_over()) return;
-    const bool may_move =
-        link_ != nullptr && snapshots_ == nullptr && fetch_ == nullptr;  // a snapshot transfer refers to the link
+    // A connection with a snapshot transfer cannot move, because the transfer holds a reference to `link_`.
+    const bool may_move = link_ != nullptr && snapshots_ == nullptr && fetch_ == nullptr;
     if (may_move && MovedLink::move(links_, shard, link_, remote_)) shard_ = shard;
     auto waiting = std::exchange(after_move_, std::nullopt);
     for (LinkWatches::Task& task : *waiting) with_watches(std::move(task));
@@ -165,7 +168,8 @@ Result<> Inbound::greet(const SharedBytes& body) {
   has_greeted_ = true;
   remote_.is_host = theirs->role == net::Hello::Role::host;
   remote_.is_front_end = link_->principal() != nullptr && link_->principal()->may_be_host && is_of_node(*theirs);
-  // The front ends of nodes limit the requests of their clients themselves.
+  // Requests from other nodes do not count against the memory limits here, because those nodes already limit the
+  // requests of their own clients.
   remote_.is_in_budget =
       (host_.options.request_memory != nullptr || host_.options.memory != nullptr) && !is_of_node(*theirs);
   remote_.caller = caller_of(*theirs);
@@ -222,9 +226,11 @@ void Inbound::serve(net::Request&& request) {
                 }));
 }
 
-// Builds the Caller for the requests of this connection. If certificates carry no names, a sender that claims to be a
-// node is trusted: whoever reaches the port can send Raft messages, and so can get all keys anyway. For a front end,
-// the common name is cleared. A front end presents its node's certificate, which says nothing about its clients.
+// Builds the Caller, the identity whose rights are checked for the requests of this connection.
+//   - If certificates carry no names, a sender that claims to be a node is trusted. Whoever reaches the port can send
+//     Raft messages, and so can get all keys anyway.
+//   - For a front end (a node's HTTP or etcd API), the common name is cleared. It comes from the node's certificate,
+//     which says nothing about the clients behind the front end.
 roles::Caller Inbound::caller_of(const net::Hello& theirs) const {
   const bool speaks_as_node = remote_.is_host || theirs.origin == net::Origin::node;
   if (link_->principal() == nullptr) {
@@ -278,8 +284,8 @@ void Inbound::watch(net::Request request, std::shared_ptr<const void> memory) {
   });
 }
 
-// No event follows the answer. Even if the connection has moved to another shard, that shard cancels the watch before
-// it sends the answer.
+// Ensures: the client gets no event of the watch after the answer to its cancellation. If the connection has moved to
+// another shard, that shard too cancels the watch before it sends the answer.
 void Inbound::cancel_watch(std::uint64_t watch, std::uint64_t request) {
   with_watches([watch](LinkWatches* watches) {
     if (watches != nullptr) watches->cancel(watch);
@@ -331,7 +337,8 @@ std::optional<snapshots::SnapshotSender::Progress> Inbound::sending() const {
   return snapshots_ == nullptr ? std::nullopt : snapshots_->progress();
 }
 
-// Sends nothing if earlier frames are still queued. The sender's next message causes the notice again.
+// Tells the sender that no member here accepts its message. Sends nothing if earlier frames are still queued, which is
+// safe because the sender's next message triggers the same notice.
 void Inbound::turn_away(const net::TurnedAway& told) {
   if (link_ == nullptr || link_->queued_bytes() > 0) return;
   link_->send(node::FrameKind::turned_away, {piece_of(net::encode(told))});

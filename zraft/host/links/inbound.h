@@ -32,9 +32,9 @@ class Inbound final : public ServedLink {
   // Returns the watches if they are on the host's loop. Null if the connection is closed, or if it has moved or is
   // about to move to the loop of another shard.
   [[nodiscard]] LinkWatches* watches_here() { return is_open() && shard_ == 0 && !after_move_ ? &watches_ : nullptr; }
-  // Called when the roles have changed. If the client has lost or gained rights, and has watches or is receiving a
-  // snapshot, closes the connection, because those were admitted under the previous roles. The client then requests
-  // them again. A restore is undone if its client may no longer restore.
+  // Called when the access roles have changed. If the client has lost or gained rights, and has watches or is receiving
+  // a snapshot, closes the connection. The client then requests the watches or the snapshot again, under its new
+  // rights. Also undoes a restore in progress if the client no longer has the right to restore.
   void update_rights();
   // The progress of the snapshot that is being sent over this connection.
   [[nodiscard]] std::optional<snapshots::SnapshotSender::Progress> sending() const;
@@ -48,7 +48,8 @@ class Inbound final : public ServedLink {
   [[nodiscard]] roles::Caller caller_of(const net::Hello& theirs) const;
   [[nodiscard]] roles::Rights present_rights() const;
   void place(std::size_t shard);
-  void restore(const net::RestorePeer& body, Answer answer);  // Requires: the guard has admitted the request
+  // Restores a member from the client's snapshot. Requires: the client's right to do so has been checked.
+  void restore(const net::RestorePeer& body, Answer answer);
   // Receives a snapshot over this connection, for a member that is being restored.
   void fetch(snapshots::SnapshotFetcher::Wanted wanted, snapshots::SnapshotFetcher::Done done);
   void watch(net::Request request, std::shared_ptr<const void> memory);
@@ -59,13 +60,15 @@ class Inbound final : public ServedLink {
   HostServices& services_ = links_.parts().services;
   node::TimerId hello_timer_;  // running until the hello arrives
   bool has_greeted_ = false;
-  roles::Rights rights_;                                  // under which its watches and transfers were admitted
+  // The client's rights at the time when its watches and snapshot transfers were allowed.
+  roles::Rights rights_;
   std::unique_ptr<snapshots::SnapshotSender> snapshots_;  // null until a snapshot is requested
   std::optional<net::UndoPeer> restoring_;  // how to undo the restore if the connection closes before the answer
-  std::unique_ptr<snapshots::InboundFetch> fetch_;            // null until a restore fetches its snapshot
-  bool is_placed_ = false;                                    // whether the connection's shard has been chosen
-  std::size_t shard_ = 0;                                     // the shard whose loop has the socket
-  std::optional<std::vector<LinkWatches::Task>> after_move_;  // tasks that await the move; nullopt if none is pending
+  std::unique_ptr<snapshots::InboundFetch> fetch_;  // null until a restore fetches its snapshot
+  bool is_placed_ = false;                          // whether the connection's shard has been chosen
+  std::size_t shard_ = 0;                           // the shard whose loop has the socket
+  // Tasks that wait until the connection has moved to its shard. nullopt if no move is pending.
+  std::optional<std::vector<LinkWatches::Task>> after_move_;
 };
 
 }  // namespace zraft::host

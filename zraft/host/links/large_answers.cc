@@ -40,9 +40,10 @@ LargeAnswers::Asked LargeAnswers::note(const net::Request& request, bool is_of_h
   return asked;
 }
 
-// A link from another host carries Raft messages too, and a link closes if its send queue overflows. So a forwarded
-// query gets `busy` before its answer could fill the queue. The answer to a write cannot be refused. If too many bytes
-// wait, that answer goes straight to the link, which enforces its own limit.
+// A connection closes if its send queue overflows, and a connection from another host also carries Raft messages. So a
+// query forwarded by another host gets `busy` if its answer could fill the queue. A write has already happened, so its
+// answer cannot be refused. If too many bytes wait, that answer is not held here but passed to the connection, which
+// enforces its own limit.
 void LargeAnswers::answer(const Asked& asked, net::Reply&& reply) {
   const std::size_t bytes = asked.is_of_host || asked.is_query ? bytes_of_answer(reply) : 0;
   if (bytes <= small_message_bytes) return connection_.end_request(std::move(reply));
@@ -54,7 +55,8 @@ void LargeAnswers::answer(const Asked& asked, net::Reply&& reply) {
   }
   const bool is_behind = !held_.empty() || waiting > net::Forwarder::backlog_max;
   if (!asked.is_of_host || !is_behind || is_half_full) return connection_.end_request(std::move(reply));
-  if (reply.is_early()) return;  // an early reply can be dropped: the final reply repeats its results
+  // A preliminary reply can be dropped, because the final reply to the same request repeats its results.
+  if (reply.is_early()) return;
   held_.push(asked.flow, bytes, {.reply = std::move(reply), .deadline = asked.deadline});
   release();
 }

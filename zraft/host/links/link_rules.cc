@@ -18,11 +18,12 @@ namespace zraft::host {
 namespace {
 
 constexpr std::size_t request_overhead_bytes = 600;
-constexpr std::size_t write_overhead_bytes = 200;  // per write in a batched request
+// The memory of each write in a batched request, besides its data.
+constexpr std::size_t write_overhead_bytes = 200;
 // If the budget for requests is larger than this, small requests are not worth counting.
 constexpr std::size_t plenty_for_requests = std::size_t{512} << 20;
-// This many small requests per connection need no memory reservation. So the connection's sessions survive a flood from
-// other clients.
+// A connection may have this many small requests in flight without reserving memory. So its client can keep its
+// sessions alive even while other clients use up the memory.
 constexpr std::size_t free_requests = 4;
 
 std::size_t data_bytes_of(const net::RequestBody& request) {
@@ -34,7 +35,8 @@ std::size_t data_bytes_of(const net::RequestBody& request) {
   if (const auto* query = std::get_if<net::Query>(&request)) return query->data.size();
   if (const auto* changes = std::get_if<net::QueryChanges>(&request)) return changes->data.size();
   if (const auto* read = std::get_if<net::ReadLog>(&request)) {
-    return std::min<std::size_t>(read->bytes_max, LogReads::answer_bytes_max);  // the size of its answer
+    // A ReadLog request is small, so the size limit of its answer is counted instead.
+    return std::min<std::size_t>(read->bytes_max, LogReads::answer_bytes_max);
   }
   const auto* watch = std::get_if<net::Watch>(&request);
   return watch == nullptr ? 0 : 2 * watch->query.size() + watch->watchable.size() * request_overhead_bytes;
@@ -107,7 +109,8 @@ bool is_for_member(const net::RequestBody& request) {
          std::holds_alternative<net::CloseSession>(request) || std::holds_alternative<net::SessionWrites>(request);
 }
 
-// A reply with this error and an empty Data body tells the client not to retry.
+// Returns the error reply for an answer that does not fit into a frame. Its empty Data body tells the client not to
+// retry the request.
 net::Reply answer_is_too_large(std::size_t bytes) {
   Error why{Code::too_large, "the answer has " + std::to_string(bytes) + " bytes, and a message can have at most " +
                                  std::to_string(net::frame_body_max) + "; ask for less at a time. " +

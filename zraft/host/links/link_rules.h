@@ -18,9 +18,10 @@ struct LinkLoad {
   std::atomic<std::size_t> requests = 0;       // requests in flight
   std::atomic<std::size_t> bytes_to_host = 0;  // bytes of frames in transit between the two loops
   std::atomic<std::size_t> bytes_to_shard = 0;
-  std::atomic<std::size_t> queued_bytes = 0;  // a recent size of the send queue at the shard
+  std::atomic<std::size_t> queued_bytes = 0;  // the size of the connection's send queue, as the shard last published it
   std::atomic<bool> is_closed = false;
-  std::atomic<bool> is_sending_awaited = false;  // the host's side wants to be notified when the shard has sent
+  // True if the host's loop wants to be notified the next time that the shard has sent queued bytes.
+  std::atomic<bool> is_sending_awaited = false;
 };
 
 constexpr std::size_t small_message_bytes = std::size_t{2} << 10;

@@ -30,7 +30,8 @@ class LinkWatches {
   // Serves and answers a Watch. `shard`: the shard of the watched group. `memory` is held until the watch ends.
   void set(net::Request request, std::size_t shard, std::shared_ptr<const void> memory);
   void cancel(std::uint64_t watch);
-  // Closes the connection if it has watches. The client sets them again, and each is admitted anew.
+  // Closes the connection if it has watches. The client then reconnects and requests them again, so each watch is
+  // checked again like a new one.
   void close_if_any(const std::string& why);
   void end_all();
   void tell(const WatchNotification& notification);
@@ -50,7 +51,8 @@ class LinkWatches {
 
   Links& links_;
   ServedLink& connection_;
-  std::map<std::uint64_t, Place> places_;  // by the id of the request that set the watch
+  // The shard, group and memory of each watch, by the id of the request that created the watch.
+  std::map<std::uint64_t, Place> places_;
   std::size_t unanswered_ = 0;
 };
 

@@ -66,8 +66,8 @@ Result<> Links::admit(std::uint64_t link, const net::Hello& theirs, bool has_tls
   return {};
 }
 
-// Notifies the mesh of each shard when the remote process `run` opens its first connection, and when it closes its last
-// one.
+// Counts the connections from the remote process with the id `run`. When that process opens its first connection or
+// closes its last one, tells each shard's mesh (its connections to the other hosts).
 void Links::count_link_of(std::uint64_t run, bool is_open) {
   std::size_t& count = links_of_run_[run];
   if (is_open ? count++ > 0 : --count > 0) return;
@@ -82,7 +82,8 @@ void Links::shed_clients_later() {
   loop_.wake_at(loop_.now() + shedding_interval, while_alive(lifetime_, [this] { shed_clients(); }));
 }
 
-// Closes the newest connections of outside clients while they, or their watches, hold memory that the stores need.
+// Closes client connections, newest first, while they or their watches hold memory that the stores need. Connections
+// from other nodes and from front ends stay open.
 void Links::shed_clients() {
   will_shed_clients_ = false;
   const HostMemory& memory = *options_.memory;
@@ -115,8 +116,8 @@ Inbound* Links::find(std::uint64_t link) const {
   return found == inbound_.end() ? nullptr : found->second.get();
 }
 
-// First queries the shards one by one, starting at `first_shard`. If one has a group that was recovered from the
-// sender's group, the shard returns a text for the members of the former group. That text replaces `told.why`.
+// Before it replies, asks each shard in turn, from `first_shard` on, whether it has a group that was recovered from the
+// sender's group. If one has, the reason in `told.why` is replaced by a notice of that recovery.
 void Links::turn_away(std::uint64_t link, net::TurnedAway told, std::size_t first_shard) {
   if (first_shard == moved_.size()) {
     access_.role_tracker().on_unknown_sender();
@@ -147,7 +148,8 @@ void Links::with_watches(std::size_t from, std::uint64_t link, LinkWatches::Task
   });
 }
 
-// Delivers directly where possible: a task for each event would slow a write with many watches by a tenth.
+// If the watch is on this loop, delivers the event without posting a task. A task for each event would make a write
+// with many watches 10% slower.
 void Links::deliver(std::size_t from, const WatchNotification& told) {
   if (LinkWatches* const here = watches_at(from, told.watch.link)) return here->tell(told);
   with_watches(from, told.watch.link, [told](LinkWatches* watches) {

@@ -14,7 +14,8 @@ namespace zraft::host {
 class Inbound;
 class MovedLink;
 
-constexpr std::size_t host_links_max = 8'000;  // connections from other hosts: two for each of their shards
+// The limit on connections from other hosts. Each other host opens two for each of its shards.
+constexpr std::size_t host_links_max = 8'000;
 
 class Links {
  public:
@@ -71,12 +72,17 @@ class Links {
   node::Loop& loop_ = parts_.host.loop();
   snapshots::RateLimiter bulk_rate_{loop_, options_.snapshot_rate};
   std::map<std::uint64_t, std::unique_ptr<Inbound>> inbound_;  // oldest first
-  std::vector<Moved> moved_;                                   // by shard
-  std::vector<Encoded> last_encoded_;  // by shard. Cached, because one change often goes to many watches
+  // For each shard, the connections that have moved to its loop.
+  std::vector<Moved> moved_;
+  // For each shard, the changes that it has last encoded for a watch event. They are cached, because the same changes
+  // often go to many watches.
+  std::vector<Encoded> last_encoded_;
   std::uint64_t last_id_ = 0;
-  std::set<std::uint64_t> greeting_;                                   // links without a hello yet
-  std::map<std::uint64_t, std::shared_ptr<const void>> client_links_;  // links of clients, with their memory
-  std::map<std::uint64_t, std::uint64_t> runs_;  // by link: the Hello::run of the host on the other side
+  std::set<std::uint64_t> greeting_;  // links without a hello yet
+  // The connections of clients, by id, each with the memory that is reserved for it.
+  std::map<std::uint64_t, std::shared_ptr<const void>> client_links_;
+  // For each connection from another host, the id of that host's process (Hello::run).
+  std::map<std::uint64_t, std::uint64_t> runs_;
   std::map<std::uint64_t, std::size_t> links_of_run_;
   bool will_shed_clients_ = false;
   std::optional<CallOfEtcd> call_of_etcd_;  // the last connection from an etcd member

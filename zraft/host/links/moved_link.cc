@@ -12,7 +12,8 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::size_t posted_frame_bytes = 256;  // the overhead of a posted frame: its task and its buffer
+// The extra memory of a frame that is posted to the host's loop: the task object and the frame's buffer object.
+constexpr std::size_t posted_frame_bytes = 256;
 
 }  // namespace
 
@@ -29,7 +30,8 @@ class MovedLink::StandIn final : public node::Link {
   StandIn(const StandIn&) = delete;
   StandIn& operator=(const StandIn&) = delete;
 
-  void set_handler(node::LinkHandler* /*handler*/) override {}  // the handler is always the Inbound with this id
+  // Does nothing, because frames always go to the Inbound that has this connection's id.
+  void set_handler(node::LinkHandler* /*handler*/) override {}
   void send(node::FrameKind kind, Pieces body) override {
     const std::size_t size = size_of(body);
     remote_.load->bytes_to_shard += size;

@@ -44,7 +44,7 @@ class MovedLink final : private ServedLink {
 
   // receive() and serve() return false if the frame must be passed on to the host's loop.
   [[nodiscard]] bool receive(Result<net::PeerFrame> frame);
-  [[nodiscard]] bool serve(net::Request& request);  // takes the request only if it returns true
+  [[nodiscard]] bool serve(net::Request& request);  // may move from `request`, but only if it returns true
   [[nodiscard]] bool may_serve(const net::RequestBody& request);
   void pass_on(node::FrameKind kind, const SharedBytes& body);
   void refuse(const std::string& why) override;

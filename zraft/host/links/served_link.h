@@ -24,11 +24,13 @@ class ServedLink : protected node::LinkHandler {
     std::uint64_t link = 0;  // the id of the connection
     std::string address;
     bool is_host = false;
-    bool is_front_end = false;                  // a node's front end, which audits its clients' requests itself
-    bool is_in_budget = false;                  // its requests count against the node's memory limits
+    // True if the other side is a node's HTTP or etcd API, which writes the audit log for its clients' requests itself.
+    bool is_front_end = false;
+    bool is_in_budget = false;                  // true if its requests count against this node's memory limits
     std::uint16_t version = net::wire_version;  // the wire version that both sides have agreed on
-    roles::Caller caller;                       // valid after its hello
-    Shard::Sender sender = {};                  // the name and addresses of the other side, if it is a host
+    // The identity whose rights are checked for requests. Valid once the hello has arrived.
+    roles::Caller caller;
+    Shard::Sender sender = {};  // the name and addresses of the other side, if it is a host
     std::shared_ptr<LinkLoad> load = std::make_shared<LinkLoad>();
   };
 

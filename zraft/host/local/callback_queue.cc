@@ -14,7 +14,8 @@ namespace {
 constexpr Duration callback_check_interval = Duration::milliseconds(100);
 constexpr int callback_checks_max = 20;
 
-// The callback that runs on this thread. If it runs other callbacks inside finish(), this still names the outer one.
+// Identifies the callback that is running on this thread. If that callback calls finish(), which runs other callbacks
+// of its queue, this struct still identifies the outer callback.
 struct CallbackOfThread {
   const CallbackQueue* queue = nullptr;
   std::uint64_t number = 0;
@@ -54,7 +55,8 @@ CallbackQueue::Place CallbackQueue::next() {
   return std::ranges::find_if(waiting_, [&](const Waiting& one) { return !is_in_event || !one.callback.is_event; });
 }
 
-// A series stays in the queue until its last callback has started, so that another thread can go on with it.
+// Runs the queue entry at `place`. An entry that holds several callbacks (a Series) stays in the queue until its last
+// callback has started. So if one of them blocks, another thread can run the rest.
 void CallbackQueue::run(const Place& place, std::unique_lock<std::mutex>& lock) {
   const std::uint64_t number = place->number;
   const char* const name = place->callback.name;
@@ -86,8 +88,9 @@ void CallbackQueue::run(const Place& place, std::unique_lock<std::mutex>& lock) 
   has_run_.notify_all();
 }
 
-// Runs callbacks of the series. While another callback blocks (!runs_all), runs only one, because a result that the
-// blocked callback waits for may arrive at any time and must run next. Requires: the mutex is not held.
+// Runs the remaining callbacks of `series`, or only the next one if `runs_all` is false. It is false while another
+// callback blocks: the result that the blocked callback waits for may arrive at any time, and must then run next.
+// Requires: the mutex is not held.
 void CallbackQueue::run_series(const char* name, Series& series, bool runs_all) {
   const std::uint64_t runner = runners_;
   const std::size_t size = series.size();
@@ -112,7 +115,8 @@ void CallbackQueue::run_all(std::uint64_t runner) {
     }
     run(place, lock);
   }
-  if (!has_runner_ && !waiting_.empty()) start_runner();  // events may have waited for the callback that blocked
+  // This runner was replaced because its callback blocked. Events were held back meanwhile, and may need a runner now.
+  if (!has_runner_ && !waiting_.empty()) start_runner();
 }
 
 void CallbackQueue::finish(Until until) {
@@ -134,8 +138,8 @@ void CallbackQueue::finish(Until until) {
   }
 }
 
-// Runs periodically. If a callback has blocked for too long, reports it and starts another runner. `checks` counts the
-// consecutive checks that have found the same callback running.
+// Runs periodically. If a callback has blocked for too long, reports it, and starts another task on the pool to run the
+// later callbacks. `checks` counts the consecutive checks that have found the same callback running.
 void CallbackQueue::check_blocked(std::uint64_t started_before, int checks) {
   std::unique_lock lock(mutex_);
   is_watched_ = has_runner_;

@@ -39,8 +39,10 @@ class CallbackQueue : public std::enable_shared_from_this<CallbackQueue> {
   struct Callback {
     const char* name = "";  // names the callback in log messages
     node::Task task = nullptr;
-    bool is_event = false;                     // false if the callback delivers the result of a request
-    std::uint64_t asked_in = 0;                // the value of current() when that request was made
+    // True if the callback reports an event, such as a new leader. False if it delivers the result of a request.
+    bool is_event = false;
+    // For a result: the number of the callback that made the request (see current()), or 0 if no callback made it.
+    std::uint64_t asked_in = 0;
     std::shared_ptr<Series> series = nullptr;  // if set, runs instead of `task`
   };
 
@@ -89,11 +91,11 @@ class CallbackQueue : public std::enable_shared_from_this<CallbackQueue> {
   std::vector<Running> running_;
   std::uint64_t added_ = 0;
   std::uint64_t started_ = 0;
-  // Counts the runners, which are the tasks given to the pool. Only the newest runner starts callbacks, even within a
-  // series.
+  // The number of runners started so far. A runner is a task on the pool that runs the queue's callbacks. Once a newer
+  // runner exists, an older one starts no further callback, not even the next one of a Series.
   std::atomic<std::uint64_t> runners_ = 0;
   bool has_runner_ = false;  // the newest runner has not ended
-  bool is_watched_ = false;  // check_blocked() is scheduled
+  bool is_watched_ = false;  // true while check_blocked() is scheduled
 };
 
 }  // namespace zraft::host

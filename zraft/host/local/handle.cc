@@ -10,8 +10,9 @@ namespace zraft::host {
 namespace {
 
 constexpr std::chrono::seconds shard_close_timeout{1};  // how long leave() waits for the shard to end the proposals
-// Requests begin to wait at half of the limit. This leaves capacity for administrative requests. It also keeps the
-// Proposer's backlog away from the Proposer's own limit, near which it reports an overload.
+// A request that may wait does so once this many are in flight, which is half of the handle's limit. The other half
+// stays free for administrative requests. Waiting early also keeps the Proposer, which submits the proposals, well
+// below its own limit, near which it reports an overload.
 constexpr std::size_t requests_before_wait = LocalMember::requests_max / 2;
 // The shortest time between two searches for waiting requests whose deadline has passed.
 constexpr Duration late_search_interval = Duration::milliseconds(50);
@@ -43,8 +44,8 @@ LocalMember::State::State(MemberHub& hub, std::string group, MemberCallbacks cal
 
 // --- the view ---
 
-// Ends the Pipeline, which submits the proposals, if the group was created again. In the new group, the id of the
-// pipeline's session may belong to another session.
+// Takes the group's new state. If the group was destroyed and created again, also ends the Pipeline, which submits the
+// proposals through a client session. In the new group, the id of that session may belong to another session.
 void LocalMember::State::on_view(MemberHub::View view) {
   const std::lock_guard lock(mutex_);
   if (closed_) return;
@@ -109,8 +110,8 @@ bool LocalMember::State::take_room(std::size_t bytes) {
   return true;
 }
 
-// Releases the capacity of finished requests. Runs just before the request's callback, so this object still exists:
-// leave() waits for that callback.
+// Stops counting finished requests and their bytes against the limits of the handle. It runs just before the callback
+// of the request. This object still exists then, because leave() waits for that callback.
 void LocalMember::State::count_out(std::size_t bytes, std::size_t requests) {
   requests_out_ += requests;
   bytes_out_ += bytes;
@@ -185,7 +186,8 @@ void LocalMember::State::refuse_proposals() {
     changed_.notify_all();
   };
   if (waiting_.empty()) return refuse_later_ones({});
-  // Queued behind the proposals that wait for capacity, because those count as in progress too.
+  // Proposals that wait for capacity count as in progress, and must not be refused. So the step that starts refusing
+  // proposals is queued behind them.
   waiting_.emplace_back(0, Instant::never(), refuse_later_ones);
 }
 
@@ -227,10 +229,10 @@ void LocalMember::State::finish_closing() {
 }
 
 // Waits for the loop of the shard to end the proposals, because only that loop knows which of them have certainly had
-// no effect. The wait is limited: this thread may be that loop, or may hold a lock that a state machine or a callback
-// of Options is waiting for on that loop.
+// no effect. The wait has a timeout, to avoid a deadlock: this thread may be that loop. Or it may hold a lock that the
+// loop is waiting for, in a state machine or in a callback of Options.
 //
-// Destroys the callbacks, and whatever they own, on this thread, and not later on a thread of the node.
+// Destroys the program's callbacks, and whatever they own, on this thread, and not later on a thread of the node.
 void LocalMember::State::leave() {
   close("the handle was destroyed");
   std::unique_lock lock(mutex_);

@@ -66,8 +66,8 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
  private:
   struct Pipeline;
   class Results;
-  // Proposals have consecutive numbers. Small proposals with nearly the same deadline form a batch, which is stored in
-  // two parts: a Batch for the loop of the shard, and a Callers for the callbacks.
+  // Proposals have consecutive numbers. Small proposals with nearly the same deadline form a batch. Two structs
+  // describe each batch: `Batch` holds the commands, for the loop of the shard, and `Callers` holds the callbacks.
   struct Batch {
     std::uint64_t first = 0;
     std::size_t count = 1;
@@ -78,10 +78,13 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   };
   struct Callers {
     std::uint64_t first = 0;
-    // The callback of each proposal. Null if it is already queued, or if the proposal was refused early.
+    // The callback of each proposal. An element is null once the callback has moved to the CallbackQueue, or if the
+    // proposal was refused ahead of the earlier ones.
     std::vector<Done<Proposed>> each;
-    std::size_t bytes = 0;       // of the commands whose callbacks are not queued yet
-    std::uint64_t asked_in = 0;  // CallbackQueue::current() of the last proposal made in a callback
+    std::size_t bytes = 0;  // the total size of the commands whose callbacks are not queued yet
+    // If proposals of this batch were made inside callbacks, the number of the last such callback
+    // (CallbackQueue::current()). Otherwise 0.
+    std::uint64_t asked_in = 0;
     Instant deadline;
     Errors errors = Errors::in_order;
   };
@@ -89,7 +92,8 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   struct Ended {
     std::uint64_t first = 0;
     std::uint64_t end = 0;
-    std::shared_ptr<const Error> error;  // null on success; the proposals then belong to one batch
+    // Null on success. A successful range [first, end) never spans more than one batch.
+    std::shared_ptr<const Error> error;
     std::vector<node::Settled> results = {};
   };
 
@@ -133,7 +137,8 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   void refuse_ahead(std::uint64_t number, Errors least, const Error& why);
   void abandon_proposals();
   void drop_from_inbox(std::size_t count);
-  void begin_proposals(Pipeline& pipeline);  // this function and the next five run on the loop of the pipeline
+  // This function and the next five run on `pipeline.loop`, the loop of the group's shard.
+  void begin_proposals(Pipeline& pipeline);
   void begin_one(Pipeline& pipeline, Batch& batch, std::uint64_t number, Bytes&& command);
   void propose_in_term(Pipeline& pipeline, Batch& batch);
   void on_ended(Pipeline& pipeline, std::uint64_t first, Error&& error, std::span<node::Settled> results = {},
@@ -148,42 +153,51 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   const std::string group_;
   const bool hears_failures_;
   const std::shared_ptr<CallbackQueue> queue_;
-  // A copy of the program version in `view_`. It can be read without the lock, because a program may read it before
-  // each proposal.
+  // A copy of `view_->program_version`. It is atomic so that reading it needs no lock, because a program may read it
+  // before each proposal.
   std::atomic<std::uint32_t> program_version_ = 0;
-  std::atomic<std::size_t> requests_out_ = 0;  // the requests whose callbacks have started, and their bytes
+  // The number of requests whose callbacks have started so far, and the total size of those requests.
+  std::atomic<std::size_t> requests_out_ = 0;
   std::atomic<std::size_t> bytes_out_ = 0;
   std::atomic<bool> waits_for_room_ = false;
   std::atomic<bool> has_waiting_ = false;
-  std::unique_ptr<MemberRequests> others_;  // null until the first request. Used only on the loop of the hub
+  // Serves all requests except proposals. Null until the first such request. Used only on the loop of the hub.
+  std::unique_ptr<MemberRequests> others_;
 
-  std::mutex mutex_;                 // guards the members below
-  std::condition_variable changed_;  // signals changes of `started_` in a drain, and of `callers_` after close()
+  std::mutex mutex_;  // guards the members below
+  // Notified when `started_` changes while `drained_after_` is set, and when `callers_` changes after close().
+  std::condition_variable changed_;
   std::shared_ptr<const MemberCallbacks> callbacks_;
   MemberHub::View view_;    // null until the first on_view()
-  raft::GroupId group_id_;  // the group id of the last member that has run
+  raft::GroupId group_id_;  // the id of the group when its member on this node last ran
   Error told_failure_;
   std::optional<Error> closed_;
-  // After close(): refusals wait here until the earlier requests have ended.
+  // Set by close(). Holds the callbacks of the requests that are refused from then on, until all earlier requests have
+  // ended.
   std::optional<std::vector<CallbackQueue::Callback>> late_refusals_;
   bool has_others_ = false;  // requests other than proposals were made, and close() has not ended them yet
   std::size_t requests_in_ = 0;
   std::size_t bytes_in_ = 0;
   std::deque<Waiting> waiting_;
   Instant waiting_watched_ = Instant::never();  // when a timer next checks the deadlines in `waiting_`
-  // Null until the first proposal, and reset when the group is created again.
+  // Submits the proposals on the loop of the shard. Null until the first proposal, and reset when the group is created
+  // again.
   std::shared_ptr<Pipeline> pipeline_;
   std::vector<Batch> inbox_;  // the newest batches, which the pipeline has not taken yet
   bool is_inbox_posted_ = false;
   bool is_shard_watched_ = false;
-  std::uint64_t gathering_ = 0;  // while not 0, new proposals collect in `inbox_` to form a larger batch
+  // While not 0, new proposals collect in `inbox_` to form a larger batch. The value is `first_number_` at the time
+  // when the collecting was last started.
+  std::uint64_t gathering_ = 0;
   std::deque<Callers> callers_;
   std::uint64_t first_number_ = 1;  // the number of the first proposal whose callback is not queued yet
   std::uint64_t next_number_ = 1;
-  std::size_t batch_size_ = 0;                  // of the last batch that the pipeline has taken
-  std::multimap<std::uint64_t, Ended> early_;   // results that wait for those of earlier proposals
-  std::uint64_t started_ = 0;                   // the callbacks of the proposals up to this number have started
-  std::optional<std::uint64_t> drained_after_;  // set by a drain: proposals after this number are refused
+  // How many proposals the pipeline last took from `inbox_`. Used to reserve space for the next batch.
+  std::size_t batch_size_ = 0;
+  std::multimap<std::uint64_t, Ended> early_;  // results that wait for those of earlier proposals
+  std::uint64_t started_ = 0;                  // the callbacks of the proposals up to this number have started
+  // Set by refuse_proposals() during shutdown: the number of the last proposal that is still accepted.
+  std::optional<std::uint64_t> drained_after_;
 };
 
 template <class T, class Request, class... Arguments>
@@ -207,7 +221,8 @@ void LocalMember::State::accept_read(const char* name, std::size_t bytes, Instan
   must_wait(bytes) ? add_waiting(name, bytes, deadline, std::move(done), std::move(begin)) : begin(std::move(done));
 }
 
-// The arguments of a refused request move into its callback, so that no destructor of the program runs under the mutex.
+// Queues a request until the handle is below its limits. If the request is refused instead, its arguments move into its
+// callback. So they are destroyed there, and no destructor of the program runs under the mutex.
 template <class T, class Begin>
 void LocalMember::State::add_waiting(const char* name, std::size_t bytes, Instant deadline, Done<T> done, Begin begin) {
   auto go = [this, name, done = std::move(done), begin = std::move(begin)](const Result<>& may) mutable {
@@ -220,7 +235,9 @@ void LocalMember::State::add_waiting(const char* name, std::size_t bytes, Instan
   waiting_.emplace_back(bytes, deadline, std::move(go));
   has_waiting_ = true;
   watch_waiting(deadline);
-  begin_waiting();  // a callback may have freed capacity before it could see `has_waiting_`
+  // Checks again, because count_out() may have freed capacity just before `has_waiting_` was set, and then starts no
+  // waiting request.
+  begin_waiting();
 }
 
 template <class T, class Request, class... Arguments>

@@ -32,14 +32,15 @@ class LocalPort : public std::enable_shared_from_this<LocalPort> {
   };
   // Properties of the host that do not change while it runs.
   struct Facts {
-    net::Hello hello;     // of the host
-    std::string address;  // on which the host listens
+    net::Hello hello;     // the hello message with which the host introduces itself on a connection
+    std::string address;  // the address on which the host listens
     Duration election_timeout;
     std::size_t query_queue_bytes_max = 0;  // a copy of Options::query_queue_bytes_max
     std::shared_ptr<roles::Guard> guard;
-    bool names_nodes = false;  // each link has a node::Principal, so roles have an effect
-    // The limit on the bytes of requests that one LocalRoute has posted to one shard, and that still wait there. Their
-    // callers may have given up long ago.
+    // True if each connection identifies its other side (node::Principal), so that access roles are enforced.
+    bool names_nodes = false;
+    // The limit on the bytes of requests that one in-process sender (a LocalRoute) may have queued at one shard.
+    // Without it, requests whose callers gave up long ago could pile up there.
     std::size_t posted_bytes_max = std::size_t{64} << 20;
     std::vector<ShardSeams> shards;  // valid until the host ends
   };
@@ -54,8 +55,8 @@ class LocalPort : public std::enable_shared_from_this<LocalPort> {
 
   [[nodiscard]] const Facts& facts() const { return facts_; }
   [[nodiscard]] std::size_t shard_of(const std::string& group) const;  // 0 if there is no such group
-  // Returns the shard on whose loop to serve the request: the group's shard if a member serves the request by itself,
-  // and otherwise 0, the loop of the host.
+  // Returns the shard whose loop must serve the request. That is the group's shard for reads, writes and session
+  // requests, and shard 0, the loop of the host, for all other requests.
   [[nodiscard]] std::size_t shard_for(const net::RequestBody& request) const;
   // Runs `call` on the loop of this shard. Returns false if the host has ended.
   bool post(std::size_t shard, Call call);
@@ -70,7 +71,7 @@ class LocalPort : public std::enable_shared_from_this<LocalPort> {
   Facts facts_;
   mutable std::mutex mutex_;  // guards the members below. The loops of the host read `host_` without it
   Host* host_ = nullptr;
-  std::map<std::string, std::size_t> shards_;  // by group name; omits the groups on shard 0
+  std::map<std::string, std::size_t> shards_;  // the shard of each group, by name; omits the groups on shard 0
 };
 
 }  // namespace zraft::host
