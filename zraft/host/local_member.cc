@@ -13,7 +13,8 @@
 namespace zraft::host {
 namespace {
 
-// Returns a future for the result that `ask` passes to its callback, or for `after_stop` if a stop is requested first.
+// Calls `ask` with a callback, and returns a future for the result that the callback gets. If `stop` is triggered while
+// the request runs, the future gets an error with the code `after_stop` instead.
 template <class T>
 std::future<Result<T>> future_of(std::stop_token stop, Code after_stop, const auto& ask) {
   struct Promise {
@@ -22,7 +23,8 @@ std::future<Result<T>> future_of(std::stop_token stop, Code after_stop, const au
     }
     std::promise<Result<T>> promise;
     std::atomic_flag is_given;
-    std::optional<std::stop_callback<std::function<void()>>> on_stop;  // last: its destructor waits for the callback
+    // Declared last, so that it is destroyed first: its destructor waits for a running stop callback.
+    std::optional<std::stop_callback<std::function<void()>>> on_stop;
   };
   auto promise = std::make_unique<Promise>();
   std::future<Result<T>> future = promise->promise.get_future();

@@ -10,8 +10,9 @@ namespace zraft::host {
 namespace {
 
 constexpr std::uint64_t disk_readers_max = 4;  // concurrent disk reads, shared by all connections
-// Old entries are normally read from disk only if that is cheaper than a snapshot of the state. An archive (a
-// continuous backup) needs the entries themselves, so the state is declared to be infinitely large.
+// The size that LogReads claims for the state machine's state. Old entries are read from disk only if that is cheaper
+// than sending a snapshot of the state. A continuous backup needs the entries themselves, and with this size they are
+// always cheaper.
 constexpr std::uint64_t unlimited_state_bytes = UINT64_MAX;
 
 net::Reply no_longer_in_log(raft::Index after) {

@@ -14,7 +14,8 @@ namespace zraft::host {
 
 class LogReads {
  public:
-  static constexpr std::size_t answer_bytes_max = std::size_t{4} << 20;  // unless one record is larger
+  // The size limit of one answer. A single record may exceed it.
+  static constexpr std::size_t answer_bytes_max = std::size_t{4} << 20;
 
   // Requires: the arguments outlive this object.
   LogReads(ShardContext& shard, const raft::Core& core, node::GroupLog& log);
@@ -35,7 +36,8 @@ class LogReads {
   const raft::Core& core_;
   node::GroupLog& log_;
   node::OldLogReads disk_;
-  std::map<raft::NodeId, Answer> waiting_;  // pending answers, by their reader's number in `disk_`
+  // The answers that wait for a read from disk. The key is not a member's id, but the reader's number in `disk_`.
+  std::map<raft::NodeId, Answer> waiting_;
 };
 
 }  // namespace zraft::host

@@ -14,7 +14,7 @@ namespace zraft::host {
 
 void for_unapplied_commands(const raft::Core& core, const std::function<void(raft::Index, BytesView)>& take);
 
-// For the group `_roles`: the newest roles among the unapplied entries.
+// Returns the newest access roles in the entries that are not applied yet. `core` is a member of the group `_roles`.
 [[nodiscard]] std::optional<roles::Roles> unapplied_roles(const raft::Core& core);
 
 }  // namespace zraft::host

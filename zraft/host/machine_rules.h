@@ -21,13 +21,13 @@ class MachineRules {
     node::Node& node;
     node::WriteQueue& writes;
     const node::Transport& transport;
-    node::LargeState* state = nullptr;  // of the state machine
+    node::LargeState* state = nullptr;  // the state machine's LargeState interface, if it has one
     const directories::CatalogueEntry& entry;
     std::function<void()> status_may_differ;
   };
   using Checked = MoveOnlyFunction<void(Result<>)>;
-  // An asynchronous check that queries the state machine. The member itself calls `then`, so `then` must not destroy
-  // the member.
+  // An asynchronous check of a request, which queries the state machine and passes the verdict to `then`. `then` runs
+  // inside a function of the member, so it must not destroy the member.
   using Check = MoveOnlyFunction<void(Instant deadline, Checked then)>;
 
   [[nodiscard]] static std::unique_ptr<MachineRules> of(Member member);
@@ -38,27 +38,29 @@ class MachineRules {
 
   // --- events and status of the member ---
 
-  virtual void begin_leadership() {}  // the member leads, and has applied an entry of its term
+  // Called when the member has become the leader and has applied an entry of its term.
+  virtual void begin_leadership() {}
   virtual void end_leadership() {}
-  virtual void on_state_changed() {}  // the state may have changed; see node::Observer
+  virtual void on_state_changed() {}  // called when the state machine's state may have changed; see node::Observer
   virtual void on_answering(raft::Index /*first*/) {}
   virtual void on_applied() {}  // the member has applied entries or a snapshot
   virtual void on_saved() {}    // the member has saved a snapshot
   virtual void add_to(net::PeerStatus& /*status*/) const {}
   // The store's memory limit, or the default limit that the leader would set. 0 means no limit.
   [[nodiscard]] virtual std::uint64_t memory_limit() const { return 0; }
-  [[nodiscard]] const kv::StoreUsage& usage() const { return usage_; }  // after the last batch of entries
+  // Returns the store's usage as of the last applied batch of entries.
+  [[nodiscard]] const kv::StoreUsage& usage() const { return usage_; }
 
   // --- access control. `sender` is the certificate of the request's sender: see roles::Caller::sender() ---
 
-  // Restricts the request to leases whose keys all have one of `prefixes`. `version` is the group's version. Returns
-  // the check that the request must still pass, or null, like admit().
+  // Lets the request use only leases whose keys all start with one of `prefixes`. `version` is the group's version.
+  // Returns a check that the caller must run before it serves the request, or null if none is needed.
   [[nodiscard]] virtual Result<Check> limit_leases(const std::vector<kv::KeyPrefix>& /*prefixes*/,
                                                    raft::Version /*version*/, net::RequestBody& /*request*/) {
     return fail(Code::denied, "this group has no leases");
   }
-  // Checks the sender's rights, and may modify the request. Returns the check that the request must still pass, or
-  // null. Errors: denied, loading.
+  // Checks the sender's rights, and may modify the request. Returns a further, asynchronous check that the caller must
+  // run before it serves the request, or null if none is needed. Errors: denied, loading.
   [[nodiscard]] virtual Result<Check> admit(const node::Principal* /*sender*/, net::RequestBody& /*request*/) {
     return nullptr;
   }

@@ -15,7 +15,8 @@ using node::Obstacle;
 using node::Resource;
 
 constexpr Duration stalled_after = Duration::seconds(30);
-// A leader's state machine counts as stalled sooner, because the whole group waits for it.
+// The time after which a leader's state machine counts as stalled. It is shorter than for a follower, because the whole
+// group waits for the leader.
 constexpr Duration leader_stalled_after = Duration::seconds(3);
 constexpr Duration election_time_min = Duration::seconds(10);
 // A member reports `no_leader` only after this many election timeouts. The number is above ten, because a voter with
@@ -23,14 +24,16 @@ constexpr Duration election_time_min = Duration::seconds(10);
 constexpr std::int64_t election_timeouts = 15;
 constexpr Duration disk_warning_pause = Duration::seconds(60);
 
-// Describes the refused writes: those of `bytes` or more, or those of any size if `bytes` is 0.
+// Returns the words with which a message names the refused writes: those of `bytes` or more, or all that add data if
+// `bytes` is 0.
 std::string writes_of(std::uint64_t bytes) {
   return bytes == 0 ? "writes that add data" : "writes of about " + std::to_string(bytes) + " bytes or more";
 }
 
 }  // namespace
 
-// Reports only the worst finding: first one that stops reads, then one that stops only writes, then a warning.
+// Puts only the member's worst obstacle into `status.condition`. An obstacle that stops reads is the worst, then one
+// that stops only writes, then a mere warning.
 void MemberCondition::add_to(net::PeerStatus& status) const {
   node::Condition& condition = status.condition;
   if (const auto& stopped = member_.node.stopped()) {
@@ -54,7 +57,8 @@ void MemberCondition::add_to(net::PeerStatus& status) const {
                .quota = {store.counted_bytes, store.chosen_quota},
                .disk = shortage.disk,
                .memory = {store.counted_memory, member_.rules.memory_limit()}};
-  // `status.quota_bytes` is the store's limit that will be reached first, expressed as an amount of data.
+  // The store has a quota and a memory limit. `status.quota_bytes` is the amount of data at which it reaches the first
+  // of the two.
   const node::Level of_store{status.data_bytes, status.quota_bytes};
   if (condition.disk.left() < of_store.left()) {
     condition.next = Resource::disk;
@@ -101,7 +105,8 @@ MemberCondition::Finding MemberCondition::of_log() const {
     why = stall(config.election_timeout);
     if (why.empty()) why = "its state machine applies the commands too slowly";
   }
-  // Small writes may still fit, so report refused writes only if the leader has found its log full.
+  // A nearly full log may still take small writes. So report that writes are refused only if this member leads and has
+  // found its log full (`full_since`).
   const auto* const leader = std::get_if<raft::Leader>(&core().role());
   const bool refuses = leader != nullptr && leader->full_since;
   return {.obstacle = Obstacle::log_full,
@@ -110,7 +115,8 @@ MemberCondition::Finding MemberCondition::of_log() const {
           .is_problem = true};
 }
 
-// Finds a stalled or slow state machine. On a follower this stops nothing, because the leader serves its clients.
+// Reports a stalled or slow state machine. On a follower, this obstacle stops neither reads nor writes, because the
+// leader serves the follower's clients.
 MemberCondition::Finding MemberCondition::of_machine() const {
   const bool leads = core().is_leader();
   std::string why = stall(leads ? leader_stalled_after : stalled_after);

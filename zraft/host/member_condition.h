@@ -46,14 +46,15 @@ class MemberCondition {
   struct Finding {
     node::Obstacle obstacle = node::Obstacle::none;
     std::string why = {};
-    bool stops_writes = false;  // for this member's clients
+    bool stops_writes = false;  // true if this member's clients cannot write
     bool stops_reads = false;
-    bool is_problem = false;  // the member cannot do its work in the group
+    bool is_problem = false;  // true if the member cannot do its work in the group
   };
   // Records that the leader has refused a forwarded write for lack of disk space.
   struct LeadersRefusal {
     Instant at;
-    std::uint64_t puts = 0;  // the store's count of puts at that time
+    // The store's count of puts at the time `at`. Once the count changes, the refusal is out of date.
+    std::uint64_t puts = 0;
   };
 
   [[nodiscard]] Finding of_leadership() const;
@@ -71,7 +72,8 @@ class MemberCondition {
   std::optional<Instant> leaderless_since_ = now();
   std::optional<Instant> leads_unapplied_since_;
   std::optional<raft::Term> led_;
-  // The index of the last entry that the store has refused. Starts at the end of the log, to ignore replayed refusals.
+  // The index of the last entry that the store has refused. It starts at the end of the log, so that refusals are
+  // ignored while the log is replayed after a restart.
   raft::Index store_refused_index_ = core().log().last().index;
   std::optional<Instant> store_refused_at_;
   std::optional<LeadersRefusal> leaders_refusal_;

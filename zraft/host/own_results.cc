@@ -51,7 +51,8 @@ std::shared_ptr<OwnResults::Expected> OwnResults::expect(node::SessionId session
   return std::make_shared<Expected>(requests_, Write(session, first), count);
 }
 
-// Skips refused entries: a later attempt may apply the same write, with another result.
+// Keeps the results of the applied writes that forwarded requests wait for. Skips a write that was refused, because a
+// retry may apply the same write with another result.
 void OwnResults::on_applied(const node::AppliedEntries& entries) {
   if (requests_ == nullptr || requests_->empty() || std::ranges::none_of(entries.results, arrives_empty)) return;
   const std::optional<session::Write> first = first_write_of(entries.record);

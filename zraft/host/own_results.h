@@ -23,7 +23,8 @@ namespace zraft::host {
 
 class OwnResults {
  public:
-  static constexpr std::size_t sent_bytes_max = std::size_t{2} << 10;  // the largest result that the leader still sends
+  // The leader sends results up to this size to a follower that has forwarded the write, and omits larger ones.
+  static constexpr std::size_t sent_bytes_max = std::size_t{2} << 10;
 
   class Expected;
 
@@ -36,7 +37,8 @@ class OwnResults {
 
  private:
   using Write = std::pair<node::SessionId, std::uint64_t>;  // a session, and a sequence number in it
-  using Requests = std::multimap<Write, Expected*>;         // keyed by the first write of each request
+  // The forwarded requests that wait for results, by the first write of each request.
+  using Requests = std::multimap<Write, Expected*>;
 
   void keep(Write write, BytesView result);
 

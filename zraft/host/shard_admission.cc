@@ -20,8 +20,11 @@ namespace {
 
 constexpr std::uint32_t call_timeout_ms_max = 3'600'000;  // an hour
 
-// Returns the principal whose rights apply: a request that a host forwards for a client does not get the host's rights.
-// Also clears a write's `is_admitted` ("the forwarder has checked it against its limits") unless the sender is a host.
+// Returns the principal whose rights apply to the request. If another host has forwarded the request for a client
+// (`is_from_client`), the principal lacks the rights of a host.
+//
+// Also clears a write's `is_admitted` unless the sender is a host. That flag says that the forwarding host has checked
+// the write against its own limits.
 std::shared_ptr<const node::Principal> take_marks_of_forwarder(net::Request& request, const roles::Caller& caller) {
   const auto& sender = caller.sender();
   if (auto* write = std::get_if<net::SessionWrite>(&request.body); write != nullptr && sender != nullptr) {
@@ -37,7 +40,8 @@ bool is_query(const net::RequestBody& request) {
   return std::holds_alternative<net::Query>(request) || std::holds_alternative<net::QueryChanges>(request);
 }
 
-// A member can usually answer a bounded read without a leader, so such a read does not wait for one.
+// True if the request should wait for a leader. A read with bounded staleness does not, because a member can usually
+// answer it alone.
 bool needs_leader(const net::RequestBody& request) {
   const auto* const query = std::get_if<net::Query>(&request);
   if (query != nullptr && query->consistency == net::Consistency::bounded) return false;
@@ -52,9 +56,9 @@ void Shard::serve(net::Request&& request, const roles::Caller& caller, Answer an
   Result<KeyFinder> keys = group == nullptr ? KeyFinder() : group->keys();
   const bool concerns_keys = is_for_member(request.body) || std::holds_alternative<net::Watch>(request.body);
   if (group == nullptr && !caller.requesters().empty() && concerns_keys) keys = std::unexpected(not_here(name));
-  // kv::Caller::lease_keys are the key prefixes that limit which leases a client may use. A node without a member of
-  // the group sends them even if the group is too old for them. Remove them before the guard (access control) checks
-  // the request, because the guard must see the bytes that take effect.
+  // A request may carry key prefixes that limit which leases its client may use (kv::Caller::lease_keys). A group
+  // before version 14 does not understand them, but a node without a member of the group sends them anyway. Take them
+  // out of the request before the access check, because that check must see the bytes that take effect.
   const bool is_too_old = group != nullptr && group->shared_machine()->version() < versions::v14;
   const bool is_of_node = caller.sender() != nullptr && caller.sender()->may_be_host;
   std::vector<kv::KeyPrefix> sent_prefixes;
@@ -127,9 +131,9 @@ void Shard::dispatch(Admitted&& call, const roles::Caller& caller) {
   pass_check(std::move(check), &Shard::execute, std::move(call), caller);
 }
 
-// Runs `check`, and then the step `next`. The member reports the result of the check in the middle of its own work. So
-// for a request that destroys the member, `next` runs in a later task. For other requests it runs at once, so that the
-// rights cannot change between the check and the registration of a watch.
+// Runs `check`, and then `next` if the check passes. The check ends inside a function of the member, where the member
+// must not be destroyed. So if the request destroys the member, `next` runs in a later task. Otherwise `next` runs at
+// once, so that the client's rights cannot change after the check, for example before a watch is registered.
 void Shard::pass_check(Result<MachineRules::Check> check, Step next, Admitted&& call, const roles::Caller& caller) {
   if (!check) return call.answer(reply_of(check.error()));
   if (*check == nullptr) return (this->*next)(std::move(call), caller);
@@ -176,7 +180,8 @@ void Shard::restore(const net::RestorePeer& body, const node::Principal* caller,
               });
 }
 
-// A node that has a member of the group needs no role to fetch a snapshot, because the log gives it all data anyway.
+// Opens a snapshot for a caller that wants to fetch it. The caller needs a role for that, unless it is a node with a
+// member of the group. Such a node gets all data through the log anyway.
 void Shard::open_snapshot(const net::FetchSnapshot& asked, const roles::Caller& caller,
                           snapshots::SnapshotSender::Found found) {
   Group* const group = members_.running({asked.group, asked.from});

@@ -27,7 +27,7 @@ struct WatchNotification {
   net::WatchEvent::What what = net::WatchEvent::What::changed;
   bool is_last = false;
   raft::Index index;
-  std::shared_ptr<const std::vector<node::Change>> changes;  // null: none
+  std::shared_ptr<const std::vector<node::Change>> changes;  // null if the event has no changes
   Error error;
 };
 
@@ -38,8 +38,9 @@ struct ShardEvents {
   std::function<void(std::uint64_t link, net::TurnedAway)> turn_away;
   // Sends an event to the connection that set the watch. `shard` is the number of the calling shard.
   std::function<void(std::size_t shard, const WatchNotification&)> tell_watch;
-  // Reports the access roles that this shard's member of the group `_roles` knows. If that member has stopped, the
-  // report has the state `unknown` and no hosts. If the member was deleted, the report has the state `off`.
+  // Reports the access roles, which the group `_roles` stores, as this shard's member of that group knows them. If that
+  // member has stopped, the report has the state `unknown` and lists no hosts. If that member was deleted, the report
+  // has the state `off`.
   std::function<void(roles::KnownRoles)> roles_read;
   std::function<void(raft::GroupId, std::vector<Bytes>)> roots_read;  // reports the group's users with the role root
   std::function<void(const std::string& group, KeyFinder keys)> member_runs;
@@ -50,7 +51,8 @@ struct ShardContext {
   const std::size_t number = 0;
   const ShardEvents events;
   Random random;
-  const std::uint64_t directory_id = 0;  // identical in the directories of data, log and snapshots
+  // The id that marks the directories of data, log and snapshots as belonging together.
+  const std::uint64_t directory_id = 0;
   const ShardSeams& seams = host.seams[number];
   const Options& options = host.options;
   node::Loop& loop = seams.loop;
@@ -60,7 +62,7 @@ struct ShardContext {
   Instant promised_until = {};  // members elect no leader before this time; see raft::Config
   net::Hello hello = {};
   std::uint64_t members_ended = 0;
-  bool has_failed = false;                 // the log has failed
+  bool has_failed = false;                 // true once the shard's log has failed
   std::unique_ptr<storage::Wal> wal = {};  // `wal` and `mesh` are null until the log has been read
   std::unique_ptr<net::PeerMesh> mesh = {};
   LeaderWaits leader_waits{loop};

@@ -33,8 +33,8 @@ struct Handover {
   std::set<directories::PeerKey> left = {};  // members whose transfer has neither finished nor failed
 };
 
-// True when there is nothing left to do: another member leads, and this one can redirect its clients and has answered
-// all their requests.
+// True if the leadership transfer needs no more waiting: another member leads, and `group` knows that leader and has
+// answered all requests that it had accepted. Also true if `group` is null or has stopped.
 bool is_handed_over(const Group* group) {
   if (group == nullptr || group->node().stopped()) return true;
   const raft::Core& core = group->node().core();

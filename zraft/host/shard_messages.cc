@@ -13,7 +13,9 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::int64_t beats_per_timeout = 3;  // a host is down after an election timeout without a heartbeat
+// How many heartbeats a host sends to each other host per election timeout. A host counts as down if none arrives for a
+// whole timeout.
+constexpr std::int64_t beats_per_timeout = 3;
 constexpr std::size_t woken_at_once = 50;
 constexpr Duration wake_pause = Duration::milliseconds(10);
 constexpr std::int64_t rest_after_late = 4;
@@ -21,8 +23,9 @@ constexpr Duration turn_away_pause = Duration::seconds(1);
 constexpr std::size_t turned_away_max = 1'000;
 constexpr Duration disk_measurement_age = Duration::seconds(1);
 
-// True if the member `peer` runs on the sender's host. The name still matches if the host has moved, and the address if
-// the host was renamed. With TLS, only the name counts, because the certificate does not prove the address.
+// True if the member `peer` ("NAME@ADDRESS") runs on the sender's host, which is so if the name or the address matches.
+// Thus a host is still recognised after it has moved or was renamed. With TLS, only the name counts, because the
+// certificate does not prove the address.
 bool is_host_of(const Shard::Sender& sender, std::string_view peer) {
   const std::size_t at = peer.find('@');
   if (at == std::string_view::npos) return false;
@@ -49,9 +52,9 @@ void Shard::wake_soon(directories::PeerKey member) {
   wake_some();
 }
 
-// Wakes the waiting members in batches. Woken groups send heartbeats and may elect a leader; thousands at once would
-// delay each other's heartbeats and cause more elections. A late timer means that the loop is busy, so the next batch
-// waits for a multiple of that delay.
+// Wakes the quiesced members in `to_wake_`, in batches. Woken groups send heartbeats and may elect a leader; thousands
+// at once would delay each other's heartbeats and cause more elections. If the timer between two batches fires late,
+// the loop is busy, so the next batch waits for a multiple of that delay.
 void Shard::wake_some() {
   const bool begins_batch = woken_ == 0 && !to_wake_.empty();
   for (; woken_ < woken_at_once && !to_wake_.empty(); ++woken_) {
@@ -137,9 +140,9 @@ std::optional<std::string> Shard::notice_for(raft::GroupId former) const {
   return std::nullopt;
 }
 
-// Handles another host's notice that it rejects the messages of a member here. If the notice says that the group was
-// recovered, that member stops for good. Such a notice counts only if it comes from the address that the membership
-// lists for the recipient of the rejected messages.
+// Handles another host's notice that it rejects the messages of a member here. The notice may say that the group was
+// recovered and continues without that member (`was_continued`). The member then stops for good, but only if the notice
+// comes from the address that the membership lists for the rejecting member.
 void Shard::take_rejection(const net::TurnedAwayEvent& event) {
   const directories::PeerKey key{event.group, event.from};
   const MemberRow* const member = members_.find(key);

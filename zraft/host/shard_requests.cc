@@ -19,7 +19,8 @@ namespace zraft::host {
 namespace {
 
 constexpr std::size_t names_told_max = 16;
-constexpr std::size_t changes_told_max = 1'000;  // limit on the leader changes in a status of all groups
+// A status of all groups stops listing recent leader changes once it has this many.
+constexpr std::size_t changes_told_max = 1'000;
 
 // Converts a node::Reply to a reply for the client. `group` is null if the member is gone; the reply then names no
 // leader.
@@ -35,7 +36,8 @@ net::Reply reply_of(node::Reply&& from, const Group* group) {
   } else if (reply.error.code == Code::ok) {
     reply.body.emplace<net::Data>(std::move(from.data), from.index, from.term, from.time);
   } else if (from.is_of_machine) {
-    reply.body = net::Data{};  // tells the client that a retry does not help
+    // A Data body marks the error as the state machine's own, so the client knows that a retry does not help.
+    reply.body = net::Data{};
   } else if (group != nullptr) {
     reply.leader = group->hint_of(from.leader);
   }
@@ -66,8 +68,9 @@ Answer without_data(Answer answer) {
   };
 }
 
-// Sets the session's window of writes in flight, so that results as large as the largest in this reply would fill at
-// most half of session::reply_bytes_max.
+// Wraps `answer`, so that the reply tells the session how many writes it may have in flight (its window). If each of
+// those writes had a result as large as the largest in this reply, the results would fill at most half of
+// session::reply_bytes_max.
 Answer with_window(Answer answer) {
   return [answer = std::move(answer)](net::Reply&& reply) mutable {
     if (auto* results = std::get_if<net::Results>(&reply.body)) {
@@ -108,7 +111,8 @@ session::Write write_of(const auto& request) {
           .opening = request.opening};
 }
 
-// The host or the connection serves these requests, so they never get to a shard over the network.
+// Each overload returns the error for a request that has reached a shard by mistake. Over the network that does not
+// happen, because the host or the connection serves these requests itself.
 Error misrouted(const net::CancelWatch&) {
   return {Code::bad_request, "a watch must be cancelled over the connection on which it was set"};
 }
@@ -256,8 +260,9 @@ void Shard::on(Group& group, net::QueryChanges&& body, Instant deadline, Answer 
 
 void Shard::on(Group& group, net::ChangeMembers&& body, Instant deadline, Answer answer) {
   if (Result<> good = body.wanted.valid(); !good) return answer(reply_of(good.error()));
-  // Notes (a front end's data about each member) need version 10 of the group. A new leader's state machine may show an
-  // outdated version, so also accept notes if the membership has some already.
+  // A membership may carry notes (a front end's data about each member) only from version 10 of the group on. A new
+  // leader's state machine may still show an older version. So notes are also accepted if the membership already has
+  // some.
   const bool takes_notes = group.shared_machine()->version() >= versions::v10 ||
                            !group.node().core().membership().notes.empty() || !group.node().core().is_leader();
   if (!body.wanted.notes.empty() && !takes_notes) {
@@ -293,11 +298,12 @@ void Shard::on(Group& group, net::TransferLeadership&& body, Instant deadline, A
   group.transfer(target, /*is_chosen=*/true, deadline, reply_later(group, std::move(answer)));
 }
 
-// After a restart, a member without a snapshot has no state until a leader reports what is committed. Such a member
-// delays the request by four election timeouts before it tries to save, because a new group soon has a leader.
+// Saves a snapshot. After a restart, a member without a snapshot has no state to save until a leader reports what is
+// committed. Such a member waits for four election timeouts before it tries, which gives a new group time to elect a
+// leader.
 void Shard::on(net::SaveSnapshot&& body, Instant, Answer answer) {
   if (body.is_current) {
-    // The save is posted as a later task, because the member answers the read barrier in the middle of its own work.
+    // Save in a later task, because the read barrier's callback runs inside a function of the member.
     auto then = [this, name = body.group, answer = std::move(answer)](net::Reply reply) mutable {
       if (reply.error.code != Code::ok) return answer(std::move(reply));
       auto save = [this, name, answer = std::move(answer)]() mutable { save_snapshot(name, false, std::move(answer)); };
@@ -319,9 +325,11 @@ void Shard::save_snapshot(const std::string& name, bool tidies, Answer answer) {
     return answer(reply_of({Code::loading, group->entry().peer + " has no state yet, because there is no leader: a " +
                                                "majority of the members must run and reach each other"}));
   }
-  // Make the save verify all parts that it reuses, because the operator may be about to rely on this snapshot.
+  // A new snapshot reuses parts of the previous one. Make the save verify all those parts, because the operator may be
+  // about to rely on this snapshot.
   if (!tidies) group->snapshots().doubt_all_parts();
-  // Reply through the snapshot directory's task queue, so that the older snapshot has been removed by then.
+  // Reply from a task at the end of the snapshot directory's queue. The removal of the older snapshot is ahead in that
+  // queue, so it is finished when the client gets the reply.
   auto done = [answer = std::move(answer), tasks = group->snapshots().tasks(),
                life = watch()](Result<raft::SnapshotMeta> saved) mutable {
     if (!saved || life.is_over()) return answer(reply_of(saved ? Error{} : saved.error()));
@@ -398,8 +406,9 @@ void Shard::upgrade_program(Group& group, Instant deadline, Answer answer) {
                        reply_later(group, std::move(answer)));
 }
 
-// If the group has no running member here, waits until any member starts on this shard. That wait is short, because the
-// member may start on another shard.
+// Answers when the status of the group's member changes. If the group has no running member here, answers when any
+// member starts on this shard. In that case it waits for at most 2 s, because the group's member may start on another
+// shard.
 void Shard::on(net::AwaitStatus&& body, Instant deadline, Answer answer) {
   Group* group = members_.running(body.group);
   if (group == nullptr) deadline = std::min(deadline, loop_.now() + Duration::seconds(2));
@@ -441,8 +450,8 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
       group->add_recent_changes(row, loop_.now());
       changes += row.leader_changes.size();
     }
-    // Only the removed member's own host, which is about to delete it, gets that member's last membership. Others could
-    // mistake it for the current membership of the group.
+    // Report a removed member's last membership only if its own host asks in order to delete the member (`to_delete`).
+    // Other callers could mistake it for the current membership of the group.
     if (member->kept && body.to_delete == row.self) row.membership = member->kept->membership;
   }
   if (status.peers.empty() && !body.group.empty()) return answer(refusal(body.group));
@@ -502,8 +511,9 @@ void Shard::write(Group& group, net::SessionWrites&& body, const Flow& flow, Ins
   raft::Batch batch = session::batch_of(write_of(body), std::move(body.commands), *limit);
   batch.shares_records = group.shared_machine()->version() >= versions::v13;
   if (body.omits_results) answer = without_large_results(std::move(answer));
-  // with_window() lets the session have more writes in flight. Skip it for a state machine that makes its own state
-  // durable (can_sync()), because such a machine stores the newest unacknowledged results with each batch.
+  // with_window() lets the session have more writes in flight, and so more unacknowledged results. Skip it if the state
+  // machine makes its own state durable (can_sync()), because such a machine writes the newest unacknowledged results
+  // to disk with each batch.
   if (group.shared_machine()->version() >= versions::v11 && !group.node().saver().can_sync()) {
     answer = with_window(std::move(answer));
   }

@@ -115,8 +115,8 @@ Result<KeyFinder> Shards::keys_of(const net::RequestBody& request) const {
 }
 
 // Reserves the name `group` for one shard, and returns that shard, so that this host never has two groups with the same
-// name. Later requests go to the same shard, which refuses them, or creates the new group if the former one has just
-// been destroyed. The name stays reserved while that shard has the group.
+// name. The name stays reserved while that shard has the group. Meanwhile, further requests to create a group with this
+// name go to the same shard. The shard refuses them, unless the former group has just been destroyed.
 std::size_t Shards::claim(const std::string& group, raft::GroupId id) {
   Place& place = places_.try_emplace(group, Place{.shard = shard_of(id)}).first->second;
   place.ids.insert(id);
@@ -125,9 +125,10 @@ std::size_t Shards::claim(const std::string& group, raft::GroupId id) {
   return place.shard;
 }
 
-// Called when a request that hold_place() has counted ends. The count has kept the group's entry in `places_`. `there`
-// holds the ids of the groups with this name that the shard still has. After the last such request, all other ids are
-// forgotten, and the name is released if `there` is empty.
+// Called when a request that may create or remove `group` has ended; see hold_place(). The group's entry in `places_`
+// still exists, because its `in_flight` counts this request. `there` holds the ids of the groups with this name that
+// the shard still has. If no other such request is in flight, forgets all other ids, and releases the name if `there`
+// is empty.
 void Shards::settle(const std::string& group, std::set<raft::GroupId> there) {
   const auto place = places_.find(group);
   if (--place->second.in_flight > 0) return;
@@ -142,9 +143,10 @@ void Shards::settle(const std::string& group, std::set<raft::GroupId> there) {
   }
 }
 
-// Wraps `answer` for a request that may create or remove a group. The name stays reserved for the shard until the
-// reply, and until the group's former state machine has ended, because no other shard would wait for that end. Call the
-// returned function on the shard's loop.
+// Wraps `answer` for a request that may create or remove a group. Keeps the group's name reserved for the shard
+// `number` until the reply is sent and the group's former state machine has ended. If the name were released earlier,
+// another shard could create a new state machine without waiting for the former one. Call the returned function on the
+// shard's loop.
 Answer Shards::hold_place(std::size_t number, const std::string& group, Answer answer) {
   Answer back = answer_at_host(number, std::move(answer));
   const auto place = places_.find(group);
@@ -168,8 +170,9 @@ void Shards::serve(const std::string& group, net::Request&& request, const roles
     number = shard_of(destruction->group_id);
   } else if (const auto* undo = std::get_if<net::UndoPeer>(&request.body)) {
     number = shard_of(undo->group_id);
-    // An UndoPeer cancels a StartPeer, which may arrive after it. That StartPeer may go to the shard of another group
-    // with the same name. So if the group id is unknown here, send the UndoPeer to all shards.
+    // An UndoPeer may overtake the StartPeer that it cancels. The shard for that StartPeer cannot be predicted, because
+    // it may be the shard of another group with the same name. So if the group id is unknown here, send the UndoPeer to
+    // all shards.
     for (std::size_t other = 0; other < shards_.size() && !has(undo->group_id); ++other) {
       if (other != number) serve_at(other, request, caller, [](const net::Reply&) {});
     }
@@ -216,7 +219,8 @@ void Shards::serve_at_all(const net::Request& request, const roles::Caller& call
   }
 }
 
-// The connection and the transfer belong to the host's loop. The new member belongs to the loop of its shard.
+// Creates a member from a snapshot. `fetch` downloads the snapshot on the host's loop, which owns the connection. The
+// member itself is created on the loop of its shard.
 void Shards::restore(const net::RestorePeer& body, std::shared_ptr<const node::Principal> caller, Fetch fetch,
                      Answer answer) {
   if (is_loading()) return answer(still_loading());

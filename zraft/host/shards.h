@@ -42,10 +42,13 @@ class Shards {
   [[nodiscard]] Result<KeyFinder> keys_of(const net::RequestBody& request) const;
 
   // --- between the loops ---
-  void at(std::size_t shard, Task task);  // runs `task` on the shard's loop; at once for shard 0
+  // Runs `task` on the shard's loop. Shard 0 shares the host's loop, so its task runs at once.
+  void at(std::size_t shard, Task task);
   void at_each(const std::function<void(Shard&)>& task);
-  void post_to(std::size_t shard, Task task);       // from any loop
-  void at_host(std::size_t from, node::Task task);  // from the loop of shard `from`
+  // Posts `task` to the shard's loop. Any loop may call this.
+  void post_to(std::size_t shard, Task task);
+  // Runs `task` on the host's loop. Call it on the loop of shard `from`.
+  void at_host(std::size_t from, node::Task task);
   // Returns a callback for the loop of shard `from`, which passes its arguments to `then` on the host's loop. If `then`
   // cannot be copied, the callback may be called only once.
   template <class Then>
@@ -61,7 +64,8 @@ class Shards {
   void ask(std::size_t shard, auto question, auto then) {
     at(shard, [question, then = to_host(shard, std::move(then))](Shard& there) mutable { then(question(there)); });
   }
-  // Like to_host(), for an Answer. The result may also be called with partial (early) replies before the final one.
+  // Like to_host(), for an Answer. The returned callback may be called several times: with partial (early) replies, and
+  // then with the final one.
   [[nodiscard]] Answer answer_at_host(std::size_t from, Answer answer);
 
   // --- requests ---
@@ -73,12 +77,13 @@ class Shards {
   void restore(const net::RestorePeer& body, std::shared_ptr<const node::Principal> caller, Fetch fetch, Answer answer);
 
  private:
-  // The shard of a group, by the name of the group.
+  // Records which shard has the group with a given name.
   struct Place {
     std::size_t shard = 0;
     std::set<raft::GroupId> ids = {};
-    std::size_t in_flight = 0;           // unfinished requests that may create or remove the group
-    std::optional<KeyFinder> keys = {};  // from the group's state machine; set once a member has run
+    std::size_t in_flight = 0;  // unfinished requests that may create or remove the group
+    // Tells which keys a command or query touches. It comes from the state machine, and is set once a member has run.
+    std::optional<KeyFinder> keys = {};
   };
 
   [[nodiscard]] Result<> check_count() const;
@@ -97,7 +102,8 @@ class Shards {
   node::Lifetime lifetime_;
 };
 
-// The parts of a host that its connections, access control and group forming use. The parts outlive these users.
+// References to the parts of a host, for the code that handles connections, checks access and forms groups. The parts
+// outlive that code's objects.
 struct HostParts {
   HostContext& host;
   Shards& shards;

@@ -30,8 +30,9 @@ class Activity {
   struct Sample {
     std::int64_t time_ms = 0;
     double applied_per_second = 0;
-    double requests_per_second = 0;    // includes requests that the node has forwarded
-    std::optional<double> request_ms;  // the 99th percentile, as is `sync_ms`
+    double requests_per_second = 0;  // includes requests that the node has forwarded
+    // The 99th percentile of the request durations. `sync_ms` is the same percentile for disk syncs.
+    std::optional<double> request_ms;
     std::optional<double> sync_ms;
     std::optional<std::uint64_t> lag;
   };

@@ -12,8 +12,10 @@ namespace zraft::http {
 
 struct AdminLimits {
   std::size_t connections = 1'000;
-  std::size_t memory_bytes = std::size_t{128} << 20;  // for requests and unread answers; one body may have half
-  // If set, the port may use more than `memory_bytes` while the node has free memory. The limit for one body stays.
+  // The memory limit for all requests and unread answers together. One request body may use half of it.
+  std::size_t memory_bytes = std::size_t{128} << 20;
+  // The tracker of the node's memory. If it is set, the port may use more than `memory_bytes` while the node has free
+  // memory. One request body is still limited to half of `memory_bytes`.
   std::shared_ptr<node::MemoryAccount> account = {};
 };
 

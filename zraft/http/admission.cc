@@ -9,10 +9,14 @@
 namespace zraft::http {
 namespace {
 
-constexpr std::size_t tiny_request_bytes = 512;                  // needs no ticket: a call's own memory covers it
-constexpr Duration admission_pause = Duration::milliseconds(1);  // the shortest time between two retries
-constexpr Duration silence_max = Duration::seconds(4);           // how long a silent request may keep others waiting
-constexpr std::size_t socket_bytes = std::size_t{128} << 10;     // Linux's default receive buffer
+// A request up to this size needs no reservation, because the memory that is counted for each call covers it.
+constexpr std::size_t tiny_request_bytes = 512;
+// The shortest time between two attempts to admit the waiting requests.
+constexpr Duration admission_pause = Duration::milliseconds(1);
+// While other requests wait for memory, an admitted request is ended if its client sends no more of the body for this
+// long.
+constexpr Duration silence_max = Duration::seconds(4);
+constexpr std::size_t socket_bytes = std::size_t{128} << 10;  // Linux's default receive buffer
 
 std::size_t running_max_of(const node::MemoryAccount* account) {
   constexpr std::int64_t part_of_limit = 32;
@@ -60,8 +64,8 @@ void Admission::await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry) 
   wait_for_room();
 }
 
-// Retries when memory is freed, and also on a timer: the first waiting request may end without getting memory, and must
-// not block the others then.
+// Schedules the next attempt to admit the waiting requests: when memory is freed, and also on a timer. The timer is
+// needed because the first request in the queue may end while it waits, and must then not block the requests behind it.
 void Admission::wait_for_room() {
   waiter_.wait_until(loop_.now() + silence_max / 8);
   waiter_.wait(bytes_.room());

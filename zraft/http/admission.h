@@ -31,9 +31,9 @@ class Admission {
         : from_(from), memory_(from.bytes_, bytes), running_(from.running_, bytes) {}
 
     void on_input() { silent_ = {}; }
-    // Call this every `interval` while the body is still arriving. Such a slow request keeps its memory, but stops
-    // counting as running. Returns false if the request must end, because its client is silent while other requests
-    // wait. Requires: the Admission still exists.
+    // Call this every `interval` while the body is still arriving. The request keeps its memory, but no longer counts
+    // against the limit for the requests that run at once. Returns false if the request must end, because its client
+    // has sent nothing for too long while other requests wait for memory. Requires: the Admission still exists.
     [[nodiscard]] bool may_go_on(Duration interval);
     void on_complete() { running_.set(memory_.bytes()); }
 
@@ -50,16 +50,19 @@ class Admission {
   Admission(const Admission&) = delete;
   Admission& operator=(const Admission&) = delete;
 
-  // Reserves memory and sets `ticket`; a tiny request needs no ticket. Returns false if the request must wait.
+  // Reserves memory for a request, and stores the reservation in `ticket`. A very small request is admitted without a
+  // reservation. Returns false if the request must wait.
   [[nodiscard]] bool admit(std::size_t request_bytes, std::shared_ptr<Ticket>& ticket) const;
   // Reserves memory for a request that has already arrived and cannot wait. Returns null if there is no memory.
   [[nodiscard]] std::shared_ptr<Ticket> take(std::size_t request_bytes) const;
   // Reserves the kernel memory that a socket needs while it is not read. Returns null if there is no memory; the caller
   // must then refuse the request.
   [[nodiscard]] node::Allowance::Share take_for_socket(std::size_t request_bytes) const;
-  // Queues a request. Once the request is first in the queue, calls `retry`, and again whenever memory is freed, until
-  // `retry` returns true. `retry` may call admit(). The queue is ordered by round numbers (turns), and a connection
-  // gets one request in each round. `last_turn` is the connection's latest round, initially 0; this call updates it.
+  // Queues a request that must wait for memory. Once the request is first in the queue, calls `retry`, and again
+  // whenever memory is freed, until `retry` returns true. `retry` may call admit().
+  //
+  // The queue is served in numbered rounds, with one request of each connection in a round. `last_turn` is the round of
+  // the connection's latest request, initially 0; this call updates it.
   void await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry);
   [[nodiscard]] bool has_waiting() const { return !waiting_.empty(); }
 
@@ -70,9 +73,11 @@ class Admission {
   node::Loop& loop_;
   const node::Allowance bytes_;
   const node::Allowance waiting_bytes_;
-  const node::Allowance running_ = {};  // counts the bytes of running requests; has no limit of its own
-  std::uint64_t turn_ = 0;              // the turn of the last request that left the queue
-  std::multimap<std::uint64_t, MoveOnlyFunction<bool()>> waiting_;  // by turn
+  // Counts the bytes of the admitted requests that are being served. admit() applies the limit.
+  const node::Allowance running_ = {};
+  std::uint64_t turn_ = 0;  // the round (see await()) of the last request that left the queue
+  // The `retry` callbacks of the waiting requests, by their round.
+  std::multimap<std::uint64_t, MoveOnlyFunction<bool()>> waiting_;
   bool is_retrying_ = false;
   node::RoomWaiter waiter_;
 };

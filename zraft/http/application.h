@@ -20,12 +20,14 @@
 
 namespace zraft::http {
 
-// The limits exceed normal client use. A request above a limit is refused at once, with a text that names the reason.
+// The limits of an HTTP port. Normal clients stay below them. A request above a limit is refused at once, with a text
+// that names the reason.
 struct Limits {
   // At the limit, a new connection replaces the one that has been idle longest. If none is idle, the new connection is
   // a spare connection, which answers only health checks and /metrics.
   std::size_t connections = 10'000;
-  // Memory for the connections themselves. When it is used up, the port acts as at the limit `connections`.
+  // The limit for the memory of the connections themselves. When it is used up, a new connection is treated as if the
+  // limit `connections` were reached.
   node::Allowance connection_bytes = {};
   std::size_t spare_connections = 256;
   std::size_t header_bytes = std::size_t{32} << 10;  // limit for one request's line and headers
@@ -33,18 +35,21 @@ struct Limits {
   // Limit for the unanswered requests and unread answers of all connections together. Above the limit, the connection
   // that uses the most memory is closed.
   node::Allowance memory_bytes = std::size_t{256} << 20;
-  // If set, unread answers count against `unread_bytes` instead of `memory_bytes`, and the application applies
-  // backpressure (ConnectionControl::has_room). While they use more than half of `unread_bytes`, a client that reads
-  // nothing for `stall_time` is disconnected.
+  // If `stall_time` is set, answers that clients have not read count against `unread_bytes` instead of `memory_bytes`,
+  // and the application applies backpressure (ConnectionControl::has_room). While such answers use more than half of
+  // `unread_bytes`, a client that reads nothing for `stall_time` is disconnected.
   std::optional<Duration> stall_time = std::nullopt;
-  std::optional<node::Allowance> unread_bytes = std::nullopt;  // nullopt: as much as `memory_bytes`
+  // The limit for answers that clients have not read; see `stall_time`. If nullopt, it is as large as `memory_bytes`.
+  std::optional<node::Allowance> unread_bytes = std::nullopt;
   // Timeouts, accurate to about `check_interval`.
   Duration request_time = Duration::seconds(20);  // for a handshake, and for a request to arrive completely
-  Duration idle_time = Duration::seconds(300);    // for HTTP/1.1 only: HTTP/2 may be idle for ever
-  Duration spare_time = Duration::seconds(5);     // a spare connection is closed after this time
+  // An idle HTTP/1.1 connection is closed after this time. HTTP/2 connections may be idle for ever.
+  Duration idle_time = Duration::seconds(300);
+  Duration spare_time = Duration::seconds(5);  // a connection above the limit `connections` is closed after this time
   Duration check_interval = Duration::seconds(1);
-  Duration farewell_time = Duration::seconds(2);  // for the last answers, when the server stops
-  bool needs_host = true;                         // refuses HTTP/1.1 without the header Host
+  // How long a stopping server waits for the requests in flight to be answered.
+  Duration farewell_time = Duration::seconds(2);
+  bool needs_host = true;  // if true, an HTTP/1.1 request without the header Host is refused
 
   [[nodiscard]] std::size_t unread_bytes_max() const { return (unread_bytes ? *unread_bytes : memory_bytes).size(); }
   // Returns a signal that is notified when a client has read part of its answers, and when
@@ -58,19 +63,20 @@ struct HttpRequest {
   std::string method = {};
   std::string path = {};  // with its query, if it has one
   std::string host = {};
-  std::string origin = {};    // empty: not from a web page
+  std::string origin = {};    // the header Origin; empty if the request is not from a web page
   std::string timeout = {};   // the header grpc-timeout
   std::string type = {};      // Content-Type
   std::string coding = {};    // Content-Encoding
   std::string accepted = {};  // Accept-Encoding
   Bytes body = {};
-  bool requires_leader = false;        // the header Grpc-Metadata-hasleader
-  std::string token = {};              // Grpc-Metadata-token, or else Authorization
-  node::Allowance::Share memory = {};  // reserved for the body by Application::admission(); may be null
+  bool requires_leader = false;  // true if the header Grpc-Metadata-hasleader demands a leader
+  std::string token = {};        // Grpc-Metadata-token, or else Authorization
+  // The memory that Application::admission() has reserved for the body. May be null.
+  node::Allowance::Share memory = {};
   // The next three fields are set only for HTTP/1.
   bool names_browser = false;   // User-Agent starts with "Mozilla/", or there is a Referer
-  bool has_language = false;    // Accept-Language
-  bool has_fetch_mode = false;  // Sec-Fetch-Mode
+  bool has_language = false;    // true if the header Accept-Language is present
+  bool has_fetch_mode = false;  // true if the header Sec-Fetch-Mode is present
 
   // True if a request without TLS may come from a web page. A page can suppress User-Agent and Referer, but it cannot
   // remove Accept-Language. Nor can it add Sec-Fetch-Mode, which browsers send only with TLS or to localhost. The
@@ -99,7 +105,8 @@ class HttpAnswer {
   virtual void respond(int status, HttpContent content) = 0;
   // Instead of respond(), sends an answer in parts, with the status 200.
   virtual void write_part(Bytes part) = 0;
-  // Sends the next `size` bytes of parts as one chunk of HTTP/1.1. If fewer follow, end_parts() ends the connection.
+  // Makes the next `size` bytes that write_part() gets form one HTTP/1.1 chunk. If end_parts() is called before that
+  // many bytes were written, it ends the connection.
   virtual void join_parts(std::size_t /*size*/) {}
   virtual void end_parts() = 0;
   [[nodiscard]] virtual std::size_t unsent_bytes() const = 0;

@@ -9,7 +9,8 @@
 namespace zraft::http {
 namespace {
 
-constexpr std::size_t kept_bytes_max = std::size_t{64} << 10;    // sent bytes that may stay in memory
+// Bytes that are already sent may stay at the front of the buffer up to this size, to save copying.
+constexpr std::size_t kept_bytes_max = std::size_t{64} << 10;
 constexpr std::size_t kept_capacity_max = std::size_t{4} << 10;  // capacity that an empty backlog may keep
 
 }  // namespace
@@ -39,7 +40,8 @@ void Backlog::move_to(Bytes& out, std::size_t size) {
   sent_ += size;
   if (sent_ == tail_.size()) {
     tail_.clear();
-    if (tail_.capacity() > kept_capacity_max) Bytes().swap(tail_);  // an assignment would keep the memory
+    // Swap to free the buffer, because assigning an empty string would keep its capacity.
+    if (tail_.capacity() > kept_capacity_max) Bytes().swap(tail_);
     sent_ = 0;
   } else if (sent_ > kept_bytes_max && sent_ > tail_.size() / 2) {
     tail_.substr(std::exchange(sent_, 0)).swap(tail_);

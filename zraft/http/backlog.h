@@ -15,7 +15,7 @@ namespace zraft::http {
 
 class Backlog {
  public:
-  // The caller may only append to this string.
+  // Returns the buffer at the end of the backlog. The caller may only append to it.
   [[nodiscard]] Bytes& tail() { return tail_; }
   void add(Piece piece);
   // Moves the first bytes to the end of `out`. Requires: size <= this->size().
@@ -32,7 +32,8 @@ class Backlog {
     bool is_shared = false;
   };
 
-  std::list<Part> parts_;  // the parts before the tail; a list, because an empty deque would allocate
+  // The bytes that precede `tail_`. A list, because even an empty deque would allocate memory.
+  std::list<Part> parts_;
   Bytes tail_;
   std::size_t sent_ = 0;  // bytes already sent from the front of the tail
   std::size_t shared_bytes_ = 0;

@@ -86,7 +86,8 @@ void Call::begin_events(std::function<void()> end) {
 }
 
 void Call::send_event(const client::Json& event) {
-  if (back_ == nullptr) return detach();  // the client may have gone before begin_events()
+  // The client has gone, perhaps even before begin_events(), so end the stream now.
+  if (back_ == nullptr) return detach();
   Bytes text = "data: " + client::line_of(event) + "\n";
   const bool is_slow = back_->unsent_bytes() > 0 && back_->unsent_bytes() + text.size() > events_bytes_max;
   if (is_slow) text = "data: " + client::line_of(ending_of({Code::busy, "events are read too slowly"})) + "\n";

@@ -23,12 +23,13 @@ class HttpServer;
 
 class Call final : public Exchange, public std::enable_shared_from_this<Call> {
  public:
-  // `presence` makes a stopping server wait for this call. The call holds it until it has answered, or has begun to
-  // send events.
+  // `presence` is a token: a stopping server waits as long as a call holds one. The call drops it when it has answered,
+  // or has begun to send events.
   Call(HttpServer& server, HttpAnswer& back, std::shared_ptr<const char> presence);
 
   [[nodiscard]] Request& request() { return request_; }
-  [[nodiscard]] const net::Requesters& requesters() const { return requesters_; }  // the client; empty: no TLS
+  // Returns the client's identity. It is empty without TLS.
+  [[nodiscard]] const net::Requesters& requesters() const { return requesters_; }
   // True if the client has closed the connection, or at least its sending side.
   [[nodiscard]] bool is_left() const { return back_ == nullptr || is_input_over_; }
 
@@ -64,14 +65,15 @@ class Call final : public Exchange, public std::enable_shared_from_this<Call> {
   void send(Response response);
 
   HttpServer& server_;
-  HttpAnswer* back_;  // null: the client has its answer, or has gone
+  // The object that sends the response. Null once the client has its answer, or has gone.
+  HttpAnswer* back_;
   net::Requesters requesters_;
   std::shared_ptr<const char> presence_;
   Request request_;
   std::vector<MoveOnlyFunction<void(const Error&)>> audited_;
   std::vector<std::shared_ptr<void>> kept_;
   bool is_input_over_ = false;
-  bool is_quiet_ = false;  // no event since the last check
+  bool is_quiet_ = false;  // true if no event was sent since the last check()
   std::function<void()> end_events_;
 };
 using CallPtr = std::shared_ptr<Call>;

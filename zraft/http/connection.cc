@@ -15,10 +15,12 @@
 namespace zraft::http {
 namespace {
 
-constexpr std::size_t small_backlog_bytes = std::size_t{16} << 10;  // every connection may have this much unread
+// Every connection may hold this many bytes of unread answers. Below this amount, its client counts as keeping up.
+constexpr std::size_t small_backlog_bytes = std::size_t{16} << 10;
 // A client has proved that it reads once this much was written to it, which is more than socket buffers hold.
 constexpr std::size_t proof_of_reading_bytes = std::size_t{512} << 10;
-constexpr std::size_t control_bytes_max = 64;  // a write up to this size counts as a ping, not as progress
+// Output up to this size may be a mere ping, so sending it does not show that the client reads its answers.
+constexpr std::size_t control_bytes_max = 64;
 
 }  // namespace
 
@@ -30,7 +32,8 @@ Connection::Connection(Connections& all, std::shared_ptr<net::TcpConnections> sh
       own_bytes_(all.application().limits().connection_bytes, own_bytes) {}
 
 Result<> Connection::take(BytesView input) {
-  if (is_finished_) return {};  // the client may still be sending a request that was refused
+  // The last answer is sent, so discard further input. It may be the rest of a refused request.
+  if (is_finished_) return {};
   if (protocol_ == nullptr && !choose_protocol(input)) return {};
   const Bytes first = std::exchange(first_bytes_, {});
   if ((first.empty() || protocol_->receive(first)) && (input.empty() || protocol_->receive(input))) return {};
@@ -76,11 +79,11 @@ std::size_t Connection::memory() const {
   return protocol_->memory() - (all_.application().limits().stall_time ? protocol_->unread_bytes() : 0);
 }
 
-// True if this connection may queue more output. How much of the port's memory for unread answers may be in use depends
-// on the client:
+// True if this connection may queue more output, which is so while the unread answers of all connections use less than
+// a certain part of their limit. That part depends on this connection's client:
 //   - half, if the client has a backlog, so that a slow client does not delay those that keep up;
 //   - three quarters, if it keeps up, but has not read enough yet to show that it reads at all;
-//   - all of it, if it keeps up and has read `proof_of_reading_bytes`.
+//   - the whole limit, if it keeps up and has read `proof_of_reading_bytes`.
 bool Connection::has_room() const {
   const std::size_t quarters = unread_bytes_ >= small_backlog_bytes      ? 2
                                : written_bytes_ < proof_of_reading_bytes ? 3
@@ -131,7 +134,8 @@ bool Connection::end_input() {
 }
 
 std::optional<Duration> Connection::silence() const {
-  if (is_spare_) return std::nullopt;  // a spare connection is above the limit, so closing it frees no slot
+  // Never report a connection above the port's limit (a spare one) as idle, because closing it frees no slot.
+  if (is_spare_) return std::nullopt;
   return protocol_ == nullptr || is_finished_ ? std::optional(waited_) : protocol_->silence();
 }
 

@@ -33,7 +33,8 @@ class Connection final : public net::TcpConnection, public ConnectionControl {
   [[nodiscard]] bool is_spare() const override { return is_spare_; }
   [[nodiscard]] bool has_room() const override;
   [[nodiscard]] bool can_hold(std::size_t size) const override;
-  [[nodiscard]] std::optional<Duration> silence() const;  // idle time; nullopt if the connection must be kept
+  // Returns how long the connection has been idle, or nullopt if it must not be closed to make room for another.
+  [[nodiscard]] std::optional<Duration> silence() const;
 
   std::size_t position = 0;  // index in the port's list of connections
 
@@ -43,7 +44,8 @@ class Connection final : public net::TcpConnection, public ConnectionControl {
   void on_all_sent() override;
   [[nodiscard]] bool end_input() override;
   [[nodiscard]] std::size_t memory() const override;
-  void on_closed(const Error& why) override;  // also destroys the calls, so it must not run inside a call
+  // Also destroys the connection's requests, so it must not be called from a request's handler.
+  void on_closed(const Error& why) override;
   [[nodiscard]] bool choose_protocol(BytesView& input);
   void count_unread();
   [[nodiscard]] bool is_stalled();
@@ -51,12 +53,14 @@ class Connection final : public net::TcpConnection, public ConnectionControl {
   Connections& all_;
   const bool is_spare_;
   node::Allowance::Charge own_bytes_;
-  Duration age_;                        // counted only for a spare connection (one above the port's limit)
+  // The time since the connection was accepted. Counted only for a connection above the port's limit.
+  Duration age_;
   std::unique_ptr<Protocol> protocol_;  // null until the first bytes have arrived
   Bytes first_bytes_;                   // buffered until they suffice to choose the protocol
   bool is_finished_ = false;            // all output is sent; waiting for the client to close
   Duration waited_;                     // time spent waiting for the first bytes, or for the client to close
-  std::size_t unread_bytes_ = 0;        // this connection's share of the port's total; 0 without Limits::stall_time
+  // The bytes of answers that this client has not read, as counted in the port's total. 0 without Limits::stall_time.
+  std::size_t unread_bytes_ = 0;
   std::uint64_t written_bytes_ = 0;
   Duration stalled_;  // time since the client last read any of the unread bytes
 };

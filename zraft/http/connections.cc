@@ -12,7 +12,8 @@
 namespace zraft::http {
 namespace {
 
-constexpr Duration time_to_leave = Duration::milliseconds(50);  // lets requests in transit arrive
+// A graceful shutdown first waits this long, so that requests that are already on their way can arrive.
+constexpr Duration time_to_leave = Duration::milliseconds(50);
 constexpr Duration look_pause = Duration::milliseconds(5);
 // The limit on spare connections (those accepted only for health checks and metrics) while file descriptors are scarce.
 // The log and the links to other nodes need the descriptors.
@@ -85,8 +86,8 @@ void Connections::remove(const Connection& connection) {
   connections_.pop_back();
 }
 
-// Bytes that a full socket does not accept stay queued. So writes shrink when memory is short, and all queues together
-// stay within the limit.
+// Returns how many bytes a connection may queue for its socket at once. Whatever a full socket does not accept stays in
+// memory. So the size is smaller when memory is short, to keep all queues together within the limit.
 std::size_t Connections::write_size() const {
   return shared_->inbound_bytes < shared_->bytes_max / 4 ? large_write_bytes : small_write_bytes;
 }

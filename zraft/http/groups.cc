@@ -60,7 +60,8 @@ void GroupRequests::check_store(Then<Result<>> then) {
   });
 }
 
-// Cancels only after a delay, because a half-closed client that awaits its answer looks like a client that has gone.
+// Calls `cancel` once the client of `caller` has disconnected. It checks on a timer instead of at once, because a
+// client that has closed only its sending side looks the same, but still awaits its answer.
 void GroupRequests::cancel_when_left(std::weak_ptr<Call> caller, std::function<void()> cancel) {
   if (caller.expired()) return;
   loop_.wake_at(loop_.now() + left_check_interval,

@@ -39,7 +39,8 @@ class GroupRequests {
               Then<Result<client::Committed>> then, const CallPtr& caller = nullptr);
   // Calls `then` without an error if the group is a key-value store. Another state machine could misinterpret a write.
   void check_store(Then<Result<>> then);
-  // Sends a request that is safe to retry, because the group detects duplicates. `refresh` runs before each attempt.
+  // Sends a request and retries it as needed. The request must be one whose duplicates the group detects. `refresh` may
+  // update the request before each attempt.
   void repeat(const net::Requesters& requesters, net::RequestBody request, Then<client::Repeated> then,
               Then<net::RequestBody&> refresh = nullptr, const CallPtr& caller = nullptr);
   void status(Duration timeout, Then<std::vector<client::MemberStatus>> then);
@@ -72,26 +73,29 @@ class Groups {
  public:
   using Then = MoveOnlyFunction<void(GroupRequests& group, net::RequestBody& request)>;
 
-  // `node`: the settings for the clients of all groups, without the group's name.
+  // `node` holds the client settings that all groups share. It names no group.
   Groups(node::Loop& loop, node::Network& network, client::Settings node, Random random, roles::Guard& guard);
 
-  // Refuses the call early if the client may not send `wanted` to this group. Otherwise calls `then` with `wanted`,
-  // limited to the client's own sessions. The group exists at least as long as the call.
+  // Refuses the call if it is already clear that the client may not send `wanted` to this group. Otherwise restricts
+  // `wanted` to the client's own sessions, and passes it to `then` with the group's GroupRequests. That object lives at
+  // least as long as the call.
   void open(const CallPtr& call, const std::string& group, net::RequestBody wanted, Then then);
   // Like open(), for a write to the keys of the group that the request names.
   void open_to_write(const CallPtr& call, const kv::Command& wanted, Then then);
   // Runs the query, and calls `then` with the answer. Refuses the call if the query fails.
   void read(const CallPtr& call, const kv::Query& query, net::ReadChoice choice,
             GroupRequests::Then<const kv::Answer&> then);
-  // Watches the roles for a waiting call. Calls `end` as soon as the call's client is no longer allowed to send
-  // `wanted`.
+  // Calls `end` as soon as a change of the access roles forbids the call's client to send `wanted`. This is for calls
+  // that wait for a long time.
   void follow_roles(const CallPtr& call, net::RequestBody wanted, std::function<void(Call&, const Error&)> end);
   void on_roles_changed(const roles::HasLost& has_lost) const { role_subscribers_.tell(has_lost); }
 
  private:
   struct Open {
     std::unique_ptr<GroupRequests> group;
-    std::uint64_t used = 0;  // the value of `uses_` at the last use
+    // The value of the counter `uses_` when this group was last used. The lowest value marks the least recently used
+    // group.
+    std::uint64_t used = 0;
   };
   [[nodiscard]] GroupRequests& group(const std::string& name);
 

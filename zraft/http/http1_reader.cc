@@ -97,7 +97,8 @@ Http1Reader::Taken Http1Reader::take_head(BytesView& input) {
   if (before == 0 && input[0] != '\r' && input[0] != '\n' && !is_token(input.substr(0, 1))) {
     return refuse(400, "this is not HTTP; if the client uses TLS, it must not");
   }
-  // Takes one line, so pipelined requests are not copied. One byte beyond the limit reveals an oversized head.
+  // Copy only one line from `input`, so that the pipelined requests behind this head are not copied. Copy at most one
+  // byte more than the head's limit, which is enough to detect an oversized head.
   const std::size_t line = std::min(input.find('\n'), input.size() - 1) + 1;
   const std::size_t taken = std::min(line, head_bytes_max_ + 1 - before);
   text_ += input.substr(0, taken);

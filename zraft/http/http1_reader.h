@@ -33,8 +33,8 @@ class Http1Reader {
   // Returns true, only once, if the client waits for "100 Continue" before it sends the body.
   [[nodiscard]] bool take_expectation();
   [[nodiscard]] bool is_between_requests() const { return state_ == State::head && text_.empty(); }
-  // Returns the expected size of the body. For an incomplete chunked body, returns the size announced so far while that
-  // is at most `small_bytes`, and Limits::body_bytes after that.
+  // Returns the expected size of the body. The size of an incomplete chunked body is unknown. For such a body, returns
+  // the sum of the chunk sizes so far if that is at most `small_bytes`, and otherwise the limit Limits::body_bytes.
   [[nodiscard]] std::size_t body_bytes(std::size_t small_bytes) const;
   [[nodiscard]] std::size_t memory() const { return text_.size() + request_.body.size(); }
 

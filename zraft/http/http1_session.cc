@@ -62,7 +62,8 @@ bool Http1Session::receive(BytesView input) {
 // Starts the requests in `input` in order, and stops at the first one that is not answered at once.
 void Http1Session::take(BytesView& input) {
   while (!input.empty() && exchange_ == nullptr && !is_last_ && !is_paused_ && output_.size() < output_max) {
-    if (reader_.is_between_requests()) waited_ = {};  // not reset for each byte: the timeout is per request
+    // Restart the timeout only when a request begins, because it limits the time for the whole request to arrive.
+    if (reader_.is_between_requests()) waited_ = {};
     const auto taken = reader_.take(input);
     is_head_ = reader_.request().method == "HEAD";
     if (!taken) {
@@ -75,8 +76,8 @@ void Http1Session::take(BytesView& input) {
   }
 }
 
-// Returns false if the request must wait for memory. A small body is admitted only once it is complete, because a
-// chunked body may still grow.
+// Reserves memory for the body of the arriving request. Returns false if the request must wait for memory. For a small
+// body, the reservation is put off until the body is complete, because a chunked body may still grow.
 bool Http1Session::admit() {
   const Admission* const admission = application_.admission();
   const std::size_t size = reader_.body_bytes(Admission::small_bytes);
@@ -96,7 +97,7 @@ void Http1Session::await_admission() {
     waited_ = {};
     connection_.pause(false);
     start_request();
-    connection_.want_flush();  // produce() then also handles the buffered input
+    connection_.want_flush();  // this schedules produce(), which also handles the input that was buffered meanwhile
     return true;
   });
 }
@@ -136,12 +137,13 @@ void Http1Session::take_waiting() {
   if (is_last_) input = {};
   taken_ = waiting_.size() - input.size();
   if (taken_ < input.size()) return;
-  Bytes(input).swap(waiting_);  // an assignment would keep the memory
+  Bytes(input).swap(waiting_);  // swap to free the old buffer, because an assignment would keep its capacity
   taken_ = 0;
 }
 
 void Http1Session::end_request() {
-  if (is_head_ && has_parts_) exchange_->detach();  // the exchange would go on writing
+  // The answer to HEAD has no body, so stop a handler that would go on writing parts of one.
+  if (is_head_ && has_parts_) exchange_->detach();
   exchange_ = nullptr;
   has_parts_ = false;
   body_size_ = 0;
@@ -149,7 +151,8 @@ void Http1Session::end_request() {
   reader_.next();
 }
 
-// A request in progress may still be answered, because programs such as nc close their side after sending it.
+// Called when the client has closed its sending side. Returns true if an answer will still be sent. A request in
+// progress is not cancelled, because programs such as nc close their side right after sending it.
 bool Http1Session::end_input() {
   is_input_over_ = true;
   if (exchange_ == nullptr) return !output_.is_empty();
@@ -160,13 +163,15 @@ std::optional<Duration> Http1Session::silence() const {
   return exchange_ == nullptr && !is_paused_ ? std::optional(waited_) : std::nullopt;
 }
 
-// produce() runs in its own task, so no function of the exchange is on the stack and the exchange may be destroyed.
+// This function may destroy `exchange_`, the handler of an answered request. That is safe, because it runs in a loop
+// task of its own, so no function of the handler is on the stack.
 void Http1Session::produce(Bytes& out, std::size_t size_max) {
   if (exchange_ != nullptr && is_answered_) end_request();
   if (exchange_ == nullptr && !waiting_.empty() && !is_paused_) take_waiting();
   if (output_.is_empty()) return;
   output_.move_to(out, std::min(output_.size(), size_max));
-  if (reader_.is_between_requests()) waited_ = {};  // a client that reads is not idle
+  // The client is still receiving an answer, so restart the idle timeout, unless the timeout of a new request runs.
+  if (reader_.is_between_requests()) waited_ = {};
   if (!output_.is_empty()) return;
   if (exchange_ != nullptr && !is_answered_) exchange_->on_sent();
   if (exchange_ == nullptr && !waiting_.empty() && !is_paused_) connection_.want_flush();

@@ -65,15 +65,18 @@ class Http1Session final : public Protocol, public HttpAnswer {
   Application& application_;
   ConnectionControl& connection_;
   Http1Reader reader_;
-  std::shared_ptr<Exchange> exchange_;  // null: no request is being answered
-  bool is_answered_ = false;            // the answer is complete, but the exchange still exists
-  bool is_head_ = false;                // the request is HEAD, so the answer has no body
-  std::size_t body_size_ = 0;           // size of the current request's body, if it has no admission ticket
+  // The handler of the current request. Null if no request is being answered.
+  std::shared_ptr<Exchange> exchange_;
+  bool is_answered_ = false;  // true if the answer is complete, although `exchange_` may still exist
+  bool is_head_ = false;      // the request is HEAD, so the answer has no body
+  // The size of the current request's body, or 0 if an Admission::Ticket already counts that memory.
+  std::size_t body_size_ = 0;
   bool has_parts_ = false;
   std::size_t joined_bytes_ = 0;  // the minimum size of the next chunk
   std::size_t chunk_left_ = 0;    // bytes still to write in the current chunk
   bool is_last_ = false;          // the connection ends after this answer
-  bool is_leaving_ = false;       // the next answer is the last one
+  // True if the server will stop soon, so the connection ends after answering the next request.
+  bool is_leaving_ = false;
   bool is_input_over_ = false;
   Backlog output_;
   Bytes waiting_;          // input that arrived while a request was being answered

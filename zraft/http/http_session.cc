@@ -58,9 +58,9 @@ void HttpSession::commit(const kv::Transaction& transaction, GroupRequests::Then
   });
 }
 
-// A write's sequence number is this node's clock plus `ahead`. The group refuses the number as bad_request if another
-// node has acknowledged a later one. That node's clock is then ahead of this node's clock, so the write is retried with
-// a larger `ahead`.
+// Sends a write in the session. Its sequence number is the time on this node's clock plus `ahead`. Another node with a
+// clock that is further ahead may have acknowledged a higher number for the same session. The group then refuses this
+// write as bad_request, and the write is retried with a larger `ahead`.
 void HttpSession::write(Bytes command, Duration ahead, GroupRequests::Then<Result<client::Committed>> then,
                         const CallPtr& caller) const {
   const std::uint64_t number = numbers_->begin(ahead);

@@ -16,10 +16,14 @@ namespace {
 
 using client::Json;
 
-constexpr std::size_t depth_max = 16;            // nesting limit; the library copies values recursively
-constexpr std::size_t fields_max = 64;           // per object; the library's name lookup is linear
-constexpr std::size_t repeated_shown_max = 100;  // characters of a name in an error
-constexpr std::size_t cause_max = 200;           // characters of the library's text in an error
+// The deepest nesting allowed. It is limited because the JSON library copies values recursively.
+constexpr std::size_t depth_max = 16;
+// The most fields in one object. They are limited because the JSON library looks up names in linear time.
+constexpr std::size_t fields_max = 64;
+// An error message shows at most this many characters of a duplicate field's name.
+constexpr std::size_t repeated_shown_max = 100;
+// An error message shows at most this many characters of the JSON library's own message.
+constexpr std::size_t cause_max = 200;
 
 // The SAX parser calls this handler for each token, until the handler returns false.
 class ShapeCheck final : public nlohmann::json_sax<Json> {

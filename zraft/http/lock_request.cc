@@ -60,9 +60,9 @@ void LockRequest::begin() {
   enter();
 }
 
-// Renews the session on a timer of its own, because the other steps may wait behind large writes. The renewal also
-// detects that the session has ended, which the lock's queue may not show: after the group was recreated, the key of an
-// old session stays in the queue for a while.
+// Renews the session periodically, apart from the lock request's other steps, because those may wait behind large
+// writes. The renewal also detects that the session has ended. The queue of the lock's waiters may not show that: after
+// the group was recreated, the key of an old session stays in the queue for a while.
 void LockRequest::keep_alive_later() {
   loop_.wake_at(loop_.now() + keep_alive_interval, [weak = weak_from_this()] {
     const auto self = weak.lock();
@@ -99,8 +99,8 @@ void LockRequest::deny(const Error& why) {
   wake();
 }
 
-// Ends the request with the error. If the client has lost its role, the node first removes the client from the lock's
-// queue. The node uses its own rights for that.
+// Ends the request with the error `why`. If `why` says that the client has lost its access rights, first removes the
+// client from the lock's queue. That removal uses the node's own rights.
 void LockRequest::give_up(const Error& why) {
   if (why.code != Code::denied || requesters_.empty()) return end(refusal_of(why));
   denial_ = why;
@@ -111,7 +111,8 @@ void LockRequest::give_up(const Error& why) {
 void LockRequest::decide(const client::Candidates& queue) {
   const auto own = queue.find(key_);
   if (own == queue.all().end() || has_expired_) {
-    // Another request of the session created the key and has since removed it, so this request enters the queue again.
+    // If this request has not written the session's key in the queue (`made_` is 0), another request of the session
+    // has, and has since removed the key. So enter the queue again.
     if (made_ == 0 && !has_expired_ && !call_->is_left()) return enter();
     return end(refusal_of({Code::session_expired, "the session has ended, or has released the lock"}));
   }
@@ -122,7 +123,9 @@ void LockRequest::decide(const client::Candidates& queue) {
   own->item.version == made_ ? leave(queue.all().front().item, std::move(refusal)) : end(std::move(refusal));
 }
 
-// Leaves the queue only if the holder is unchanged. Otherwise another request of the session may have got the lock.
+// Removes this session from the lock's queue, and then answers with `refusal`. The removal takes effect only if
+// `holder` still has the lock. Otherwise this session may have got the lock, and another of its requests may rely on
+// that.
 void LockRequest::leave(const kv::KeyValue& holder, Response refusal) {
   session_.group().commit(
       requesters_, kv::Transaction().if_version(holder.key, holder.version).if_version(key_, made_).remove(key_),

@@ -25,8 +25,8 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   LockRequest(CallPtr call, HttpSession session, Duration wait);
 
   void begin();
-  // Called when the client has lost its role. Takes the client out of the queue, and then answers with this error. A
-  // client that has the lock by then keeps it.
+  // Called when the client has lost its access rights. Takes the client out of the lock's queue, and then answers with
+  // `why`. A client that has the lock by then keeps it.
   void deny(const Error& why);
 
  private:
@@ -41,13 +41,14 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   void end(Response response);
 
   const CallPtr call_;
-  net::Requesters requesters_ = call_->requesters();  // cleared after a denial, so the node acts in its own name
+  // The client in whose name the node acts. Cleared when the client loses its rights; the node then uses its own.
+  net::Requesters requesters_ = call_->requesters();
   const HttpSession session_;
   node::Loop& loop_;
   const Instant deadline_;
   const std::string name_;
-  const Bytes key_;         // this candidate's key in the queue
-  std::uint64_t made_ = 0;  // the version of the key, if this request has written it
+  const Bytes key_;         // the key that represents this session in the lock's queue
+  std::uint64_t made_ = 0;  // the version of `key_` if this request has written that key, and otherwise 0
   std::optional<Error> denial_;
   client::WatchNumber watch_;
   node::TimerId timer_;

@@ -23,14 +23,16 @@ namespace zraft::http {
 class NodeMonitor {
  public:
   struct Options {
-    std::vector<std::string> directories = {};  // the metrics show their free space
-    const RecentLog* log = nullptr;             // the metrics count its lines; may be null
+    std::vector<std::string> directories = {};  // the directories whose free disk space the metrics show
+    // The node's log output, whose lines the metrics count. May be null.
+    const RecentLog* log = nullptr;
     health::EtcdNotes notes = {};
-    bool is_read_only = false;  // the port has no routes for keys, for the log and for changes of members
+    // True if the HTTP port offers no access to keys or to the log, and no changes of members.
+    bool is_read_only = false;
   };
 
-  // `client`: its first host must be this node; it reaches the other nodes over the network. Requires: the references
-  // outlive this object, and the loop does not run while this object is destroyed.
+  // The first host of `client` must be this node. `client` reaches the other nodes over the network. Requires: the
+  // references outlive this object, and the loop does not run while this object is destroyed.
   NodeMonitor(node::Loop& loop, client::AsyncClient& client, host::EmbeddedAccess& access, Options options);
 
   // Builds the overview as JSON (overview.h). With many groups this is slow, so the function may run on any thread.
@@ -38,8 +40,8 @@ class NodeMonitor {
   // Calls `then` within seconds, with the number of members in the cluster and a function that builds the overview.
   // Concurrent callers share one round of status requests.
   void overview(OverviewScope scope, MoveOnlyFunction<void(std::size_t members, MakeOverview make)> then);
-  // Calls `then` within seconds with the metrics that add_node() writes, without memory metrics and addresses. The text
-  // is empty if the node does not answer.
+  // Calls `then` within seconds with the text of zraft's own metrics (see add_node()), without memory metrics and
+  // addresses. The text is empty if the node does not answer.
   void metrics(MoveOnlyFunction<void(std::string)> then);
 
  private:

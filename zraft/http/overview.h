@@ -14,10 +14,11 @@ namespace zraft::http {
 
 constexpr std::size_t overview_groups_max = 30;
 
-// What a caller gets to see.
+// Limits what the overview of the cluster shows to a caller.
 struct OverviewScope {
-  std::string filter = {};   // lists only the groups whose names contain this text
-  bool hides_nodes = false;  // shows no more than the metrics do: no addresses, and no problem texts
+  std::string filter = {};  // lists only the groups whose names contain this text
+  // If true, the overview omits addresses and problem texts, so it reveals no more than the metrics do.
+  bool hides_nodes = false;
 };
 
 // Returns the overview, with the groups that have a problem first. `now_ms`: the Unix time when the nodes answered.

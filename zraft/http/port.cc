@@ -68,7 +68,8 @@ Result<std::unique_ptr<Port>> Port::open(const PortOptions& options, net::EventL
     }
     const net::Url twin{.address = url.address, .is_unix = url.is_unix, .has_tls = !url.has_tls};
     const bool has_both_forms = std::ranges::find(*urls, twin) != urls->end();
-    if (has_both_forms && !url.has_tls) continue;  // one socket serves the URL with and without TLS
+    // If an address is listed both with and without TLS, the socket of the TLS URL serves both, so skip the other URL.
+    if (has_both_forms && !url.has_tls) continue;
     if (const Result<> opened = port->listen(loop, options.name, url, has_both_forms); !opened) return fail(opened);
   }
   return port;

@@ -25,12 +25,16 @@ namespace zraft::http {
 class Connections;
 
 struct PortOptions {
-  std::string name = {};                      // for messages, for example "admin port"
-  std::string listen = {};                    // "HOST:PORT", or URLs with commas; port 0: any free one
-  std::shared_ptr<net::TlsContext> tls = {};  // null: no TLS. Among URLs, only https and unixs use TLS
-  bool has_http2 = false;                     // offer HTTP/2 to clients with TLS
-  LogSink log = {};                           // for problems of the port; may be null
-  bool has_roles = false;  // true: a client without a certificate is checked against the roles too, as anonymous
+  std::string name = {};  // the port's name in messages, for example "admin port"
+  // Where to listen: "HOST:PORT", or URLs separated by commas. The port number 0 means any free port.
+  std::string listen = {};
+  // Null means no TLS. If `listen` has URLs, only those with the scheme https or unixs use TLS.
+  std::shared_ptr<net::TlsContext> tls = {};
+  bool has_http2 = false;  // offer HTTP/2 to clients with TLS
+  // Gets the messages about problems of the port. May be null.
+  LogSink log = {};
+  // If true, the access roles also apply to a client without a certificate, which counts as anonymous.
+  bool has_roles = false;
 };
 
 // Returns the URLs that PortOptions::listen stands for. `has_tls` applies to the form "HOST:PORT". Errors: bad_request.
@@ -52,7 +56,8 @@ class Port {
 
   // The URLs on which the port listens, with the port numbers that were actually bound.
   [[nodiscard]] const std::vector<net::Url>& urls() const { return urls_; }
-  [[nodiscard]] const std::string& address() const { return address_; }  // the first "HOST:PORT"; empty: there is none
+  // Returns the first "HOST:PORT" on which the port listens, or "" if it has no such address.
+  [[nodiscard]] const std::string& address() const { return address_; }
 
  private:
   explicit Port(std::shared_ptr<Connections> connections);

@@ -34,9 +34,10 @@ class ConnectionControl {
   // Schedules Protocol::produce() in a task of its own. Several calls in one turn of the loop cause only one flush.
   virtual void want_flush() = 0;
   virtual void pause(bool /*is_paused*/) {}  // pauses or resumes reading; a little input may still arrive
-  [[nodiscard]] virtual const node::Principal* client() const = 0;  // null: unknown
+  // Returns the client's identity, or null if it is unknown.
+  [[nodiscard]] virtual const node::Principal* client() const = 0;
   [[nodiscard]] virtual std::string client_address() const = 0;
-  // The value of the header Date. Empty: there is no clock.
+  // Returns the value for the header Date, or "" if the connection has no clock.
   [[nodiscard]] virtual std::string date() const { return {}; }
   // True if the connection is above the port's connection limit, so it answers only probes and metrics.
   [[nodiscard]] virtual bool is_spare() const { return false; }
@@ -57,9 +58,9 @@ class Protocol {
   [[nodiscard]] virtual bool end_input() { return false; }
   // True if the connection must end once the remaining output is sent.
   [[nodiscard]] virtual bool is_over() const = 0;
-  // Returns the bytes of incomplete requests that have no Admission::Ticket, plus unread_bytes().
+  // Returns the memory in use: unread_bytes(), plus the bytes of incomplete requests that no Admission::Ticket counts.
   [[nodiscard]] virtual std::size_t memory() const = 0;
-  // Returns the bytes of answers that produce() has not output yet, not counting shared pieces.
+  // Returns the bytes of answers that produce() has not output yet. Buffers that several answers share do not count.
   [[nodiscard]] virtual std::size_t unread_bytes() const = 0;
   // Returns how long the connection has been idle; nullopt if it is busy, or if the protocol allows idle connections.
   [[nodiscard]] virtual std::optional<Duration> silence() const { return std::nullopt; }

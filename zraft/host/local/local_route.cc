@@ -21,8 +21,9 @@ net::Reply too_many_waiting() {
   return {.error = {Code::busy, "too many requests wait for a thread of this node: send less; nothing was changed"}};
 }
 
-// Returns the certificate with which a route's requests are sent. If certificates name nodes, a front end has the
-// certificate of its node.
+// Returns the identity under which a route sends its requests, as a certificate would give it on a network connection.
+// `origin` is set only for the route of a front end (the HTTP or etcd server). If connections have certificates
+// (`names_nodes`), the front end gets the name of its node. Otherwise the identity is nameless or null.
 std::shared_ptr<const node::Principal> sender_for(const LocalPort::Facts& node, std::optional<net::Origin> origin) {
   if (!origin || (origin == net::Origin::node && !node.names_nodes)) return nullptr;
   if (!node.names_nodes) return std::make_shared<node::Principal>();
@@ -33,7 +34,8 @@ std::shared_ptr<const node::Principal> sender_for(const LocalPort::Facts& node, 
 
 // The state that the shards need to send answers back to the route's loop. It may outlive the route.
 struct LocalRoute::Mailbox {
-  // The mutex is held while a reply is posted, so no loop is used after its route has gone.
+  // Posts `reply` to the route's loop. Holds the mutex meanwhile, so the route cannot be destroyed while its loop is
+  // used.
   void post(const std::shared_ptr<Mailbox>& self, std::shared_ptr<Answer> answer, net::Reply&& reply, bool is_query) {
     std::size_t bytes = is_of_front_end ? bytes_of_answer(reply) : 0;
     if (bytes <= small_message_bytes) bytes = 0;
@@ -59,10 +61,13 @@ struct LocalRoute::Mailbox {
   const std::size_t query_bytes_max;
   const raft::Version version;
   node::Loop* loop;  // null once the route is destroyed. The route's own loop reads it without the mutex
-  std::vector<std::atomic<std::size_t>> posted_bytes;  // of the requests that wait for each shard
+  // For each shard, the bytes of the requests that were posted to it and have not started yet.
+  std::vector<std::atomic<std::size_t>> posted_bytes;
   std::mutex mutex = {};
-  std::atomic<std::size_t> waiting_bytes = 0;  // of large answers that are posted, but not delivered yet
-  bool is_calling = false;                     // the route is making a direct call into the shard on its own loop
+  // The bytes of the large answers that were posted to `loop` and are not delivered yet.
+  std::atomic<std::size_t> waiting_bytes = 0;
+  // True while run_at() calls a shard directly, which it does if the shard runs on the route's own loop.
+  bool is_calling = false;
 };
 
 LocalRoute::LocalRoute(std::shared_ptr<LocalPort> port, node::Loop& loop, std::optional<net::Origin> front_end)
@@ -83,9 +88,9 @@ bool LocalRoute::has_address(const std::string& address) const {
   return address == port_->facts().address || (is_own_ && is_own_(address));
 }
 
-// Returns a callback that delivers replies to `answer` on this route's loop. A reply that arrives during a direct call
-// is posted, and not delivered inside the call. Later replies to the same request are then posted too, to keep their
-// order.
+// Returns a callback with which `shard` delivers replies to `answer` on this route's loop. If the shard runs on that
+// loop, the callback normally calls `answer` directly. But a reply that is ready before run_at() returns is posted.
+// Later replies to the same request are then posted too, to keep their order.
 LocalRoute::Answer LocalRoute::way_back(std::size_t shard, Answer answer, bool is_query) {
   return [mailbox = mailbox_, is_near = is_on(shard), is_query, answer = std::move(answer),
           posted = std::shared_ptr<Answer>()](net::Reply&& reply) mutable {
@@ -99,7 +104,8 @@ LocalRoute::Answer LocalRoute::way_back(std::size_t shard, Answer answer, bool i
   };
 }
 
-// Small requests may fill twice the limit, so that large writes cannot block the renewal of a lease.
+// Runs `call` on the loop of `shard`, or refuses it if more than `posted_bytes_max` of requests wait for that loop. For
+// a small request the limit is twice as high, so that large writes cannot block the renewal of a lease.
 template <class Call>
 void LocalRoute::run_at(std::size_t shard, std::size_t bytes, Call call, Answer back) {
   if (!is_on(shard)) {
@@ -122,8 +128,9 @@ void LocalRoute::call(std::size_t shard, MoveOnlyFunction<void(Host&, Answer)> c
   run_at(shard, memory_of(net::GetStatus{}), std::move(call), way_back(shard, std::move(answer), /*is_query=*/false));
 }
 
-// A front end's request counts against `at_host_` if the host serves it rather than a member. It counts until it is
-// answered, because the host may post it on to any shard.
+// Passes the request to its shard. If a front end sends a request that the host serves itself (not a read, write or
+// session request), the request's memory counts against the limit `at_host_`. It counts until the answer, because the
+// host may pass the request on to any shard.
 void LocalRoute::serve(net::Request&& request, net::Requesters requesters, Answer answer) {
   const LocalPort::Facts& node = port_->facts();
   const bool is_query = std::holds_alternative<net::Query>(request.body);
@@ -137,7 +144,8 @@ void LocalRoute::serve(net::Request&& request, net::Requesters requesters, Answe
     back = [share = std::move(share), back = std::move(back)](net::Reply reply) mutable { back(std::move(reply)); };
   }
   if (auto* open = std::get_if<net::OpenSession>(&request.body); open && front_end_ && node.names_nodes) {
-    if (open->client.empty()) open->client = node.hello.name;  // as roles::sign() would
+    // The session belongs to the client that opens it, which is this node. roles::sign() has the same rule.
+    if (open->client.empty()) open->client = node.hello.name;
   }
   roles::Caller caller = front_end_ ? roles::Caller(sender_, std::move(requesters)) : roles::Caller::this_node(handle_);
   auto serve = [shard, request = std::move(request), caller = std::move(caller)](Host& host, Answer reply_to) mutable {

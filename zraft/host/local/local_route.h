@@ -22,9 +22,9 @@ namespace zraft::host {
 
 class LocalRoute final : public client::LocalNode {
  public:
-  // If the caller is a front end, `front_end` is the origin that it declares. Its requests are then checked, and the
-  // size of its answers is limited, as on a network connection. nullopt if the caller is the node itself, or its
-  // program.
+  // `front_end` is set if the route serves a front end (the HTTP or etcd server), and says with whose rights the front
+  // end acts. The requests are then checked, and the size of the answers is limited, as on a network connection.
+  // `front_end` is nullopt if the route serves the node itself, or the program that embeds the node.
   LocalRoute(std::shared_ptr<LocalPort> port, node::Loop& loop, std::optional<net::Origin> front_end = std::nullopt);
   ~LocalRoute() override;
   LocalRoute(const LocalRoute&) = delete;
@@ -56,9 +56,11 @@ class LocalRoute final : public client::LocalNode {
   const std::shared_ptr<LocalPort> port_;
   node::Loop& loop_;
   const std::optional<net::Origin> front_end_;
-  const std::shared_ptr<const node::Principal> sender_;  // the certificate for roles::Caller::sender(); may be null
+  // The identity under which this route sends its requests (roles::Caller::sender()). May be null.
+  const std::shared_ptr<const node::Principal> sender_;
   const std::shared_ptr<Mailbox> mailbox_;
-  const node::Allowance at_host_;  // limits the memory of a front end's requests that the host serves, not a member
+  // Limits the memory of a front end's unanswered requests, except for reads, writes and session requests.
+  const node::Allowance at_host_;
   std::function<bool(const std::string& address)> is_own_;
   std::uint64_t handle_ = 0;
 };

@@ -82,7 +82,8 @@ Result<> MemberHub::start_threads() {
   made->thread.emplace(std::move(*thread));
   threads_ = std::move(made);
   seams_ = {.loop = threads_->loop.get(), .network = threads_->network.get(), .pool = threads_->pool.get()};
-  // The loop's thread calls the log sink, so it is marked as a thread that must not wait for the node.
+  // The loop's thread calls the program's log sink. Mark that thread as one of the node's own, on which the program
+  // must not wait for the node.
   seams_.loop->post(node_.adopt_thread);
   return {};
 }
@@ -121,7 +122,8 @@ std::vector<std::shared_ptr<MemberHub::Handle>> MemberHub::all_handles() const {
   return handles;
 }
 
-// The view of a member that does not run has no program_version, so it keeps the value of the last view.
+// Stores the group's new view (its state as the program sees it), and passes it to the group's LocalMembers. A member
+// that does not run reports no program_version, so the program_version of the previous view is kept.
 void MemberHub::on_view(const std::string& group, GroupView view) {
   const std::lock_guard lock(mutex_);
   auto& [last, handles] = groups_[group];

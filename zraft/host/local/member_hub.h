@@ -39,11 +39,12 @@ class MemberHub {
   struct Seams {
     node::Loop* loop = nullptr;
     node::Network* network = nullptr;  // used only on `loop`
-    node::Worker* pool = nullptr;      // for the callbacks
+    node::Worker* pool = nullptr;      // the threads that run the program's callbacks
   };
   struct Node {
     std::shared_ptr<LocalPort> port;
-    std::shared_ptr<const net::NetworkSettings> network;  // null if the hub is given its seams
+    // The settings for the hub's own network. Null if make() was given Seams, which include a network.
+    std::shared_ptr<const net::NetworkSettings> network;
     std::function<void()> adopt_thread;  // marks the calling thread as one that must not wait for the node
     LogSink log_sink;
     Random random{1};
@@ -54,7 +55,7 @@ class MemberHub {
    public:
     virtual ~Handle() = default;
     // The hub is locked while it calls the next three functions.
-    virtual void on_view(View view) = 0;  // the first call is made when the handle is registered
+    virtual void on_view(View view) = 0;  // reports the group's state; add() makes the first call
     [[nodiscard]] virtual bool hears_failures() const = 0;
     virtual void refuse_proposals() = 0;
     virtual std::size_t await_proposals(Deadline deadline) = 0;  // returns how many proposals have not ended
@@ -75,7 +76,7 @@ class MemberHub {
 
   void open(Node node) { node_ = std::move(node); }  // call it before the first handle is added
   void on_view(const std::string& group, GroupView view);
-  [[nodiscard]] bool hears_failures();               // whether any handle has on_failed or on_change
+  [[nodiscard]] bool hears_failures();               // true if any LocalMember has an on_failed or on_change callback
   void adopt_thread(bool runs_shard = false) const;  // marks the calling thread as one that works for the node
   [[nodiscard]] bool is_shard_thread() const;
   [[nodiscard]] bool is_callback_thread() const;
@@ -123,7 +124,8 @@ class MemberHub {
   std::uint64_t last_handle_ = 0;
   bool is_draining_ = false;
   bool is_stopped_ = false;
-  std::unique_ptr<Threads> threads_;  // null until the threads start, and if the hub was given its seams
+  // The hub's own loop, network and threads. Null until they start, and always null if make() was given Seams.
+  std::unique_ptr<Threads> threads_;
 };
 
 }  // namespace zraft::host

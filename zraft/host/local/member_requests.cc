@@ -73,8 +73,8 @@ void MemberRequests::end(const std::string& why) {
   while (!open_.empty()) open_.extract(open_.begin()).mapped()({Code::stopped, why});
 }
 
-// Ends the calls of ensure_group() if the state machine cannot run, which the codes bad_request, unsupported and
-// stopped show. Failures with other codes come from the disk, and the node repairs those.
+// Fails the pending calls of ensure_group() if `view` shows that the state machine cannot run. That is so if the member
+// has failed with bad_request, unsupported or stopped. Other failures come from the disk, and the node repairs them.
 void MemberRequests::on_view(const GroupView& view) {
   tell_hosts(view, *client_);
   can_run_ = {};
@@ -156,8 +156,8 @@ void MemberRequests::metrics(Done<std::string> done) {
 
 // --- administration ---
 
-// Ends with a read barrier. The member publishes its view before it answers the barrier, so the view then shows the new
-// version.
+// Raises the group's version, and then runs a read barrier. The member publishes its GroupView before it answers the
+// barrier, so that view shows the new version when `done` is called.
 void MemberRequests::upgrade(Instant deadline, Done<void> done) {
   Done<void> then = tracked<void>([this, deadline, done = std::move(done)](const Result<>& raised) mutable {
     if (!raised) return done(raised);
@@ -200,7 +200,8 @@ void MemberRequests::transfer_leadership(std::string peer, Instant deadline, Don
   client::transfer_leadership(loop_, *client_, client_->group(), std::move(peer), deadline, tracked(std::move(done)));
 }
 
-// Sends the request only to this node, because a later member on another node may have the same name and address.
+// Destroys this node's member. The request never goes over the network, because another node may by now have a member
+// with the same name and address.
 void MemberRequests::destroy_member(bool is_forced, Instant deadline, Done<void> done) {
   status([this, is_forced, deadline, done = std::move(done)](const Result<net::PeerStatus>& member) mutable {
     if (!member) return done(fail(member));

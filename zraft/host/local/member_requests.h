@@ -23,8 +23,8 @@ namespace zraft::host {
   return std::clamp(timeout, Duration::nanoseconds(1), Duration::seconds(std::int64_t{365} * 24 * 3600));
 }
 
-// Creates a client for the requests of a handle. The client has the rights of its node, and uses the network only while
-// the node runs no member of the group.
+// Creates a client for the requests of a LocalMember. The client has the rights of its node, and uses the network only
+// while the node runs no member of the group.
 [[nodiscard]] std::unique_ptr<client::AsyncClient> client_of_handle(node::Loop& loop, node::Network& network,
                                                                     std::shared_ptr<LocalRoute> route,
                                                                     const std::string& group, Random random);
@@ -40,7 +40,8 @@ class MemberRequests {
   // Requires: the hub outlives this object.
   MemberRequests(MemberHub& hub, const std::string& group);
 
-  void on_view(const GroupView& view);  // call it with each view in which a failure begins or ends
+  // Call with the new view whenever this node's member fails, or is no longer failed.
+  void on_view(const GroupView& view);
   // Ends all requests with `stopped`. Only the destructor may follow.
   void end(const std::string& why);
 
@@ -48,7 +49,8 @@ class MemberRequests {
   void read_barrier(Instant deadline, Done<raft::Index> done);
   void status(Done<net::PeerStatus> done);
   void metrics(Done<std::string> done);
-  void upgrade(Instant deadline, Done<void> done);  // calls `done` once the view shows the new version
+  // Raises the group's version. Calls `done` once the member's GroupView shows the new version.
+  void upgrade(Instant deadline, Done<void> done);
   void ensure_group(client::NewGroup group, Instant deadline, Done<void> done);
   void change_members(client::MemberChange change, Instant deadline, Done<void> done);
   void transfer_leadership(std::string peer, Instant deadline, Done<std::string> done);
@@ -74,7 +76,8 @@ class MemberRequests {
   };
   struct Barrier;
 
-  // Returns a callback that calls `done`, unless end() has done so.
+  // Registers a pending request, so that end() can fail it. Returns a callback that calls `done`, unless end() has
+  // already called `done`.
   template <class T>
   [[nodiscard]] Done<T> tracked(Done<T> done);
   [[nodiscard]] Result<> take_name(std::string& name) const;

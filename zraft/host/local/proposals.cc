@@ -16,8 +16,10 @@ namespace {
 // single large batch would.
 constexpr std::size_t batch_count_max = 256;
 constexpr std::size_t batch_bytes_max = std::size_t{32} << 10;
-constexpr Duration deadlines_apart_max = Duration::milliseconds(1);  // between the proposals of one batch
-constexpr Duration gather_time_max = Duration::milliseconds(1);      // how long new proposals may collect in the inbox
+// Proposals share a batch only if their deadlines differ by at most this time.
+constexpr Duration deadlines_apart_max = Duration::milliseconds(1);
+// The longest time for which new proposals are held back, so that they form a larger batch.
+constexpr Duration gather_time_max = Duration::milliseconds(1);
 // How long after a proposal's deadline end_overdue() still waits for the shard to end the proposal.
 constexpr Duration shard_grace = Duration::milliseconds(250);
 constexpr const char* proposal_callback = "the callback of propose()";
@@ -36,8 +38,9 @@ std::shared_ptr<const Error> unanswered(const std::string& why) {
 
 }  // namespace
 
-// The part of a handle that submits the proposals, on the loop of one shard. A group that is created again gets a new
-// pipeline. If the group only moves to another shard, the pipeline stays, and its requests take a longer route.
+// The part of a LocalMember that submits its proposals, on the loop of one shard. A group that is created again gets a
+// new Pipeline. If the group only moves to another shard, the Pipeline stays on its loop, and posts the requests to the
+// new shard.
 struct LocalMember::State::Pipeline : std::enable_shared_from_this<Pipeline> {
   Pipeline(std::shared_ptr<State> its_handle, std::size_t its_shard, Random its_random)
       : handle(std::move(its_handle)),
@@ -45,7 +48,7 @@ struct LocalMember::State::Pipeline : std::enable_shared_from_this<Pipeline> {
         loop(*handle->hub_.port().facts().shards[shard].loop),
         random(its_random) {}
 
-  // Drops the task if the pipeline has ended by then.
+  // Runs `task` later on the pipeline's loop, unless the pipeline has ended by then.
   template <class Task>
   void post(Task task) {
     loop.post([self = shared_from_this(), task = std::move(task)]() mutable {
@@ -53,7 +56,8 @@ struct LocalMember::State::Pipeline : std::enable_shared_from_this<Pipeline> {
     });
   }
 
-  std::shared_ptr<State> handle;  // null once the pipeline has ended
+  // The state of the LocalMember that this pipeline serves. Null once the pipeline has ended.
+  std::shared_ptr<State> handle;
   const std::size_t shard;
   node::Loop& loop;
   Random random;
@@ -61,14 +65,15 @@ struct LocalMember::State::Pipeline : std::enable_shared_from_this<Pipeline> {
   std::unique_ptr<client::AsyncClient> client;
   std::unique_ptr<client::Proposer> proposer;
   std::vector<Batch> taken;
-  std::uint64_t first = 0;  // the proposals [first, end) were taken from the inbox, or have ended
+  // This pipeline has taken the proposals with the numbers [first, end), except for those that had already ended.
+  std::uint64_t first = 0;
   std::uint64_t end = 0;
-  std::vector<Ended> ended;  // outcomes that pass_on() has not taken yet
+  std::vector<Ended> ended;  // the outcomes of proposals whose callbacks pass_on() has not queued yet
   bool is_passing_posted = false;
   node::TimerId gather_timer;
 };
 
-// The callbacks of consecutive proposals, as one item of the queue.
+// The callbacks of consecutive proposals, with their results. They form one item of the CallbackQueue.
 class LocalMember::State::Results final : public CallbackQueue::Series {
  public:
   Results(State& handle, Ended&& ended, std::vector<Done<Proposed>>&& callbacks, std::size_t bytes,
@@ -82,7 +87,8 @@ class LocalMember::State::Results final : public CallbackQueue::Series {
   [[nodiscard]] std::size_t size() const override { return callbacks_.size(); }
 
  private:
-  // `handle_` is valid here: if a callback destroys the handle, the handle first runs the remaining callbacks itself.
+  // Runs the callback at position `at`. `handle_`, the state of the LocalMember, is still valid here: if a callback
+  // destroys the LocalMember, the destructor first runs the remaining callbacks.
   void run(std::size_t at) override {
     if (at == 0) handle_.count_out(bytes_, requests_);
     if (at + 1 == callbacks_.size()) {
@@ -143,8 +149,9 @@ void LocalMember::State::add_proposal(Bytes&& command, Instant deadline, Done<Pr
   if (!is_inbox_posted_ && (gathering_ == 0 || next_number_ - inbox_.front().first >= batch_count_max)) post_inbox();
 }
 
-// Appends the command to the last batch, or returns false if it does not fit there. The command is copied, so the
-// thread that has allocated its memory also frees it, which is much faster.
+// Appends the command to the last batch, or returns false if it does not fit there. The command is copied instead of
+// moved, so that the caller's thread frees the memory that it has allocated. That is much faster than freeing it on
+// another thread.
 bool LocalMember::State::join_last_batch(BytesView command, Instant deadline) {
   if (command.size() > client::Proposer::batched_command_max) return false;
   Batch& batch = inbox_.back();
@@ -182,8 +189,8 @@ void LocalMember::State::show_view_to_pipeline() {
   });
 }
 
-// Ends the pipeline and the proposals that it has taken. The proposals in the inbox go to the next pipeline, or fail if
-// the handle is closed.
+// Ends the pipeline, which submits proposals to the shard, and ends the proposals that it has taken. The proposals that
+// still wait in `inbox_` go to a new pipeline, or fail if this LocalMember is closed.
 void LocalMember::State::retire_pipeline(const std::string& why) {
   if (pipeline_ != nullptr) {
     std::exchange(pipeline_, nullptr)->post([why](State& handle, Pipeline& old) { handle.end_pipeline(old, why); });
@@ -197,8 +204,8 @@ void LocalMember::State::retire_pipeline(const std::string& why) {
   pass_on(ended, nullptr);
 }
 
-// Removes the first `count` batches, and destroys them in a callback. The destructor of a Binding's context is code of
-// the program, which must not run under the mutex.
+// Removes the first `count` batches from `inbox_`, and destroys them later on a callback thread. A batch may own an
+// object of the program (node::Binding::context), whose destructor must not run under the mutex.
 void LocalMember::State::drop_from_inbox(std::size_t count) {
   if (count == 0) return;
   const auto end = inbox_.begin() + static_cast<std::ptrdiff_t>(count);
@@ -360,7 +367,8 @@ void LocalMember::State::end_pipeline(Pipeline& pipeline, const std::string& why
   const std::shared_ptr<State> self = std::exchange(pipeline.handle, nullptr);
   pipeline.loop.cancel(pipeline.gather_timer);
   std::unique_lock lock(mutex_);
-  pipeline.ended.emplace_back(pipeline.first, pipeline.end, unanswered(why));  // ends what propose_in_term() has begun
+  // Ends the proposals of propose_in_term(), which bypass the Proposer, so abandon() has not ended them.
+  pipeline.ended.emplace_back(pipeline.first, pipeline.end, unanswered(why));
   pass_on(pipeline.ended, nullptr);
   lock.unlock();
   pipeline.proposer.reset();
@@ -370,11 +378,12 @@ void LocalMember::State::end_pipeline(Pipeline& pipeline, const std::string& why
 
 // --- on any thread ---
 
-// Queues the callbacks for these outcomes, in the order of the proposals. Only the first outcome of a proposal counts.
+// Queues the callbacks for the outcomes in `ended`, in the order of the proposals. Only the first outcome of a proposal
+// counts.
 //
-// Callbacks often propose again. If the shard's loop woke up for the first new proposal, the batches would become
-// smaller in each round. So new proposals collect in the inbox until the last callback has run, but at most for
-// gather_time_max, because a callback may be slow.
+// Callbacks often propose again. If each new proposal woke the shard's loop at once, the batches would become smaller
+// and smaller. So new proposals are held back in `inbox_` until the last of these callbacks has run. A callback may be
+// slow, so they are held back for at most gather_time_max.
 void LocalMember::State::pass_on(std::vector<Ended>& ended, Pipeline* from) {
   std::vector<CallbackQueue::Callback> callbacks;
   const std::uint64_t before = first_number_;
@@ -415,8 +424,9 @@ void LocalMember::State::pass_on(std::vector<Ended>& ended, Pipeline* from) {
   if (closed_) finish_closing();
 }
 
-// Gives a proposal its error ahead of the results of earlier proposals. With `least` = at_once, only a proposal that
-// was made with Errors::at_once gets the error; with in_order, every proposal does.
+// Reports the error `why` to the proposal `number` now, without waiting for the results of earlier proposals. If
+// `least` is Errors::at_once, does so only if the proposal was made with that option. If `least` is Errors::in_order,
+// does so for any proposal.
 void LocalMember::State::refuse_ahead(std::uint64_t number, Errors least, const Error& why) {
   Callers& callers = *std::prev(std::ranges::upper_bound(callers_, number, {}, &Callers::first));
   Done<Proposed>& done = callers.each[number - callers.first];
@@ -429,8 +439,8 @@ void LocalMember::State::refuse_ahead(std::uint64_t number, Errors least, const 
   });
 }
 
-// Takes the callbacks of the next proposals, up to `end` or the end of their batch, and returns them as one series.
-// When the series runs, it releases their share of the batch's bytes.
+// Takes the callbacks of the next proposals, up to the number `end` or the end of their batch. Returns them as one item
+// for the CallbackQueue. When that item runs, the bytes of these proposals stop counting as in flight.
 CallbackQueue::Callback LocalMember::State::take_callers(Ended& ended, std::uint64_t end) {
   Callers& callers = callers_.front();
   const std::span rest = std::span(callers.each).subspan(first_number_ - callers.first);
@@ -449,8 +459,8 @@ CallbackQueue::Callback LocalMember::State::take_callers(Ended& ended, std::uint
   return series;
 }
 
-// Posts the proposals that have collected in the inbox. Also stops collecting them, unless pass_on() has meanwhile set
-// `gathering_` to a value above `number`.
+// Submits the proposals that pass_on() has held back in `inbox_` to form a larger batch. Also stops holding back new
+// proposals, unless a later call of pass_on() has raised `gathering_` above `number`.
 void LocalMember::State::end_gathering(std::uint64_t number) {
   const std::lock_guard lock(mutex_);
   if (gathering_ <= number) gathering_ = 0;

@@ -20,9 +20,9 @@ namespace {
 
 constexpr std::size_t group_name_bytes_max = 128;
 constexpr std::size_t undone_max = 1'000;
-// How long a StartPeer is refused after an UndoPeer. A StartPeer that arrives after this time does not belong to the
-// creation that was undone. It comes from a node that starts its missing member, because the undo has not reached all
-// members.
+// After an UndoPeer has undone a member's creation, a StartPeer for that member is refused for this long, as a late
+// part of that creation. A still later StartPeer is accepted. It means that the undo has not reached all members, so
+// the group exists, and a node is starting its missing member.
 constexpr Duration undo_memory = Duration::seconds(30);
 // The highest index at which a restored log may start, so that an index never overflows.
 constexpr raft::Index first_index_max{std::uint64_t{1} << 62};
@@ -48,8 +48,9 @@ raft::Recovered first_state(const net::StartPeer& wanted) {
   return first;
 }
 
-// A backup contains the sessions of the former group's clients, which may have written more since. The restored log
-// begins by closing these sessions, so that the clients learn of the restore and their locks are released.
+// Returns entries that close all sessions in a backup, as the first entries of the restored log. The sessions' clients
+// may have made writes that the backup lacks. Closing the sessions tells these clients of the restore, and releases
+// their locks.
 std::vector<raft::Record> end_of_sessions(raft::GroupId group, const raft::SnapshotMeta& base,
                                           const session::SessionTable& table) {
   std::vector<raft::Record> entries;
@@ -62,8 +63,9 @@ std::vector<raft::Record> end_of_sessions(raft::GroupId group, const raft::Snaps
   return entries;
 }
 
-// True if the member has nothing beyond its initial log. For a restored member, `began` is the last index of that log.
-// The term of a restored member is ignored: only that member can become the first leader, and its log grows if it does.
+// True if the member's creation may be undone, because the member has nothing beyond its initial log. `began` is set
+// for a member that was restored from a snapshot, and is the last index of its initial log. Such a member's term is not
+// checked: no other member can become the first leader, and its own log grows if it becomes the leader.
 bool may_be_undone(const net::PeerStatus& member, std::optional<raft::Index> began) {
   const raft::Position first = began ? raft::Position{member.term, *began} : client::first_entries;
   return client::check_deletion(member, {}, first).has_value();
@@ -147,7 +149,8 @@ bool Creations::waits_for_start(const auto& body, Answer& answer) {
 
 void Creations::on(const net::CheckPeer& body, Answer answer) {
   Result<> good = check_new({.group = body.group, .backend = body.backend, .peer = body.peer});
-  // The node name is checked even if the group already has another member on this node.
+  // A wrong node name in the request is reported instead of `already_present`, unless the catalogue lists this very
+  // peer.
   const bool is_here = std::ranges::count(table_.catalogue(), body.peer, &directories::CatalogueEntry::peer) != 0;
   const bool is_name_checked = good || (good.error().code == Code::already_present && !is_here);
   if (Result<> named = check_peer(body, shard_.options); is_name_checked && !named) good = std::move(named);
@@ -209,8 +212,8 @@ void Creations::on(const net::StartPeer& body, Answer answer) {
         [this, first = first_state(body)](MemberRow& member) mutable { start(member, std::move(first)); });
 }
 
-// While the snapshot is fetched, only the group name is reserved. A crash leaves files without an owner, which the next
-// start removes.
+// Creates a member from a snapshot, which `fetch` downloads. During the download, only the group name is reserved, and
+// the catalogue does not list the member. After a crash, the next start therefore removes the member's files.
 void Creations::restore(const net::RestorePeer& body, Fetch fetch, Answer answer) {
   if (body.membership.find(body.self) == nullptr) {
     return answer(reply_of({Code::bad_request, "RestorePeer names a peer that is not a member of the group"}));
@@ -227,14 +230,14 @@ void Creations::restore(const net::RestorePeer& body, Fetch fetch, Answer answer
   begin(**entry, body.membership, std::move(answer), std::move(then));
 }
 
-// Adds the member's row, and calls `then` to continue the creation. Only the steps of the creation move a member out of
-// Creating, so they may keep a reference to the row.
+// Adds the member to the table in the state Creating, and calls `then` to continue the creation. Nothing but the
+// creation's own steps ends that state, so these steps may keep a reference to the MemberRow.
 void Creations::begin(const directories::CatalogueEntry& entry, const raft::Membership& membership, Answer answer,
                       MoveOnlyFunction<void(MemberRow&)> then) {
   MemberRow& member = table_.add(entry);
   member.waiting.emplace_back([answer = std::move(answer)](const Error& how) mutable { answer(reply_of(how)); });
-  // Only the import of an etcd cluster prepares a snapshot in advance, which is now moved into the member's directory.
-  // The membership of such a group is recognised by a note under the member id 0.
+  // A group that is imported from etcd has a note under the id 0 in its membership. Only such a group has a snapshot
+  // that was prepared in advance. Move that snapshot into the member's directory.
   if (!membership.notes.contains({})) return then(member);
   const auto adopt = [&files = shard_.seams.snapshot_files, entry] {
     return snapshots::adopt_staged(files, entry.group, entry.group_id, snapshots::snapshot_directory_of(entry.log));
@@ -286,7 +289,8 @@ void Creations::give_up(MemberRow& member, const Error& why) {
 void Creations::on(const net::UndoPeer& body, Answer answer) {
   if (waits_for_start(body, answer)) return;
   MemberRow* const member = table_.find(key_of(body));
-  // A member that does not run cannot report its log, so its creation is never undone, unless it is already ending.
+  // The undo is allowed if the member is absent or already ending, or if it runs and has only its initial log. Any
+  // other member that does not run cannot report its log, so the undo is refused.
   const bool may_undo =
       member == nullptr || member->is<members::Ending>() ||
       (member->group != nullptr && may_be_undone(member->status(shard_.loop.now()), member->restored_to));

@@ -24,8 +24,8 @@ namespace zraft::host {
 // Requires: the shard is loaded.
 class Creations {
  public:
-  // Fetches the first snapshot of a new member into this directory of the snapshot files. Calls `Fetched` on the loop
-  // of the shard, when no task uses the directory any more.
+  // A Fetch downloads the first snapshot of a new member into `directory`, a path within the snapshot files. It then
+  // calls its Fetched argument on the shard's loop, once no task uses that directory any more.
   using Fetched = snapshots::SnapshotFetcher::Done;
   using Fetch = MoveOnlyFunction<void(std::string directory, Fetched)>;
 

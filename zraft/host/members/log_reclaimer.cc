@@ -32,8 +32,9 @@ void LogReclaimer::free_some() {
   shard_.loop.wake_at(shard_.loop.now() + freeing_pause, while_alive(shard_.lifetime, [this] { free_some(); }));
 }
 
-// Frees a member's space in old segments of the log. If no snapshot can free it, rewrites the member's entries instead.
-// All entries must be rewritten, or the member's next write would not continue from its last entry.
+// Frees a member's entries up to `to` from old segments of the shared log, normally by a snapshot. If no snapshot can
+// free them, writes the member's entries again at the end of the log. It must write all of them, or the member's next
+// write would not continue from its last entry.
 void LogReclaimer::free_log(MemberRow& member, raft::Index to) {
   if (Group* const group = member.group.get()) {
     const raft::LogWindow& log = group->node().core().log();

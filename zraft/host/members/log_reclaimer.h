@@ -13,8 +13,8 @@ class LogReclaimer {
  public:
   LogReclaimer(ShardContext& shard, MemberTable& table) : shard_(shard), table_(table) {}
 
-  // Sets the members that keep old segments from being removed. Replaces those from the last call that still wait for
-  // their turn.
+  // `pinned` lists the members whose entries keep old log segments from being removed. Frees the entries of these
+  // members, a few members at a time. Drops what is left of the list from the previous call.
   void on_pinned(const storage::Pinned& pinned);
 
  private:

@@ -27,8 +27,8 @@ class MachineLifecycle {
  public:
   using Machine = std::shared_ptr<const void>;
 
-  // The arguments must outlive this object. A warning goes to `log_sink` when a task has waited long for a machine to
-  // end.
+  // The arguments must outlive this object. A warning goes to `log_sink` if a callback of when_settled() has waited
+  // long for a state machine to end.
   MachineLifecycle(node::Loop& loop, node::Worker& worker, const LogSink& log_sink)
       : loop_(loop), worker_(worker), log_sink_(log_sink) {}
   ~MachineLifecycle();
@@ -36,10 +36,10 @@ class MachineLifecycle {
   // Calls `then` once no machine of the group is being created or is ending, possibly before this function returns.
   // Tasks keep their order.
   void when_settled(const std::string& group, node::Task then);
-  // Records that a worker is creating a machine. Call it in a task of when_settled().
+  // Records that a worker is creating a state machine for the group. Call it only from a callback of when_settled().
   void begin_opening(const std::string& group);
-  // Records that the worker has finished. `machine` is null if the creation failed. The machine is destroyed, unless
-  // run() is called before the last other reference to it is dropped.
+  // Records that the worker has finished creating `machine`, which is null if the creation failed. To keep the machine,
+  // call run(). If the caller drops its references without calling run(), this object destroys the machine.
   void end_opening(const std::string& group, Machine machine);
   void run(const std::string& group, const void* machine);
   // Called when the member of this machine has ended. The machine is destroyed on the worker once no task uses it.

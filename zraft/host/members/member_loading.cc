@@ -44,7 +44,8 @@ Result<> load_members(ShardContext& shard, MemberTable& table, std::map<raft::Gr
   for (MemberRow* const member : table.listed()) {
     const directories::CatalogueEntry& entry = member->entry;
     raft::Recovered log = std::move(logs.extract(entry.log).mapped());
-    // Finds the newest membership here, because the log itself does not interpret memberships.
+    // check_entries() also returns the newest membership, which the storage layer cannot supply: it does not interpret
+    // membership entries.
     const auto newest = directories::check_entries(entry, log);
     if (member->is<members::Removed>()) {
       member->kept = {.entries = storage::last_entries(log),

@@ -17,8 +17,8 @@ Transition on(const auto& state, const auto& /*late*/) { return {state}; }
 
 Transition on(const Creating&, const Ready&) { return {Running{}, {log_creation, run, answer}}; }
 Transition on(const Creating&, const Failed&) { return {std::nullopt, {answer}}; }
-// The catalogue on the disk may or may not list the member. So its log is kept until a save without the member
-// succeeds, or until the next start of the host reads the catalogue.
+// After a failed save, the catalogue on the disk may or may not list the new member. So the member's log is kept until
+// the catalogue is saved without the member, or until the host restarts and reads the catalogue.
 Transition on(const Creating&, const SaveFailed&) { return {Ending{true}, {unlist, save_later, answer}}; }
 
 Transition on(const Loading&, const Ready&) { return {Running{}, {run}}; }

@@ -22,8 +22,9 @@ namespace zraft::host::members {
 
 struct Creating {};  // the member's first state and its catalogue entry are being written (creations.h)
 struct Loading {};   // the host has started, and the member's state machine is not ready yet
-struct Running {};   // the member has a node::Node, which may have stopped
-struct Damaged {     // the member cannot run, and waits for a repair (repair.h)
+// The member has a node::Node. This state also covers a node::Node that has failed and stopped.
+struct Running {};
+struct Damaged {  // the member cannot run, and waits for a repair (repair.h)
   Error why;
   bool is_restarting = false;
 };

@@ -123,8 +123,9 @@ Group* MemberTable::running(directories::PeerKey key) const {
   return found != by_key_.end() && found->first == key ? found->second : nullptr;
 }
 
-// If several members of a group are here, prefers the leader, and then the member with the latest term. Any other
-// member may have been removed from the group without knowing it, and would name a former leader.
+// Returns the group's running member on this shard, or null. If there are several, prefers the leader, and then the
+// member with the latest term. A member with an older term may have been removed from the group without knowing it, and
+// would name a former leader.
 Group* MemberTable::running(const std::string& group) const {
   const auto named = by_name_.find(group);
   if (named == by_name_.end()) return nullptr;
@@ -224,7 +225,8 @@ void MemberTable::perform(MemberRow& member, members::Effect effect, const Error
     case Effect::tell_view: return tell_view(member);
     case Effect::list_as_removed:
       catalogue_.mark_removed(member.entry.log);
-      // A failed save is harmless: if the member runs again after a restart, the group repeats that it was removed.
+      // A failed save is harmless. After a restart the member would run again, and the group would tell it again that
+      // it was removed.
       return catalogue_.save(member.entry.file, [this](const Result<>& saved) {
         if (!saved) shard_.host.say(LogLevel::warning, "cannot write the catalogue: " + saved.error().text);
       });
@@ -325,14 +327,16 @@ void MemberTable::stop(MemberRow& member) {
   forget_roles(name);
 }
 
-// Reports the roles as unknown if no member of `_roles` runs here any more. A stopped member does not learn of changes.
+// Tells the host that the access roles are unknown, if `group` is `_roles` and no member of it runs here any more. The
+// last known roles cannot be used, because a stopped member does not learn of changes.
 void MemberTable::forget_roles(const std::string& group) {
   if (group != roles::roles_group || (running(group) != nullptr && !running(group)->node().stopped())) return;
   shard_.events.roles_read({.state = roles::KnownRoles::State::unknown});
 }
 
-// Reports the group's view to the program. If a member of the same group runs here, reports that member's view instead.
-// Does not report the end of a removed member if this node has another member of the group.
+// Reports the state of `member` to the program, as a GroupView. If a member of the same group runs here, reports the
+// running member's state instead. Reports nothing if `member` was removed and is being destroyed while this node has
+// another member of the group.
 void MemberTable::tell_view(const MemberRow& member) {
   const std::string& name = member.entry.group;
   if (!shard_.seams.on_view || (member.kept && member.is<members::Ending>() && !ids_of(name).empty())) return;
@@ -362,8 +366,8 @@ void MemberTable::save(MemberRow& member) {
 void MemberTable::delete_data(MemberRow& member) {
   const directories::CatalogueEntry& entry = member.entry;
   if (!member.waiting.empty()) shard_.say(LogLevel::info, entry, " and its data were destroyed");
-  // Clears the roles only when the last member of `_roles` on this node is deleted: a new member may already have
-  // replaced a removed one.
+  // The group `_roles` holds the access roles. Turn the roles off only if this was the node's last member of that
+  // group, because a new member may already have replaced a removed one.
   if (entry.group == roles::roles_group && ids_of(entry.group).empty()) {
     shard_.events.roles_read({.group = entry.group_id});
   }

@@ -25,41 +25,48 @@ struct MemberRow {
     raft::Position last_write = {};
     raft::Membership membership = {};  // the newest membership in the log
     raft::Term term = {};
-    std::size_t hints_given = 0;  // counts the redirects of clients, so that they name the other members in turn
+    // How many clients were redirected so far. Each redirect names the next of the other members.
+    std::size_t hints_given = 0;
   };
 
-  const directories::CatalogueEntry entry;  // as it was when the member entered the table
+  const directories::CatalogueEntry entry;  // the member's catalogue entry, as it was when this row was added
   members::State state;
-  std::unique_ptr<Group> group = {};                 // set while the member is Running
-  std::unique_ptr<Repair> repair = {};               // set while the member is Damaged
-  std::optional<KeptLog> kept = {};                  // set once the member is Removed
-  std::string last_peer = entry.peer;                // the member's address when it last ran
-  std::shared_ptr<snapshots::TaskQueue> tasks = {};  // tasks of the stopped member that may still use its snapshots
-  std::vector<MoveOnlyFunction<void(const Error&)>> waiting = {};  // requests that wait until Creating or Ending ends
+  std::unique_ptr<Group> group = {};    // set while the member is Running
+  std::unique_ptr<Repair> repair = {};  // set while the member is Damaged
+  std::optional<KeptLog> kept = {};     // set once the member is Removed
+  std::string last_peer = entry.peer;   // the member's address when it last ran
+  // The queue of the stopped member's background tasks, which may still use its snapshot files.
+  std::shared_ptr<snapshots::TaskQueue> tasks = {};
+  // The callbacks of the requests that wait until the member has been created or destroyed.
+  std::vector<MoveOnlyFunction<void(const Error&)>> waiting = {};
   // The last index of the member's initial log, if the member was restored since the host started.
   std::optional<raft::Index> restored_to = {};
   std::optional<MemberEvent> last_failure = {};  // the last failure that was reported to the program
   node::TimerId save_timer = {};
   bool is_being_destroyed = false;  // the host is checking with the other members whether it may destroy this one
-  bool is_too_long = false;         // the warning that its entries are too large to rewrite has been logged
+  // True once a warning has said that the member's entries are too large to be rewritten out of old log segments.
+  bool is_too_long = false;
 
   template <class... States>
   [[nodiscard]] bool is() const {
     return (std::holds_alternative<States>(state) || ...);
   }
   [[nodiscard]] directories::PeerKey key() const { return {entry.group_id, entry.self}; }
-  [[nodiscard]] directories::CatalogueEntry current_entry() const;         // with the member's current address
-  [[nodiscard]] const Error* damage() const;                               // null if not damaged, or if restarting
-  [[nodiscard]] const raft::Membership* membership() const;                // null if neither running nor damaged
-  [[nodiscard]] const std::vector<raft::Record>* entries_at_rest() const;  // null if neither damaged nor removed
-  [[nodiscard]] std::size_t entry_bytes() const;                           // the size of its log, running or not
+  [[nodiscard]] directories::CatalogueEntry current_entry() const;  // returns `entry` with the member's current address
+  // Returns why the member is Damaged. Null in other states, and while the member is being started again.
+  [[nodiscard]] const Error* damage() const;
+  [[nodiscard]] const raft::Membership* membership() const;  // null if neither running nor damaged
+  // Returns the log entries of a Damaged or Removed member. Null in other states.
+  [[nodiscard]] const std::vector<raft::Record>* entries_at_rest() const;
+  // Returns the size of the member's log entries, whether or not the member runs.
+  [[nodiscard]] std::size_t entry_bytes() const;
   [[nodiscard]] net::PeerStatus status(Instant now) const;
 };
 
 class MemberTable {
  public:
-  // The second part is the id of the member's log. It is needed because a new member may have the same PeerKey as a
-  // member that is still ending.
+  // Identifies a row by the member's PeerKey and the id of its log. The PeerKey is not enough, because a new member may
+  // have the same PeerKey as a member that is still ending.
   using Id = std::pair<directories::PeerKey, raft::GroupId>;
   using Running = std::vector<std::pair<directories::PeerKey, Group*>>;
 
@@ -75,8 +82,8 @@ class MemberTable {
   // Adds a member that is Creating. list() then writes it into the catalogue, and runs it.
   MemberRow& add(const directories::CatalogueEntry& entry);
   void list(MemberRow& member, PreparedPeer prepared);
-  // Creates the state machine of a member, after the former one of its group has ended. Does not call `then` if the
-  // member is removed or destroyed first.
+  // prepare() creates a member's state machine once the group's previous state machine has ended, and passes the result
+  // to a Prepared callback. The callback is not called if the member is removed or destroyed first.
   using Prepared = MoveOnlyFunction<void(MemberRow&, PreparedPeer)>;
   void prepare(const MemberRow& member, raft::Recovered recovered, Prepared then);
   void end_preparation(MemberRow& member, PreparedPeer prepared);  // calls step() with Ready or Failed
@@ -90,20 +97,23 @@ class MemberTable {
   // The members of this group that the catalogue lists, oldest first. An empty name means all groups.
   [[nodiscard]] std::vector<MemberRow*> listed(const std::string& group = {});
   [[nodiscard]] const directories::Catalogue& catalogue() const { return catalogue_.entries(); }
-  // The groups with this name that are being created, or that the catalogue on the disk may list. There are several
-  // only after a failure.
+  // Returns the ids of the groups with this name that are being created, or that the catalogue on the disk may list.
+  // There is more than one id only after a failure.
   [[nodiscard]] std::set<raft::GroupId> ids_of(const std::string& group) const;
-  [[nodiscard]] const Running& running() const { return by_key_; }  // sorted by key
-  [[nodiscard]] Group* running(directories::PeerKey key) const;     // both overloads: null if no such member runs
+  [[nodiscard]] const Running& running() const { return by_key_; }  // returns all running members, sorted by key
+  // Returns the running member with this key, or null. The next overload does the same for a group name.
+  [[nodiscard]] Group* running(directories::PeerKey key) const;
   [[nodiscard]] Group* running(const std::string& group) const;
   [[nodiscard]] const std::map<std::string, std::vector<Group*>>& by_name() const { return by_name_; }
-  [[nodiscard]] StatusChanges& starts() { return starts_; }  // changes when a member begins to run
+  // Returns the object on which a request can wait until any member begins to run.
+  [[nodiscard]] StatusChanges& starts() { return starts_; }
 
  private:
   [[nodiscard]] static Id id_of(const directories::CatalogueEntry& entry) {
     return {{entry.group_id, entry.self}, entry.log};
   }
-  // Returns a callback that passes the member and its own arguments to `then`, unless the member is gone.
+  // Returns a callback that calls `then` with `member`, followed by the callback's arguments. The callback does nothing
+  // if the member has left the table by then.
   [[nodiscard]] auto with_member(const MemberRow& member, auto then);
   void post(const MemberRow& member, members::Event event, PreparedPeer prepared = {});
   void perform(MemberRow& member, members::Effect effect, const Error& why, PreparedPeer& prepared);
@@ -121,8 +131,10 @@ class MemberTable {
   CatalogueSaver catalogue_;
   MachineLifecycle machines_;
   std::map<Id, MemberRow> rows_;
-  Running by_key_;  // a sorted vector, because with many groups each level of a tree would be a cache miss
-  std::map<std::string, std::vector<Group*>> by_name_;  // no list is empty
+  // The running members, sorted by key. A vector, because with many groups each level of a tree would be a cache miss.
+  Running by_key_;
+  // The running members, by group name. No vector is empty.
+  std::map<std::string, std::vector<Group*>> by_name_;
   StatusChanges starts_{shard_.loop};
   // Set by close(), so that the workers cancel the preparation of state machines.
   const std::shared_ptr<std::atomic<bool>> is_closed_ = std::make_shared<std::atomic<bool>>(false);

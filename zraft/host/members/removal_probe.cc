@@ -15,11 +15,12 @@ namespace {
 
 // After a notice of removal, the member counts as removed if it hears no leader for this many election timeouts.
 constexpr std::int64_t timeouts_until_removed = 10;
-// The longest pause between two requests, in election timeouts. Each request keeps an idle group awake for a few
-// timeouts.
+// The longest pause between two probes, in election timeouts. The pause is long because each probe keeps an idle group
+// from quiescing for a few timeouts.
 constexpr std::int64_t timeouts_between_asks_max = 32;
 
-// A membership index beyond any real one. If a request names it, no leader replies that the sender was removed.
+// A membership index beyond any real one. A pre-vote request with this index claims a newer membership than any leader
+// has, so no leader replies that the sender was removed.
 constexpr raft::Index future_membership{UINT64_MAX};
 
 // Sends a pre-vote request, to wake `other`. The request names no term, because the term of a failed member may not be
@@ -79,8 +80,9 @@ void RemovalProbe::check_after(Duration pause) {
   timer_ = loop_.wake_at(loop_.now() + pause, [this] { check(); });
 }
 
-// A notice of removal may be forged. So after a notice, the probe wakes the leader once per election timeout, and the
-// leader's heartbeats refute a false notice.
+// Calls `removed_` if a notice of removal has stood for long enough, and otherwise probes the other members if no
+// leader is heard. A notice may be forged. So after a notice, this runs once per election timeout to wake the leader,
+// whose heartbeats cancel a false notice.
 void RemovalProbe::check() {
   if (notified_at_ && election_timeout_ * timeouts_until_removed <= loop_.now() - *notified_at_) return removed_();
   if (election_timeout_ <= loop_.now() - leader_heard_) ask();

@@ -50,7 +50,8 @@ Repair::Repair(ShardContext& shard, directories::CatalogueEntry entry, const Pre
 
 void Repair::resume(PreparedPeer failed) {
   const bool is_transient = members::is_transient(failed.problem->code);
-  // The pause grows only after a snapshot that did not help, because fetching one is expensive.
+  // The pause doubles each time that the member fails again with damaged files, because fetching another snapshot is
+  // expensive. After a transient disk error, the pause is the minimum.
   pause_ = is_transient ? pause_min : std::clamp(pause_ * 2, pause_min, pause_max);
   recovered_ = std::move(failed.recovered);
   damaged_ = std::move(failed.damaged);
@@ -88,14 +89,16 @@ void Repair::ask() {
   }
 }
 
-// Only the nodes of members may fetch, because the damaged store cannot check the rights of other callers.
+// A damaged member sends its snapshots only to the nodes of the group's members, because without its store it cannot
+// check the rights of other callers.
 bool Repair::may_offer(raft::NodeId to, const node::Principal* caller) const {
   const raft::Member* const asker = membership().find(to);
   return lacks_snapshot_ && asker != nullptr && (caller == nullptr || is_node_of(*asker, *caller));
 }
 
-// Requests a snapshot from any member that sends a message, not only from the leader. A snapshot contains only
-// committed entries. If most members have lost their snapshots, no leader can be elected until they are repaired.
+// Requests a snapshot from any member that sends a message, not only from the leader. That is safe, because a snapshot
+// contains only committed entries. It is also necessary: if most members have lost their snapshots, no leader can be
+// elected until they are repaired.
 void Repair::receive(const raft::Message& message, const std::string& host, const std::string& bulk_address) {
   transport_->hear(message.from, host);
   last_heard_ = message.from;
@@ -105,24 +108,27 @@ void Repair::receive(const raft::Message& message, const std::string& host, cons
   const raft::Term term = recovered_.hard_state.term;
   if (message.term < term || term_step_max < message.term.value - term.value || loop_.now() < next_) return;
   if (is_writing_) return;
-  // A snapshot from a later term than that of the log would be refused, so the new term is written first.
+  // Start a fetch if there is none yet, or if the message has a later term. fetch() first writes that term to the log,
+  // because a snapshot from a later term than the log's would be refused.
   if (snapshots_ == nullptr || term < message.term) return fetch(message, address);
-  // Keeps the current source: another member may have a different snapshot, which would restart the transfer.
+  // If a member is already sending a snapshot, stay with that member. Another one may have a different snapshot, which
+  // would restart the transfer.
   if (snapshots_->is_served()) return led_since_.reset();
   if (raft::is_of_leader(message) && storage::has_gap(recovered_)) {
     if (!led_since_) led_since_ = loop_.now();
     if (gap_timeout <= loop_.now() - *led_since_) return give_up_gap();
   }
-  // If the remaining chunks are damaged at the sender, restarts this member: the chunks received so far may have
-  // repaired this member's own snapshot.
+  // The transfer is stuck if all missing chunks are damaged at the sender too. Try to start this member then, because
+  // the chunks received so far may have repaired its own snapshot.
   if (snapshots_->is_stuck()) return retry_soon();
-  // Switches to this sender, because the previous source may be down, or have no snapshot that reaches the log.
+  // Fetch from the sender of this message instead. The previous source may be down, or its snapshot may end before this
+  // member's log begins.
   snapshots_->learn(message.from, address);
   snapshots_->fetch({.from = message.from, .last = {}, .term = recovered_.hard_state.term}, {});
 }
 
-// Writes the new term first. Otherwise the next start would refuse a snapshot from a later term than that of the log. A
-// running member would also adopt the term of this message.
+// Fetches a snapshot from the sender of `message`. First writes the message's term to the log if that term is newer, as
+// a running member would. Otherwise the member's next start would refuse a snapshot from that term.
 void Repair::fetch(const raft::Message& message, const std::string& address) {
   is_writing_ = true;
   log_ = shard_.wal->log_of(entry_.log);
@@ -133,7 +139,8 @@ void Repair::fetch(const raft::Message& message, const std::string& address) {
     write.hard_state = recovered_.hard_state;
   }
   const auto written = [this, from = message.from, term = recovered_.hard_state.term, address](const Result<>& how) {
-    // If the log has failed, the host stops. The member may also have been started again meanwhile.
+    // Do not fetch if the write has failed, which stops the host. Nor fetch if the term has changed or the member was
+    // started again during the write.
     if (!how || term != recovered_.hard_state.term || !std::exchange(is_writing_, false)) return;
     if (snapshots_ == nullptr) {
       snapshots_ = snapshots_of(shard_, entry_, {.complete = {}, .damaged = damaged_, .index_min = snapshot_min_});
@@ -146,8 +153,8 @@ void Repair::fetch(const raft::Message& message, const std::string& address) {
   log_->write(std::move(write), node::Durability::durable, while_alive(lifetime_, written));
 }
 
-// Discards the entries of a log with a gap, which is safe because the leader has all committed entries. The write also
-// lets the log remove the damaged files.
+// Discards all entries of a log from which damage has removed some. That is safe because the leader has all committed
+// entries. Writing the truncation also lets the shared log remove its damaged files.
 void Repair::give_up_gap() {
   recovered_.hard_state.is_incomplete = true;
   recovered_.later.clear();
@@ -167,7 +174,8 @@ void Repair::release_gap() {
   shard_.wal->log_of(entry_.log)->write({.hard_state = state}, node::Durability::durable, [](const Result<>&) {});
 }
 
-// Posted, because the retry may destroy the caller, which can be the member's transport or its snapshots.
+// Calls `retry_` in a later task, because `retry_` may destroy the caller, such as the member's transport or
+// `snapshots_`.
 void Repair::retry_soon() { loop_.post(while_alive(lifetime_, retry_)); }
 
 }  // namespace zraft::host

@@ -34,13 +34,16 @@ class Repair {
   void resume(PreparedPeer failed);
   // Called before the member starts again.
   void suspend();
-  // Receives a message from the address `host`, which serves its snapshots at `bulk_address`. Each may be empty.
+  // Handles a message from another member. `host` is the sender's address, and `bulk_address` is the address at which
+  // the sender serves snapshots. Each may be empty.
   void receive(const raft::Message& message, const std::string& host, const std::string& bulk_address);
-  // Called when the member is removed. Nothing needs its lost entries then, so the log may remove the damaged files.
+  // Called when the member is removed from its group. If its log has lost entries, nothing needs them any more, so this
+  // lets the shared log remove the damaged files.
   void release_gap();
 
   [[nodiscard]] const raft::Recovered& log() const { return recovered_; }
-  [[nodiscard]] const raft::Membership& membership() const { return probe_->membership(); }  // the newest known
+  // Returns the newest known membership.
+  [[nodiscard]] const raft::Membership& membership() const { return probe_->membership(); }
   [[nodiscard]] std::optional<snapshots::SnapshotFetcher::Progress> fetching() const {
     return snapshots_ == nullptr ? std::nullopt : snapshots_->fetching();
   }
@@ -66,12 +69,14 @@ class Repair {
   std::vector<raft::Position> damaged_;  // the positions of the damaged snapshots
   bool lacks_snapshot_ = false;
   raft::Index snapshot_min_;
-  std::optional<Instant> led_since_;  // since when a leader has been heard while no member sends a snapshot
-  // The sender of the last message. ask() contacts it too, because a gap in the log may hide all memberships.
+  // Since when this member has been hearing from a leader without getting a snapshot from any member.
+  std::optional<Instant> led_since_;
+  // The sender of the last message. ask() contacts this member too, because the damaged log may have lost all
+  // membership entries.
   std::optional<raft::NodeId> last_heard_;
-  Duration pause_;                       // before the next attempt
-  Instant next_;                         // the earliest time of the next attempt
-  bool is_writing_ = false;              // a write to the log is in progress, such as the new term before a fetch
+  Duration pause_;           // the pause before the next attempt at a repair
+  Instant next_;             // the earliest time of the next attempt
+  bool is_writing_ = false;  // true while a write to the log is in progress, such as that of a new term before a fetch
   std::unique_ptr<node::GroupLog> log_;  // `log_` and `snapshots_` are created when a fetch begins
   std::unique_ptr<snapshots::PeerSnapshots> snapshots_;
   std::unique_ptr<node::Transport> transport_;

@@ -11,17 +11,21 @@
 namespace zraft::host {
 namespace {
 
-// Returns the quota that fits into `room` bytes of memory. The rest of that memory is left for the history.
+// Returns the largest quota that `room` bytes of memory allow. The quota is less than `room`, because the store's
+// history of old revisions needs a share too.
 std::int64_t quota_within(std::int64_t room) {
   constexpr auto parts = static_cast<std::int64_t>(kv::history_share);
   return std::max<std::int64_t>(std::min(room, room_max) / (parts + 1) * parts, 1);
 }
 
-// Returns the memory that this store may use at the member that has reported `room`.
+// Returns the memory that this store may use at the member that has reported `room`: the store's size plus the free
+// memory there.
 //
-// Unaccounted memory is what a process holds beyond the uses that it tracks, and a majority has `usual` bytes of it.
-// Any more is considered temporary, and counts as free. The result is capped at `room.total`, because a member that is
-// down or lags holds less of the store, and so reports too much free memory.
+// `room.unaccounted` is memory that the member's process holds without a known use. A majority of the voters has at
+// least `usual` bytes of such memory. Any excess over `usual` is considered temporary, and counts as free.
+//
+// The result is capped at `room.total`, because a member that is down or lags holds less of the store, and so reports
+// too much free memory.
 std::int64_t room_for_store(const StoreSize& store, const node::Room& room, std::uint64_t usual) {
   const auto passing = static_cast<std::int64_t>(
       std::min<std::uint64_t>({room.lost, room.unaccounted - std::min(room.unaccounted, usual), room_max}));
@@ -31,9 +35,11 @@ std::int64_t room_for_store(const StoreSize& store, const node::Room& room, std:
 
 enum class Standing : std::uint8_t { counts, on_trial, too_small, overfull };
 
-// Classifies a member that has less memory than most voters. Only with the result `counts` does it lower the quota.
+// Classifies a member that has less memory than most voters. The member lowers the group's quota only if the result is
+// `counts`. `for_store` is the memory that the store may use at this member.
 //
-// A voter whose memory already matches the quota is never `too_small`: if the data does not fit, the store is full.
+// A voter with enough memory for the current quota is never `too_small`. If the data does not fit there, the store is
+// simply full.
 Standing standing_of(const StoreSize& store, const node::Room& room, std::int64_t for_store, bool is_voter) {
   using Age = node::Room::Age;
   if (!is_voter && room.total < store.bytes) return Standing::too_small;
@@ -47,10 +53,11 @@ Standing standing_of(const StoreSize& store, const node::Room& room, std::int64_
   return room.age == Age::lasting ? Standing::counts : Standing::on_trial;
 }
 
-// True if a member's memory for the store (`for_store`) is too little to hold the store, and is also far below both
-// what the quota assumes and what the majority has. This happens if the node's other stores take the memory, for
-// example when the member joins or restarts with less memory. A node that fills up gradually is not overfull, because
-// it lowers the quota in steps.
+// True if the memory that the store may use at a member (`for_store`) is too little in all three respects: it cannot
+// hold the store with a margin, it is far below what the current quota needs, and it is far below `of_majority`.
+//
+// This happens if the node's other stores take the memory, for example when the member joins or restarts with less
+// memory. It does not happen to a node that fills up gradually, because such a node lowers the quota step by step.
 bool is_overfull(const StoreSize& store, std::int64_t for_store, std::int64_t of_majority) {
   const std::int64_t own = quota_within(for_store);
   return own < quota_with_margin(store.needed) && std::cmp_less(quota_with_margin(own), store.quota) &&
@@ -87,7 +94,8 @@ DefaultQuota default_quota_for(const StoreSize& store, const raft::Membership& m
   }
   if (least == room_max && store.quota == 0) return result;
   const auto quota = static_cast<std::uint64_t>(quota_within(least));
-  // Do not raise the quota while a member has not reported, is overfull, or has just lost memory that it may get back.
+  // Do not raise the quota while any member has not reported its memory, has lost too much of it to other stores
+  // (is_overfull()), or has just had its memory reduced, perhaps only briefly.
   result.bytes = (result.is_complete && may_rise) || store.quota == 0 ? quota : std::min(quota, store.quota);
   return result;
 }

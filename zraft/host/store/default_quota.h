@@ -24,25 +24,27 @@
 
 namespace zraft::host {
 
-constexpr std::int64_t room_max = INT64_MAX / 16;  // larger reports are clamped, so that no sum overflows
-constexpr std::uint64_t quota_steps = 16;          // a leader ignores a change of less than 1/16 of the quota
+// A member's report of its memory is clamped to this many bytes, so that no sum overflows.
+constexpr std::int64_t room_max = INT64_MAX / 16;
+constexpr std::uint64_t quota_steps = 16;  // a leader ignores a change of less than 1/16 of the quota
 
 // Returns the quota that a store of `bytes` fills to 80 %, the level at which warnings begin.
 constexpr std::int64_t quota_with_margin(std::int64_t bytes) { return bytes + (bytes / 4); }
 
 struct StoreSize {
   std::int64_t bytes = 0;   // the store's size in memory when the members made their reports
-  std::int64_t needed = 0;  // the smallest default quota that holds the store at its current size
-  std::uint64_t quota = 0;  // the current default quota; 0 if none is set
+  std::int64_t needed = 0;  // the smallest quota under which the store's current data would fit
+  std::uint64_t quota = 0;  // the quota that the leader has last derived from the members' memory; 0 if it has set none
 };
 
 struct DefaultQuota {
   std::optional<std::uint64_t> bytes = {};  // nullopt if the store needs no quota
   std::vector<raft::NodeId> too_small = {};
-  bool is_complete = true;  // all members have reported
+  bool is_complete = true;  // true if all members have reported their memory
 };
 
-using RoomOf = std::function<std::optional<node::Room>(raft::NodeId)>;  // nullopt if the member has not reported
+// Returns a member's last report of its total and free memory, or nullopt if it has sent none.
+using RoomOf = std::function<std::optional<node::Room>(raft::NodeId)>;
 
 [[nodiscard]] DefaultQuota default_quota_for(const StoreSize& store, const raft::Membership& membership,
                                              const RoomOf& room_of);

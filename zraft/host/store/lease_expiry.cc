@@ -68,9 +68,9 @@ void LeaseExpiry::check_leases() {
   });
 }
 
-// Proposes `ends`, the commands that end leases, once the writes in progress are done. A no-op write behind those
-// writes shows when they are done. The writes may have delayed renewals, so an extra wait follows, which grows with the
-// time that the no-op took.
+// Proposes `ends`, the commands that end expired leases, but first gives delayed renewals time to arrive. Renewals may
+// be queued behind the writes in progress. So this proposes a no-op behind those writes, and waits for it. It then
+// pauses, and the pause is longer if the no-op was slow.
 void LeaseExpiry::await_writes(std::vector<Bytes> ends) {
   auto then = [this, life = leadership_->lifetime.watch(), began = loop_.now(),
                ends = std::move(ends)](const node::Reply& reply) mutable {
@@ -88,7 +88,8 @@ void LeaseExpiry::await_writes(std::vector<Bytes> ends) {
   });
 }
 
-// Each lease ends with an entry of its own, so its keys get a revision of their own, as when a client revokes it.
+// Proposes one entry for each expired lease. The deletion of each lease's keys thus gets its own revision, as when a
+// client revokes the lease.
 void LeaseExpiry::propose(std::vector<Bytes> ends) {
   struct Round {
     std::size_t missing = 0;

@@ -29,10 +29,11 @@ class LeaseExpiry {
   LeaseExpiry(const LeaseExpiry&) = delete;
   LeaseExpiry& operator=(const LeaseExpiry&) = delete;
 
-  void begin_leadership();  // the member leads, and has applied an entry of its term
+  void begin_leadership();  // call when the member has become the leader and has applied an entry of its term
   void end_leadership();
   void on_applied();
-  // Call just before the member answers queries, or the entries from index `first` on.
+  // Call just before the member answers queries, or answers the writes from index `first` on. The time to live of a
+  // lease that these requests grant or renew starts now.
   void on_answering(raft::Index first);
 
  private:
@@ -40,7 +41,8 @@ class LeaseExpiry {
     ClusterTime began;
     node::TimerId timer = {};
     Instant due = Instant::never();  // when `timer` fires
-    bool is_ending = false;          // a round of expiry is running, so no other needs to start
+    // True while expired leases are being found and ended. No second check starts meanwhile.
+    bool is_ending = false;
     node::Lifetime lifetime = {};
   };
 

@@ -12,7 +12,8 @@ namespace zraft::host {
 namespace {
 
 constexpr auto share = static_cast<std::int64_t>(kv::history_share);
-constexpr std::uint64_t empty_node_bytes = std::uint64_t{48} << 20;  // the program itself, plus its minimum headroom
+// The memory that a node needs without any data: the program itself, plus the least memory that it keeps free.
+constexpr std::uint64_t empty_node_bytes = std::uint64_t{48} << 20;
 constexpr std::uint64_t small_store_bytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t nearly_full_tenths = 8;
 constexpr std::uint64_t relieved_tenths = 7;
@@ -40,9 +41,11 @@ std::int64_t StoreMemoryPool::total() const {
   return static_cast<std::int64_t>(static_cast<double>(first_total) * growth);
 }
 
-// Returns the pool's total and free memory. A store with values on disk and a quota set by an operator
-// (kv::StoreUsage::has_chosen_quota) may use twice the sum of its size and `left`. If there is such a store, `left` is
-// reduced so that the doubled sum still fits.
+// Returns the pool's total memory and its free memory (`left`).
+//
+// A store that keeps its values on disk and has a quota set by an operator is special: it may use twice the sum of its
+// size and `left`. `doubled` is the size of such stores. If there are any, `left` is reduced so that twice the sum
+// still fits into the node's memory.
 node::Room StoreMemoryPool::now() const {
   const std::int64_t taken = used.load(std::memory_order_relaxed);
   const std::int64_t total = this->total();
@@ -100,13 +103,15 @@ void QuotaManager::on_applied() {
   tend();
 }
 
-// Returns the store's size, or its recent peak, because the other members' reports may predate a shrinking.
+// Returns the store's size, or its larger size from before a recent shrinking. The other members' reports of free
+// memory may be older than the shrinking, and then match the larger size.
 std::uint64_t QuotaManager::recent_bytes() const {
   return std::max(bytes_, loop_.now() < peak_until_ ? peak_bytes_ : 0);
 }
 
-// Tracks the reports of free memory that have not changed since the store shrank. The report of a member that is down
-// never changes, although that member will have more free memory once it has applied the deletions.
+// Updates `reports_`: the members' reports of free memory that have not changed since the store shrank. Such a report
+// is too low, because the member will have more free memory once it has applied the deletions. A member that is down
+// never sends a new report.
 void QuotaManager::note_reports(bool shrinks) {
   std::erase_if(reports_, [this](const auto& one) {
     return member_.transport.room_of(one.first).value_or(node::Room{}).left != one.second.left;
@@ -132,7 +137,8 @@ void QuotaManager::count(std::uint64_t bytes, bool is_doubled, std::uint64_t cho
   set(unfilled_, claim - std::min(claim, bytes), &room_->unfilled);
 }
 
-// Also true if other stores had already taken the memory when the operator set the quota.
+// The store lacks a reservation if its quota is too large to reserve, or if the node's free memory does not cover all
+// reservations. The latter includes the case that other stores had taken the memory before the quota was set.
 bool QuotaManager::lacks_reserve() const {
   if (room_ == nullptr || usage_.chosen_quota == 0 || room_->stores < 2) return false;
   return claimed_ == 0 || std::cmp_less(room_->now().reserved, room_->unfilled.load());
@@ -145,8 +151,10 @@ void QuotaManager::warn_of_reserve() {
   say(LogLevel::warning, client::problem_of_reserve(member_.shard.options.name));
 }
 
-// Subtracts from `room` what the other stores of the node have reserved. A store with values on disk and a quota set by
-// an operator (`has_chosen_quota`) may use twice its default quota in memory, so the result is halved for such a store.
+// Returns `room`, with the memory that the node's other stores have reserved no longer counted as free.
+//
+// A store that keeps its values on disk and has a quota set by an operator (`has_chosen_quota`) may use twice the quota
+// that is computed from the result. So the free memory is halved for such a store.
 std::optional<node::Room> QuotaManager::without_reserve_of_others(std::optional<node::Room> room) const {
   if (!room || room->claimed <= claimed_) return room;
   const std::uint64_t reserved = std::min<std::uint64_t>(room->reserved, room_max);
@@ -163,7 +171,8 @@ std::optional<node::Room> QuotaManager::room_of(raft::NodeId member) const {
   const auto recent = static_cast<std::int64_t>(recent_bytes());
   if (member == node_.core().config().self) {
     node::Room own = room_ == nullptr ? node::Room{} : room_->now();
-    own.left -= recent - static_cast<std::int64_t>(bytes_);  // this node's own report is never out of date
+    // This node's own value reflects the store's present size, so convert it to the size recent_bytes().
+    own.left -= recent - static_cast<std::int64_t>(bytes_);
     own.age = member_.shard.own_room.note(own.total, 0, loop_.now());
     return own;
   }
@@ -225,9 +234,10 @@ void QuotaManager::tend() {
   if (wanted) {
     const std::uint64_t named = usage.default_quota.value_or(0);
     const std::uint64_t bytes = usage.data_bytes + usage.history_bytes;
-    // Set a quota even for a small store if the node tracks its memory (node::MemoryAccount) and the store has a
-    // history. There are two reasons. The quota also limits results, which can be many times as large as the store. And
-    // the quota shows later leaders how much memory the members had, so the first leader waits for all their reports.
+    // A small store normally gets no quota. It does get one if the node tracks its memory (node::MemoryAccount) and the
+    // store keeps a history, for two reasons. First, the quota also limits results, which can be many times as large as
+    // the store. Second, the quota shows later leaders how much memory the members had. For that reason, the first
+    // leader waits a while for all members' reports before it sets the quota.
     const bool is_always_named = room_ != nullptr && room_->account != nullptr && usage.has_history;
     awaits_reports = is_always_named && named == 0 && !is_complete && loop_.now() - began_ < time_for_first_reports;
     const bool matters = named != 0 || (is_always_named && !awaits_reports) ||
@@ -235,12 +245,14 @@ void QuotaManager::tend() {
     const bool differs = std::max(*wanted, named) - std::min(*wanted, named) > named / quota_steps;
     if (matters && differs) return propose(kv::Configure{.default_quota = wanted});
   }
-  // Any command frees the memory that is due. Use KeepHistory only if the store has a history: otherwise that command
-  // would start a history, and so change the readable revisions.
+  // From `upkeep_at` on, applying any command frees memory in the store, so propose one that changes nothing else.
+  // KeepHistory is such a command only if the store already has a history. Otherwise it would start one, and so change
+  // which revisions can be read.
   if (usage.upkeep_at && *usage.upkeep_at <= *now) {
     return usage.has_history ? propose(kv::KeepHistory{}) : propose(kv::Configure{});
   }
-  // Poll while the store is nearly full: memory may be freed without a log entry, and the next write should succeed.
+  // Check the quota periodically while the store is nearly full or reports are missing. Memory may become free without
+  // any log entry, and the quota should then rise before the next write.
   std::optional<Duration> pause = has_warned_ || awaits_reports ? std::optional(memory_poll_interval) : std::nullopt;
   if (usage.upkeep_at) {
     const Duration upkeep = Duration::nanoseconds(usage.upkeep_at->ns - now->ns);

@@ -33,8 +33,9 @@ namespace zraft::host {
 
 // The memory for the stores of a host, shared by its shards.
 struct StoreMemoryPool {
-  // `its_account` tracks the node's memory and its limit. If it is given, the pool's total scales with that limit. The
-  // pool then also has less free while the node keeps memory back for a deletion of all keys (MemoryKind::reserve).
+  // `its_account` tracks the node's memory use and limit, and may be null. If it is given, the pool's total scales with
+  // that limit. Memory that the node sets aside so that it could delete all keys (MemoryKind::reserve) then does not
+  // count as free.
   explicit StoreMemoryPool(std::uint64_t quota_bytes, std::shared_ptr<const node::MemoryAccount> its_account = nullptr);
   [[nodiscard]] node::Room now() const;
   // The memory limit that a node needs to hold all stores of the pool with a safe margin. 0 if `account` is null.
@@ -46,10 +47,11 @@ struct StoreMemoryPool {
   const std::int64_t first_limit;  // the node's memory limit when the pool was created
   const std::int64_t first_total;
   std::atomic<std::int64_t> used = 0;
-  std::atomic<std::int64_t> doubled = 0;   // the part of `used` in stores with kv::StoreUsage::has_chosen_quota
+  // The part of `used` in stores that may use twice the default quota; see kv::StoreUsage::has_chosen_quota.
+  std::atomic<std::int64_t> doubled = 0;
   std::atomic<std::int64_t> claimed = 0;   // the memory that stores reserve for quotas set by an operator
   std::atomic<std::int64_t> unfilled = 0;  // the part of `claimed` that is not used yet
-  std::atomic<int> stores = 0;             // the number of stores, not counting that of `_roles`
+  std::atomic<int> stores = 0;  // the number of stores, without the internal store of the access roles (`_roles`)
 };
 
 // Prepares a command that the node itself proposes to its store. If authentication is on, adds a prefix that names the
@@ -64,7 +66,8 @@ class QuotaManager {
 
   // Call when the member has applied entries or a snapshot.
   void on_applied();
-  // The quota of the store, or the default that the leader would set. 0 means no quota.
+  // Returns the store's quota. If it has none yet, returns the one that the leader would derive from the members'
+  // memory. 0 means no quota.
   [[nodiscard]] std::uint64_t quota() const;
   // The store's memory limit, or the default limit that the leader would set. 0 means no limit.
   [[nodiscard]] std::uint64_t memory_limit() const;
@@ -97,13 +100,15 @@ class QuotaManager {
   node::Loop& loop_ = member_.shard.loop;
   node::Node& node_ = member_.node;
   StoreMemoryPool* const room_ = member_.shard.host.room.get();
-  std::uint64_t bytes_ = 0;    // the bytes that this store has taken from `room_`
-  std::uint64_t doubled_ = 0;  // equals `bytes_` if `usage_.has_chosen_quota`, and otherwise 0
+  std::uint64_t bytes_ = 0;    // this store's size in memory, as counted in StoreMemoryPool::used
+  std::uint64_t doubled_ = 0;  // this store's part of StoreMemoryPool::doubled: either all of `bytes_`, or 0
   std::uint64_t claimed_ = 0;  // this store's parts of StoreMemoryPool::claimed and StoreMemoryPool::unfilled
   std::uint64_t unfilled_ = 0;
-  std::uint64_t peak_bytes_ = 0;  // the size before the store shrank; counts until `peak_until_`
+  // The store's size before it last shrank. recent_bytes() uses this size until `peak_until_`.
+  std::uint64_t peak_bytes_ = 0;
   Instant peak_until_;
-  std::map<raft::NodeId, Report> reports_;  // members' reports that have not changed since the store shrank
+  // The members' reports of free memory that have not changed since the store shrank.
+  std::map<raft::NodeId, Report> reports_;
   std::vector<raft::NodeId> told_small_;
   const Instant began_ = loop_.now();
   bool has_warned_ = false;

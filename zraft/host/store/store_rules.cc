@@ -103,9 +103,11 @@ class StoreRules final : public MachineRules {
   QuotaManager quota_manager_;
   LeaseExpiry leases_;
   StoreUsers users_;
-  std::optional<std::uint64_t> roots_read_at_;  // kv::StoreUsage::account_changes when the roots were last read
+  // The store's count of account changes (kv::StoreUsage::account_changes) when its root users were last read.
+  std::optional<std::uint64_t> roots_read_at_;
   std::optional<std::vector<Bytes>> untold_roots_;
-  std::pair<bool, bool> status_;  // last seen values: has an alarm, authentication is on
+  // Whether the store had an alarm, and whether authentication was on, at the last check.
+  std::pair<bool, bool> status_;
 };
 
 }  // namespace

@@ -19,7 +19,8 @@ namespace {
 
 using Rank = kv::Needs::Rank;
 
-constexpr std::size_t denial_bytes_max = 32;  // a larger result is no denial, so it is not decoded
+// A result that denies access has at most this size, so larger results need not be decoded to look for a denial.
+constexpr std::size_t denial_bytes_max = 32;
 
 kv::Caller caller_of(const node::Principal& client) {
   if (client.common_name.empty()) return {};
@@ -66,9 +67,9 @@ Error unknown_users() {
           "or use the certificate of root or of its node"};
 }
 
-// Signs the request's command or query: adds a prefix that names `client` as the caller. A signature that the client
-// has sent is removed even while authentication seems to be off, because this member may lag.
-// Returns the rights that the store must confirm before the request is served, if any. Errors: denied.
+// Adds a prefix to the request's command or query that names `client` as the caller. Removes any caller that the client
+// has named itself. It does so even while authentication seems to be off, because this member may lag. Returns the
+// rights that the store must confirm before the request is served, if any. Errors: denied.
 Result<std::optional<kv::Needs>> sign_for_store(const kv::StoreUsage& store, const node::Principal& client,
                                                 net::RequestBody& request) {
   if (const auto* writes = std::get_if<net::SessionWrites>(&request)) {
@@ -90,7 +91,8 @@ Result<std::optional<kv::Needs>> sign_for_store(const kv::StoreUsage& store, con
   }
   if (has_users) roles::limit_to_own_sessions(client, request);
   if (!message.exists()) return has_users ? needs_without_message(request) : std::nullopt;
-  caller.lease_keys = sent.caller.lease_keys;  // safe to accept from a client: they only restrict
+  // The client's own `lease_keys` are safe to keep, because they only limit which leases it may use.
+  caller.lease_keys = sent.caller.lease_keys;
   if (has_users || !caller.lease_keys.empty()) {
     message.replace(kv::signed_by(caller, sent.message));
   } else if (kv::is_signed(message.bytes())) {
@@ -99,7 +101,8 @@ Result<std::optional<kv::Needs>> sign_for_store(const kv::StoreUsage& store, con
   return std::nullopt;
 }
 
-// Returns a check that asks the store whether `caller` has the rights `needs`. The default stale read needs no leader.
+// Returns a check that asks the store whether `caller` has the rights `needs`. With the default `mode`, the check is a
+// stale read, so it needs no leader.
 MachineRules::Check check_of(node::Node& member, const kv::Caller& caller, const kv::Needs& needs,
                              node::ReadMode mode = node::ReadMode::stale) {
   return [&member, mode, query = kv::signed_by(caller, encode(kv::RevisionQuery(needs)))](
@@ -132,8 +135,8 @@ bool may_restrict(BytesView command) {
          !std::holds_alternative<kv::GrantRole>(change->what);
 }
 
-// Returns the index of the last unapplied entry that changes access rights, or 0 if there is none. `is_on` says whether
-// authentication is on in the applied state.
+// Returns the index of the last unapplied entry that changes access rights. Returns 0 if there is none, or if
+// authentication is off after that entry. `is_on` says whether authentication is on in the applied state.
 raft::Index last_change_of_users(const raft::Core& core, bool is_on) {
   raft::Index last;
   for_unapplied_commands(core, [&](raft::Index index, BytesView bytes) {
@@ -141,7 +144,8 @@ raft::Index last_change_of_users(const raft::Core& core, bool is_on) {
     const auto change = change_of_accounts_in(message);
     if (!change) return;
     const auto* const switched = std::get_if<kv::SetAuthentication>(&change->what);
-    // The store lets only root turn authentication off. A caller with a token was already checked at the etcd port.
+    // An entry that turns authentication off takes effect only if it comes from root. A caller with a token counts as
+    // root here, because the etcd port has already checked it.
     const bool is_root = caller.kind == kv::Caller::Kind::token || caller.name == kv::root_name;
     if (switched != nullptr && (switched->is_on || is_root)) is_on = switched->is_on;
     last = is_on ? index : raft::Index{};
@@ -208,7 +212,8 @@ StoreUsers::StoreUsers(node::Node& member, const kv::StoreUsage& usage, std::str
   if (usage_.has_revisions) last_change_ = last_change_of_users(member_.core(), usage_.account_changes != 0);
 }
 
-// `last_change_` is capped at the end of the log, because a leader may have replaced that entry.
+// True once the entry at `last_change_` is applied. That index is capped at the end of the log, because a leader may
+// have truncated the log.
 bool StoreUsers::are_known() const {
   return std::min(last_change_, member_.core().log().last().index) <= member_.core().applied();
 }
@@ -234,9 +239,9 @@ Result<> StoreUsers::check_restrictions() const {
   return {};
 }
 
-// Lets the request use only leases whose keys all lie within `prefixes`. The prefixes normally travel in
-// kv::Caller::lease_keys, which other members may not understand before version 14. In such a group, this member checks
-// the leases first, with a query.
+// Lets the request use only leases whose keys all lie within `prefixes`. From group version 14 on, the prefixes are
+// added to the request (kv::Caller::lease_keys). In an older group, other members may not understand them, so this
+// returns a check that queries the leases first.
 Result<MachineRules::Check> StoreUsers::limit_leases(const std::vector<kv::KeyPrefix>& prefixes, raft::Version version,
                                                      net::RequestBody& request) {
   if (version >= versions::v14) {
@@ -255,17 +260,18 @@ Result<MachineRules::Check> StoreUsers::limit_leases(const std::vector<kv::KeyPr
                   node::ReadMode::follower);
 }
 
-// Refuses requests that depend on the users while this member does not know them yet. That includes the local reads
-// that a node sends for its clients, because the store checks those too. Root may pass before the users are known,
-// because root always exists while authentication is on.
+// Refuses a request that needs a check of user rights while this member's list of users may be out of date. That
+// includes local reads that a node sends for its clients, because the store checks the rights for those too. Root is
+// not refused, because root always exists while authentication is on.
 Result<MachineRules::Check> StoreUsers::admit(const node::Principal* sender, net::RequestBody& request) {
   const bool is_trusted = sender == nullptr || trusts(*sender);
   if (sender == nullptr || sender->common_name != kv::root_name) {
     const bool is_local = is_local_read(request);
     const bool needs_users = is_local || (!is_trusted && !is_open_to_all(request));
     const bool has_certificate = !is_trusted && !(sender->names.empty() && sender->common_name.empty());
-    // Reads, writes and session requests (is_for_member()) skip check_restrictions() here: a write goes on to the
-    // leader, and a read is checked where it is served.
+    // check_restrictions() fails while this member has not yet applied a forwarded write that took rights away. Reads,
+    // writes and session requests (is_for_member()) skip that check here: a write goes on to the leader, and a read is
+    // checked where it is served.
     const bool lacks_restriction = needs_users && !is_for_member(request) && !check_restrictions();
     if (lacks_restriction || (needs_users && !are_known()) || (is_local && has_certificate && is_joining())) {
       return std::unexpected(unknown_users());

@@ -48,13 +48,14 @@ class StoreUsers {
  private:
   // True if `client` is a node that may name any user as the caller of a message, or if the store cannot have users.
   [[nodiscard]] bool trusts(const node::Principal& client) const;
-  // True if the member may have only a prefix of the group's log, which may predate the creation of the users.
+  // True if the member may have only the beginning of the group's log. It may then not know yet that users exist.
   [[nodiscard]] bool is_joining() const;
 
   node::Node& member_;
   const kv::StoreUsage& usage_;
   const std::string host_name_;
-  raft::Index last_change_;  // the last change of users that was unapplied at the start; see are_known()
+  // The index of the last change of users that was in the log, but not applied, when the member started.
+  raft::Index last_change_;
   raft::Index restricted_at_;
 };
 
