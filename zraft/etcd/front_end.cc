@@ -88,7 +88,7 @@ struct FrontEnd::World {
   std::unique_ptr<net::WorkerPool> hashers;
   std::unique_ptr<HashQueue> hashes;
   std::unique_ptr<NodeMetrics> metrics;
-  std::unique_ptr<client::AsyncClient> monitor_client;  // null without Options::monitor, as is `monitor`
+  std::unique_ptr<client::AsyncClient> monitor_client;  // null, like `monitor`, unless Options::monitor is set
   std::unique_ptr<http::NodeMonitor> monitor;
   std::unique_ptr<http::Port> port;
   Service* api = nullptr;                    // the service of `port`
@@ -96,16 +96,17 @@ struct FrontEnd::World {
   std::optional<net::LoopThread> thread;
 };
 
-// Reports a problem while the service still holds back its gRPC clients (Service::release()). After a successful probe,
-// a caller expects that clients are served, and that the members list this node's client URLs.
+// Returns the result for health probes. It is unhealthy while the starting node still makes gRPC clients wait (until
+// Service::release()). Whoever sees a successful probe expects that clients are served, and that the member list has
+// this node's client URLs.
 Health FrontEnd::World::health() const {
   Health health = group->health.now();
   if (api->is_held() && health.problem().empty()) health.leader = "this member is still starting";
   return health;
 }
 
-// Opens the client port and the metrics port. The metrics port runs the same Service without gRPC methods, so it has
-// all pages, and its own connections.
+// Opens the client port and the metrics port. The metrics port gets a second Service without gRPC methods. So it serves
+// the same HTTP pages, but does not share its connections with the clients.
 Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost& host, ServiceOptions service,
                                      Methods methods) {
   http::PortOptions wanted{.name = "etcd API",

@@ -26,22 +26,26 @@ namespace zraft::etcd {
 class FrontEnd {
  public:
   struct Options {
-    std::string listen = {};     // "HOST:PORT", or URLs with commas; port 0: any free one
-    std::string group = "kv";    // the group whose keys the clients see
-    std::string directory = {};  // holds the file with the members' addresses; empty: no such file
+    // Where to listen for clients: "HOST:PORT", or a comma-separated list of URLs. Port 0 picks any free port.
+    std::string listen = {};
+    std::string group = "kv";  // the group whose keys the clients see
+    // The folder in which the members' client URLs are saved across restarts. If empty, they are not saved.
+    std::string directory = {};
     PortLimits limits = {};
     LogSink log = {};
     std::string metrics_listen = {};  // URLs that serve only the probes and the metrics
-    bool has_json = true;             // false: calls need gRPC
+    bool has_json = true;             // true if the API is served as JSON over HTTP too, not only as gRPC
     ClusterSettings cluster = {};
-    std::shared_ptr<net::TlsContext> tls = {};  // for the clients; null: the certificates of the host
+    // The TLS context of the client port. If null, the port uses the host's certificates.
+    std::shared_ptr<net::TlsContext> tls = {};
     AuthSettings auth = {};
-    LogSink header_log = {};                           // gets each header field of HTTP/2; may be null
+    // Logs each header field of HTTP/2, for debugging. May be null.
+    LogSink header_log = {};
     std::shared_ptr<node::MemoryAccount> memory = {};  // tracks and limits the node's memory; null: memory is plentiful
     Duration election_timeout = Duration::seconds(1);  // the node's election timeout
     // If set, `metrics_listen` also serves the metrics of zraft and a dashboard, for a node that has no admin port.
     std::optional<http::NodeMonitor::Options> monitor = {};
-    bool shows_monitor_to_clients = false;  // `listen` also serves zraft's metrics and the dashboard
+    bool shows_monitor_to_clients = false;  // true if the client port also serves zraft's metrics and the dashboard
   };
 
   // Serves until the result is destroyed. Requires: the host outlives the result. Errors: bad_request, io (listening).

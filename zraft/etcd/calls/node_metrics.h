@@ -26,10 +26,10 @@ class NodeMetrics {
   NodeMetrics(host::EmbeddedAccess& access, GroupClient& group, NodeHealth& health, const Methods& methods)
       : access_(access), group_(group), health_(health), methods_(counted_methods(methods)) {}
 
-  // Calls `then` with the page within seconds, even if the member's event loop is stalled.
+  // Calls `then` with the text of /metrics within seconds, even if the member's event loop is stalled.
   void collect(Then then);
-  // Adds the metrics page to a port's options, and makes the port confirm and count its health probes. `of_host` and
-  // `of_port` supply the metrics of the certificates, and may be null.
+  // Sets the callbacks through which a port serves /metrics, and checks and counts its health probes. The page also
+  // describes the certificates in `of_host` and `of_port`, the TLS contexts of the node and the port. Both may be null.
   void serve_in(ServiceOptions& service, std::shared_ptr<net::TlsContext> of_host,
                 std::shared_ptr<net::TlsContext> of_port);
 
@@ -43,7 +43,8 @@ class NodeMetrics {
   NodeHealth& health_;
   const std::vector<CountedMethod> methods_;
   const std::shared_ptr<HealthCounts> health_counts_ = std::make_shared<HealthCounts>();
-  std::vector<Then> waiting_;                    // the requests that share the collection in progress
+  // The callbacks of collect() that wait for the page that is being built. They all get the same page.
+  std::vector<Then> waiting_;
   const node::MemoryAccount* memory_ = nullptr;  // tracks the node's memory, including that of the etcd port
   std::uint64_t round_ = 0;
   std::map<raft::NodeId, node::Histogram> round_trips_;

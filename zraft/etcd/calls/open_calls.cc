@@ -14,7 +14,8 @@
 namespace zraft::etcd {
 namespace {
 
-// True if the request needs the usual rights even though its method is open to everybody.
+// True if the request must still pass the permission check although the operator has opened its method to everybody.
+// These are requests that change an alarm or list the keys of a lease.
 bool stays_closed(const google::protobuf::Message& request) {
   if (request.GetDescriptor() == etcdserverpb::AlarmRequest::descriptor()) {
     return static_cast<const etcdserverpb::AlarmRequest&>(request).action() != etcdserverpb::AlarmRequest::GET;
@@ -23,8 +24,9 @@ bool stays_closed(const google::protobuf::Message& request) {
          static_cast<const etcdserverpb::LeaseTimeToLiveRequest&>(request).keys();
 }
 
-// Runs a call as root, unless stays_closed() is true for its request. Only the first request decides this. Otherwise a
-// client could send a request that needs rights, and make it run as root by sending an open request right after it.
+// Wraps a call of a method that the operator has opened to everybody. The call runs as root if stays_closed() is false
+// for its first request. Later requests cannot make it run as root. Otherwise a client could send a request that needs
+// rights, and gain root for it by sending a harmless request right after it.
 class OpenCall final : public Call {
  public:
   OpenCall(std::shared_ptr<Answers> answers, std::unique_ptr<Call> behind)

@@ -14,7 +14,8 @@
 
 namespace zraft::etcd {
 
-// Requires: the methods have their gates (gates.h).
+// Opens the methods that `settings` selects to everybody.
+// Requires: `methods` are already wrapped in their permission checks (gates.h).
 void open_calls(Methods& methods, const AuthSettings& settings);
 
 }  // namespace zraft::etcd

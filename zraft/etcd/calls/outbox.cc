@@ -10,11 +10,14 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr std::size_t outbox_window = std::size_t{256} << 10;  // answers wait once the transport holds this much
-// an answer that is copied to the transport goes in parts of this size
+// Answers stay in the outbox while the transport holds at least this many bytes that the client has not read.
+constexpr std::size_t outbox_window = std::size_t{256} << 10;
+// An answer that is copied to the transport is split into parts of at most this size.
 constexpr std::size_t outbox_part_bytes = std::size_t{64} << 10;
-constexpr std::size_t outbox_tight_bytes = std::size_t{4} << 10;  // replaces both sizes above under backpressure
-constexpr std::size_t outbox_overhead = 200;                      // extra bytes counted for each answer
+// Replaces `outbox_window` and `outbox_part_bytes` while the node's clients together have too much unread data.
+constexpr std::size_t outbox_tight_bytes = std::size_t{4} << 10;
+// The memory that is counted for each answer in addition to its encoded size.
+constexpr std::size_t outbox_overhead = 200;
 constexpr std::size_t outbox_piece_overhead = 64;
 
 struct ChargedBytes {

@@ -25,8 +25,8 @@ class Outbox {
   // Answers reach the client in the order of these calls.
   void send(Pieces answer);
   void send(const google::protobuf::Message& answer);
-  // Encodes `head` as the first piece of an answer that has `pieces` more pieces. While the returned piece exists, its
-  // size and the overhead of the whole answer are charged to the hub's memory.
+  // Encodes `head` as the first piece of an answer. `pieces` is the number of pieces that will follow. As long as the
+  // result exists, its size and the overhead of all the pieces count against the memory limit of the WatchHub.
   [[nodiscard]] Piece head_of(const google::protobuf::Message& head, std::size_t pieces) const;
   // Passes waiting answers to the transport. Call pass_on() when the client has read data.
   void pass_on();
@@ -46,8 +46,9 @@ class Outbox {
   // True if the transport may still hold pieces that it got without a copy. Copied parts must wait meanwhile, because
   // they would overtake those pieces.
   bool has_shared_ = false;
-  bool is_in_parts_ = false;  // the first waiting answer is being sent in parts
-  std::size_t piece_ = 0;     // index of the piece that is passed on next, within the first waiting answer
+  // True if pass_part() has begun to copy `waiting_.front()` to the transport, and has not finished.
+  bool is_in_parts_ = false;
+  std::size_t piece_ = 0;  // index of the piece that is passed on next, within the first waiting answer
   std::size_t queued_at_check_ = 0;
   bool has_passed_ = false;  // data went to the transport since the last check_stalled()
 };

@@ -64,7 +64,8 @@ void PagedReads::read_held(std::shared_ptr<const Answers> caller, std::shared_pt
 
 void PagedReads::read_first(std::unique_ptr<Read> read, bool is_stale) {
   if (is_stale) return read_rest(std::move(read));
-  // The first page bypasses the queue, because it may wait for a leader and would block other reads.
+  // The first page is not queued in `waiting_`. Its read is linearizable and may wait for a leader, which would hold up
+  // the queued reads of other calls.
   const Read& first = *read;
   group_.read(first.caller.get(), only(first.range),
               [this, life = lifetime_.watch(), read = std::move(read)](auto answer) mutable {

@@ -29,16 +29,17 @@ class PagedReads {
 
   [[nodiscard]] std::uint32_t page_bytes() const { return page_bytes_; }
 
-  // `take` gets each page. `then` gets the store's revision at the first page, or `cancelled` if the call has
-  // ended.
+  // read() reads `range` page by page, and passes each page to `take`. At the end, `then` gets the revision that the
+  // store had at the first page. If the client's call ends earlier, `then` gets the status `cancelled`.
   using Take = std::function<void(kv::RangeResult)>;
   void read(std::shared_ptr<const Answers> caller, kv::RangeOperation range, bool is_stale, Take take,
             Then<kv::Revision> then, Pace pace = Pace::of_store);
-  // Like read(), for a request whose rights are checked and whose revision is chosen.
+  // Like read(), but takes all pages from `held`, a fixed state of the store, and checks no permissions.
+  // Requires: the caller's rights were checked, and `range` names its revision.
   void read_held(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held, kv::RangeOperation range,
                  Take take, Then<kv::Revision> then, Pace pace = Pace::of_store);
-  // Queues the read of one page at this node. A refusal by the store becomes a Status. If `held` is null, the read
-  // checks the caller's rights.
+  // Queues the read of one page at this node. If the store refuses the read, `then` gets an error Status. The page
+  // comes from `held`, a fixed state of the store. Only if `held` is null does the read check the caller's rights.
   void read_page(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held, kv::Txn page, Pace pace,
                  Then<kv::TxnResult> then);
   // Calls `then` in a new task when the client can take another page. Drops `then` if the call ends first.
@@ -55,12 +56,14 @@ class PagedReads {
     Take take;
     Then<kv::Revision> then;
     kv::Revision revision = 0;
-    bool is_allowed = false;  // the caller's rights are checked, and `held` is frozen
+    // True once the caller's rights are checked and `held` is frozen. Further pages then come from `held`.
+    bool is_allowed = false;
   };
   struct QueuedRead {
     std::shared_ptr<const Answers> caller;
     std::shared_ptr<HeldState> held;
-    kv::Txn page;  // an empty Txn only waits and reads nothing
+    // The read to run. If it is empty, nothing is read, and the entry only waits for its turn.
+    kv::Txn page;
     Pace pace = Pace::of_store;
     Then<kv::TxnResult> then;
   };

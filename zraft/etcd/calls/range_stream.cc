@@ -29,7 +29,8 @@ Status check_order(const kv::RangeOperation& range, const pb::RangeRequest& requ
   return {};
 }
 
-// Each page of the store becomes a part. The count comes from the first page, and is sent with the last part.
+// Reads `range` in pages, and sends one RangeStreamResponse for each page. Only the last response has the number of
+// keys in the range, which is taken from the first page.
 void send_parts(GroupClient& group, PagedReads& reads, const std::shared_ptr<Answers>& answers,
                 kv::RangeOperation range, bool is_stale) {
   auto take = [&group, answers, first = std::optional<kv::RangeResult>()](kv::RangeResult page) mutable {
@@ -43,7 +44,8 @@ void send_parts(GroupClient& group, PagedReads& reads, const std::shared_ptr<Ans
     is_last ? group.complete(*answer.mutable_header()) : answer.clear_header();
     answers->send(part);
   };
-  // A sort target without a sort order still sorts, as in Range. Then all keys are in one part.
+  // A request with a sort target but no sort order is still sorted, as in the method Range. All keys of such a request
+  // are sent in one response.
   reads.read(
       answers, std::move(range), is_stale, std::move(take),
       [answers](auto done) { answers->finish(done ? Status{} : std::move(done.error())); },

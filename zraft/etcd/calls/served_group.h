@@ -21,11 +21,12 @@
 namespace zraft::etcd {
 
 struct ServedGroupOptions {
-  GroupOptions group = {};  // ServedGroup sets `identify` itself
+  GroupOptions group = {};  // leave `group.identify` unset; ServedGroup overwrites it
   WatchHubOptions watches = {};
   AuthSettings auth = {};
   std::optional<Jwt> jwt = {};
-  std::string saved_urls = {};  // the text that `save_urls` got last, before a restart
+  // The members' client URLs from before this node's restart, as the text that was last passed to `save_urls`.
+  std::string saved_urls = {};
   ClientUrls::Save save_urls = [](const std::string& /*text*/) { return true; };
   node::Allowance kept_bytes = node::Allowance(std::size_t{128} << 20);  // memory for cached pages of large answers
   node::Allowance sorted_bytes = node::Allowance(std::size_t{256} << 20);
@@ -55,7 +56,9 @@ struct ServedGroup {
   LargeAnswers large;
   const std::size_t operations_in_memory;
   CostlyCalls transactions;
-  CostlyCalls whole_lists;  // limits the unpaged lists of leases, of a lease's keys, and of accounts; each costs 1
+  // Limits the number of concurrent calls that return a whole list in one answer: all leases, the keys of a lease, or
+  // the users and roles.
+  CostlyCalls whole_lists;
   WatchHub watches;
   // Batches the renewals of all clients while authentication is off.
   LeaseRenewals leases{client, [] { return kv::Caller(); }};
@@ -75,8 +78,8 @@ class ServedGroups {
  public:
   ServedGroups(ServedGroup& only) : only_(&only) {}
   [[nodiscard]] ServedGroup& of(const Answers& /*call*/) const { return *only_; }
-  // Adapts `serve`, which takes the GroupClient, the request and the reply, to the function that add() (unary_call.h)
-  // expects.
+  // Returns a handler for add() (unary_call.h). The handler calls `serve(client, request, reply)`, where `client` is
+  // the GroupClient of the call's group.
   [[nodiscard]] auto with_client(auto serve) const {
     return
         [*this, serve](const auto& request, const auto& reply) { serve(of(*reply.caller()).client, request, reply); };

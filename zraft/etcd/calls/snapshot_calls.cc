@@ -133,7 +133,7 @@ void SnapshotCall::begin_at(kv::Revision revision) {
   });
 }
 
-// The rights of the caller are checked here for the last time.
+// Reads the users and roles for the snapshot. This is the last read that checks the caller's rights.
 void SnapshotCall::read_accounts() {
   group_.read_here(answers_.get(), kv::ReadAccounts{}, [this, life = lifetime_.watch()](auto answer) {
     if (life.is_over()) return;
@@ -169,7 +169,8 @@ void SnapshotCall::plan() {
   send_more();
 }
 
-// on_drained() resumes the sending. The timeout keeps a stalled client from holding a snapshot slot for ever.
+// Pauses until the client has read more; on_drained() then resumes the sending. Ends the call if the client stalls,
+// because only a few snapshots may run at a time.
 void SnapshotCall::wait_for_client() {
   group_.loop().wake_at(group_.loop().now() + HeldState::idle_timeout, [this, life = lifetime_.watch(), left = left_] {
     if (life.is_over() || left != left_ || is_reading_) return;

@@ -11,7 +11,7 @@ namespace zraft::etcd {
 
 constexpr std::size_t snapshots_max = 4;
 
-// `snapshots` limits the concurrent snapshots, each of which needs memory per key.
+// Adds the method Snapshot. At most `snapshots` calls run at a time, because each call needs memory for every key.
 void add_snapshot_calls(Methods& methods, ServedGroups groups, std::size_t snapshots = snapshots_max);
 
 }  // namespace zraft::etcd

@@ -20,8 +20,8 @@ template <class Answer>
   return answer;
 }
 
-// Returns the result in an outcome of GroupClient. Ends the call and returns null if the request has failed, or if the
-// store has refused it.
+// `outcome` is what a read or write of GroupClient has passed to its callback. Returns a pointer to the `Wanted` result
+// in it. If the request has failed or the store has refused it, ends the call with that error and returns null.
 template <class Wanted>
 [[nodiscard]] auto* result_or_end(Answers& answers, auto& outcome) {
   auto* const result = outcome ? std::get_if<Wanted>(&*outcome) : nullptr;

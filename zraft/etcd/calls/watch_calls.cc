@@ -26,16 +26,22 @@ namespace zraft::etcd {
 namespace {
 
 constexpr std::int64_t no_watch = -1;
-constexpr std::size_t unread_pages_max = 4;  // a stream's watches pause at this many unread pages
+// A stream's watches pause when its client's unread events reach this multiple of WatchHub::page_bytes().
+constexpr std::size_t unread_pages_max = 4;
 // While the WatchHub is short of memory, a stream's watches pause at this many unread bytes.
 constexpr std::size_t unread_bytes_few = std::size_t{64} << 10;
-constexpr std::size_t fragment_bytes_max = std::size_t{1} << 20;  // response size if the client wants fragments
+// If the client allows fragments, a response is split into fragments of at most about this size.
+constexpr std::size_t fragment_bytes_max = std::size_t{1} << 20;
 constexpr Duration stall_time = Duration::seconds(10);
-constexpr Duration progress_pause = Duration::milliseconds(5);  // polling interval while a watch lags the leader
-constexpr std::size_t watch_overhead = 800;                     // bytes of a watch, besides its keys
-constexpr std::size_t copies_of_keys = 4;                       // copies of a watch's key range, here and in the hub
+// A progress request is answered once all watches have reached its revision. This is the interval for checking that.
+constexpr Duration progress_pause = Duration::milliseconds(5);
+// The memory that is counted for a watch in addition to its key range.
+constexpr std::size_t watch_overhead = 800;
+// The number of copies of a watch's key range that this file and the WatchHub keep together.
+constexpr std::size_t copies_of_keys = 4;
 constexpr std::size_t request_overhead = 200;
-constexpr std::size_t events_overhead = 250;  // bytes of an EventOrder::Events
+// The memory that is counted for each batch of events (EventOrder::Events) that waits to be merged by revision.
+constexpr std::size_t events_overhead = 250;
 
 struct Allowances {
   node::Allowance watches;
@@ -84,14 +90,17 @@ class OneWatch final : public WatchHub::Watcher {
   void send_progress(kv::Revision reached);
 
   [[nodiscard]] const kv::KeyRange& keys() const { return keys_; }
-  // True if a progress notification for `reached` may be sent. A client that reconnects resumes after the last
-  // notification, so a notification for an earlier revision would give the client older events than it requested.
+  // True if the revision after `reached` is not before the watch's start revision. Only then may a progress
+  // notification report `reached`. A client that reconnects resumes after the last notification, so an earlier
+  // notification would give it events from before its start revision.
   [[nodiscard]] bool has_begun(kv::Revision reached) const { return first - 1 <= reached; }
 
-  std::uint64_t number = 0;             // identifies the watch in the hub
-  kv::Revision first = 0;               // the first revision to report
-  kv::Revision last_reported = 0;       // the revision of the last event or progress notification
-  kv::Revision compacted_at_start = 0;  // as in etcd, events of this revision have no previous values
+  std::uint64_t number = 0;        // identifies the watch in the hub
+  kv::Revision first = 0;          // the first revision to report
+  kv::Revision last_reported = 0;  // the revision of the last event or progress notification
+  // The store's compacted revision when the watch was created. As in etcd, the events of that revision are sent without
+  // their previous values.
+  kv::Revision compacted_at_start = 0;
   node::Allowance::Share share;
   bool wants_progress = false;
   bool has_reported = false;  // the watch has sent something since the last progress notification
@@ -108,10 +117,12 @@ class OneWatch final : public WatchHub::Watcher {
   bool without_deletions_ = false;
   bool is_fragmented_ = false;
   bool wants_previous_ = false;
-  std::vector<Pieces> responses_;  // events held until the last revision is complete; all but the last are fragments
-  std::size_t bytes_ = 0;          // size of the last response
-  kv::Revision first_kept_ = 0;    // revision of the first held event
-  kv::Revision last_kept_ = 0;     // revision of the last held event
+  // The encoded events that are not sent yet, one element for each response. They are held until the newest revision
+  // among them is complete. There are several responses only if the client allows fragments.
+  std::vector<Pieces> responses_;
+  std::size_t bytes_ = 0;        // encoded size of `responses_.back()`
+  kv::Revision first_kept_ = 0;  // revision of the first event in `responses_`
+  kv::Revision last_kept_ = 0;   // revision of the last event in `responses_`
 };
 
 class WatchCall final : public Call, private AccountCopy::Reader, private WatchShedder::Stream {
@@ -152,8 +163,8 @@ class WatchCall final : public Call, private AccountCopy::Reader, private WatchS
     complete(response, revision);
     outbox_.send(response);
   }
-  // Sends the events of one watch. If the stream has several watches, queues the events until the hub has delivered its
-  // page to all watches, so that they can be merged by revision.
+  // Sends the events of one watch. If the stream has several watches, the events wait until the WatchHub has passed its
+  // current batch of changes to all watches. The events of the stream's watches are then merged by revision.
   void send(EventOrder::Events events);
   [[nodiscard]] bool wants_single_revisions() const {
     return watches_.size() > 1 && order_.can_split() && hub_.has_much_memory();
@@ -230,23 +241,26 @@ class WatchCall final : public Call, private AccountCopy::Reader, private WatchS
   EventOrder order_;
   WatchHub::Charge order_charge_{hub_};
   std::vector<QueuedRequest> waiting_;
-  std::vector<QueuedRequest> batch_;       // the requests that are served now
-  bool was_full_ = false;                  // the outbox was full, so watches may have paused
-  std::optional<kv::Revision> requested_;  // the revision of the newest unanswered progress request
+  // The requests that are being served. They share one read of the store's current revision.
+  std::vector<QueuedRequest> batch_;
+  bool was_full_ = false;  // the outbox was full, so watches may have paused
+  // The store's revision that was read for the newest progress request; nullopt if no such request awaits its answer.
+  std::optional<kv::Revision> requested_;
   node::TimerId progress_timer_;
   node::TimerId stall_timer_;
   std::map<std::int64_t, std::shared_ptr<OneWatch>> watches_;
-  std::optional<Bytes> user_;     // the user of the watches; nullopt if authentication was off
-  kv::Revision compacted_ = 0;    // the compacted revision when the batch began
-  std::optional<Status> denial_;  // if set, the new watches of the batch are refused with this status
+  // The etcd user who created the stream's watches; nullopt if authentication was off then.
+  std::optional<Bytes> user_;
+  kv::Revision compacted_ = 0;    // the store's compacted revision, as read for the requests in `batch_`
+  std::optional<Status> denial_;  // if set, the create requests in `batch_` are refused with this status
   std::int64_t next_id_ = 0;
   node::Lifetime lifetime_;
 };
 
 // --- requests ---
 
-// Requests stay queued while the outbox is full, so the memory limit for requests also covers a client that does not
-// read.
+// Starts to serve the queued requests, unless too many answers wait for the client to read them. A client that sends
+// but never reads therefore piles up requests instead of answers, and hits the memory limit for requests.
 void WatchCall::serve_waiting() {
   batch_.clear();
   if (outbox_.waiting_bytes() >= unread_bytes_max()) return;
@@ -258,15 +272,15 @@ bool WatchCall::only_cancels() const {
   return std::ranges::all_of(batch_, [](const QueuedRequest& waiting) { return waiting.request.has_cancel_request(); });
 }
 
-// A batch of only cancellations is served even if no member answers.
+// Serves the requests in `batch_`. If they all cancel watches, they are served even while the group is unavailable.
 void WatchCall::serve_batch() {
   if (only_cancels() && !group_.status().problem().empty()) {
     return group_.loop().post([this, life = lifetime_.watch()] {
       if (!life.is_over()) serve_batch_at(group_.reads().highest_revision());
     });
   }
-  // Refreshes the member's status first. If the group was replaced, the hub then ends all old watches before the new
-  // ones are added.
+  // Refreshes the member's status first, to learn whether the group was destroyed and created again. In that case the
+  // WatchHub ends the watches of the old group before the new watches are added.
   group_.status().learn([this, life = lifetime_.watch()] {
     if (!life.is_over()) read_revision();
   });
@@ -284,7 +298,8 @@ void WatchCall::read_revision() {
   });
 }
 
-// As in etcd, a watch outlives its token. The watch ends when its user loses the permission.
+// Authenticates the client if `batch_` creates a watch, and then serves the batch. As in etcd, a watch continues after
+// the client's token has expired. The watch ends when its user loses the permission for the keys.
 void WatchCall::identify(kv::Revision revision) {
   const auto creates = [](const QueuedRequest& waiting) { return waiting.request.has_create_request(); };
   if (std::ranges::none_of(batch_, creates)) return serve_batch_at(revision);
@@ -333,8 +348,8 @@ void WatchCall::serve(const pb::WatchRequest& request, kv::Revision revision) {
   if (request.has_create_request()) create(request.create_request(), revision);
 }
 
-// Checks the client's roles for a new watch. The host cannot do that, because the hub reads the changes once for all
-// clients.
+// Checks that the client's zraft roles allow it to watch `keys`. For other reads the host checks the roles. It cannot
+// do so for watches, because the WatchHub reads the changes once for all clients, in the name of this node.
 Result<> WatchCall::check_roles(const kv::KeyRange& keys) const {
   if (answers_->client() == nullptr) return {};
   const kv::RevisionQuery reads = kv::ReadChanges{.keys = keys};
@@ -444,9 +459,9 @@ void OneWatch::send_progress(kv::Revision reached) {
 }
 
 // Called when this node stops. The client will resume at another node, after the last revision that it knows. A
-// progress notification advances that revision, but may surprise a client that did not request it. So one is sent only
-// if the store has been compacted, and the client's revision is compacted or in the older half of the remaining
-// history.
+// progress notification advances that revision, but may surprise a client that did not request one. So the watch sends
+// one only if compaction threatens the client's revision. That is the case if the store has been compacted, and the
+// revision is already gone or lies in the older half of the remaining history.
 void OneWatch::on_farewell(kv::Revision reached, kv::Revision compacted) {
   const kv::Revision next = std::max(first, last_reported + 1);
   if (compacted > 0 && next.value - compacted.value < (reached.value - compacted.value) / 2) send_progress(reached);
@@ -485,7 +500,8 @@ void WatchCall::send_now(EventOrder::Events events) {
   if (stall_timer_ == node::TimerId{}) arm_stall_check();
 }
 
-// Ends the stream of a stalled client while memory is short, because it holds memory that other clients' events need.
+// Checks every `stall_time` whether the client reads its events. If it reads nothing while the WatchHub is short of
+// memory, ends the stream. The unread events hold memory that other clients' events need.
 void WatchCall::arm_stall_check() {
   stall_timer_ = group_.loop().wake_at(group_.loop().now() + stall_time, [this] {
     stall_timer_ = {};
@@ -545,7 +561,8 @@ void OneWatch::keep_wanted(const WatchHub::Page& page, WatchHub::Run run) {
   }
 }
 
-// Adds the events to the last response, or begins the next fragment with them.
+// Appends the events of `run` to the last response in `responses_`. Starts a new response if there is none, or if the
+// client allows fragments and the last response would exceed `fragment_bytes_max`.
 void OneWatch::keep(const WatchHub::Page& page, WatchHub::Run run) {
   const bool has_previous = wants_previous_ && page.changes[run.begin].now.mod_revision != compacted_at_start;
   const auto events = EncodedEvents::of(page, has_previous);

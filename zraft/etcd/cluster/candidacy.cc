@@ -20,7 +20,8 @@ using host::Step;
 using host::Wait;
 using For = Wait::For;
 
-constexpr raft::Term restored_term{1};  // the term of a directory that etcdutl has made
+// The last term in a data directory that `etcdutl snapshot restore` has made.
+constexpr raft::Term restored_term{1};
 
 constexpr const char* advice_without_majority =
     "If too few of them have their data, restart one that has it with --force-new-cluster";
@@ -52,9 +53,9 @@ void set_public_id(raft::Membership& membership, raft::NodeId id, std::uint64_t 
   membership.notes[id] = encode(note);
 }
 
-// If the step founds a group or replaces a member, stores the member ids that clients see in the members' notes (etcd's
-// data about each member, group/notes.h). A note can hold an id only since group version 14. A founder does not know
-// the version until it has applied its log, so the ids go into the group's first membership.
+// If the step founds a group or replaces a member, records which member ids etcd's clients see. Each id is stored in a
+// MemberNote (group/notes.h), which can hold it only since group version 14. A founding member does not know that
+// version until it has applied its log. So the ids are written in advance, into the group's first membership.
 void keep_public_ids(Step& step) {
   if (auto* found = std::get_if<host::Found>(&step); found != nullptr && found->start.version >= versions::v14) {
     raft::Membership& first = found->start.membership;
@@ -70,8 +71,9 @@ class EtcdFormingRules final : public host::FormingRules {
  public:
   explicit EtcdFormingRules(Candidacy own) : own_(std::move(own)) {}
 
-  // A group whose membership has no ClusterNote (group/notes.h) was made by `zraft create` or `zraft restore`. Such a
-  // group counts as this node's even if it does not list the node, as after `zraft recover`. Otherwise two empty nodes
+  // True if `row`, the status of a member on some node, belongs to the group that this node should be part of. A group
+  // without a ClusterNote (group/notes.h) was made by `zraft create` or `zraft restore`. A node without etcd data
+  // accepts such a group even if the group does not list the node, as after `zraft recover`. Otherwise two empty nodes
   // would found a second group.
   [[nodiscard]] bool is_own_group(const net::PeerStatus& row) const override {
     if (row.membership.members.empty()) return false;
@@ -84,8 +86,8 @@ class EtcdFormingRules final : public host::FormingRules {
   [[nodiscard]] bool is_own_member(const raft::Membership& membership, const raft::Member& member,
                                    const std::string& /*node*/) const override {
     if (own_.has_data) return public_id_of(membership, member.id) == own_.self.id;
-    // A node that accepts `zraft` commands finds its member by name. It matches by URL only if the member has no name
-    // yet, because etcdctl has just added it.
+    // With `takes_commands`, the node recognizes its member by name instead of by peer URL. The exception is a member
+    // that etcdctl has just added: it has no name yet, so its URLs are compared below.
     const auto has_own_name = [&](const raft::Member& one) {
       return net::name_in(one.peer) == own_.node || member_note_of(membership, one).name == own_.self.name;
     };
@@ -115,7 +117,7 @@ class EtcdFormingRules final : public host::FormingRules {
     keep_public_ids(step);
     const auto* const wait = std::get_if<Wait>(&step);
     if (auto* why = std::get_if<Error>(&step)) {
-      // A node that accepts `zraft` commands waits instead of stopping, because it may run other groups.
+      // The error would stop the node. With `takes_commands` the node may also run other groups, so it waits instead.
       if (own_.takes_commands) return Wait{For::choice, why->text, "See zraft health"};
       why->text =
           "this node was the only voter, and has lost its data. Restart a learner with --force-new-cluster, or restore "
@@ -133,16 +135,17 @@ class EtcdFormingRules final : public host::FormingRules {
   }
 
  private:
-  // True if this node's data is a second restore of the group's snapshot: its member has already run in the group of
-  // `row`, and has published its client URLs there.
+  // True if this node's etcd data was freshly restored from a snapshot, although this node's member has already run in
+  // the group that the status `row` describes. A member has run if it has published its client URLs. The data is then a
+  // second restore, not the one with which that group began.
   [[nodiscard]] bool is_restored_again(const net::PeerStatus& row) const {
     const raft::Member* self = own_member(row, own_.node);
     return own_.last.term == restored_term && self != nullptr && !member_of(row.membership, *self).client_urls.empty();
   }
 
-  // Returns the step with which this node claims a member that etcdctl has added and that has not started. No data
-  // directory has that member's id yet, so the node whose change the leader accepts may take the id, in any group
-  // version.
+  // Returns the step with which this node takes over `member`, which etcdctl has added and which has never started.
+  // Returns nullopt if that is not possible now. `row` must be the leader's status. No data directory uses the member's
+  // id yet, so the node whose change the leader accepts can safely keep that id. This works in any group version.
   [[nodiscard]] std::optional<host::Replace> claim_of(const net::PeerStatus& row, const raft::Member& member) const {
     if (!row.is(net::MemberRole::leader) || row.membership.is_joint()) return std::nullopt;
     if (has_started(row.membership, member) || row.membership.is_voter(member.id)) return std::nullopt;
@@ -189,9 +192,10 @@ class EtcdFormingRules final : public host::FormingRules {
                 .addition = {"etcdctl", "member", "add", own_.self.name, urls}};
   }
 
-  // Adapts the reason and the advice of `wait` for a node that has a member. A start script, such as Bitnami's, may
-  // delete the node's data when it sees the text "cluster ID mismatch". So that text is left out if the other cluster
-  // has the same id and no imported data, which means that it began empty by accident.
+  // Rewrites the messages in `wait` in etcd's terms, for a node that already has a member. A conflict with another
+  // cluster is reported as "cluster ID mismatch". That text is left out if the other cluster has the same id and no
+  // imported data, because such a cluster began empty by accident. A start script, such as Bitnami's, may delete this
+  // node's data when it sees the text.
   [[nodiscard]] Wait amend_for_member(Wait wait, const net::PeerStatus& member) const {
     if (own_.takes_commands) return wait;
     if (wait.what == For::removed) wait.advice.clear();  // the error of removal_of() has the advice
@@ -229,7 +233,8 @@ class EtcdFormingRules final : public host::FormingRules {
                   "Bring the data back, or restore a snapshot. To begin empty, move away " + own_.places +
                       ", and start this node again"};
     }
-    if (wait != nullptr && wait->what == For::choice) {  // the other nodes have a group that is in use
+    // The operator must decide, because the other nodes already have a group that is in use.
+    if (wait != nullptr && wait->what == For::choice) {
       return Wait{For::choice, wait->why,
                   std::string("To join that group, start this node with ") +
                       (own_.takes_commands ? "initial_cluster_state = existing" : "--initial-cluster-state existing") +
@@ -257,8 +262,8 @@ class EtcdFormingRules final : public host::FormingRules {
       more += ". " + row.peer + " has other data, or another initial cluster or token";
       is_expected = is_expected || (!own_.has_data && own_member(row, own_.node) != nullptr);
     }
-    // A node that another cluster lists, and that would found a cluster alone, has probably lost its data. So it waits,
-    // even if the other cluster has never been used.
+    // Another cluster lists this node as a member, but the node has no data and its settings name no other member. It
+    // has probably lost its data. So it waits instead of founding a cluster, even if the other cluster was never used.
     if (is_expected && own_.members.size() == 1)
       step = Wait{For::choice, "another cluster has a member at this address"};
     if (is_expected) more += ". To join that cluster, start with --initial-cluster-state existing";

@@ -22,13 +22,16 @@ struct Candidacy {
   std::uint64_t cluster_id = 0;
   Member self = {};
   std::vector<Member> members = {};  // the initial members, or the members in etcd's data
-  bool joins_only = false;           // the node never founds the group, and does not know the cluster id
-  bool has_lost_data = false;        // its directory shows that the node once had a member. Requires: joins_only
-  std::string places = "its data directory";  // for messages: what an operator must move away to wipe the node
+  // True if the node may only join an existing group, never found one. It then does not know the cluster id.
+  bool joins_only = false;
+  // True if the data directory shows that the node once had a member, whose data is gone. Requires: joins_only.
+  bool has_lost_data = false;
+  // The paths that an operator must move away to wipe the node, as a phrase for error messages.
+  std::string places = "its data directory";
   // True if the node accepts `zraft` commands. Advice in messages then names those commands instead of etcdctl's.
   bool takes_commands = false;
 
-  // The following fields describe the data of etcd that the node imports.
+  // True if the node has data of etcd to import. The fields below describe that data.
   bool has_data = false;
   // --force-new-cluster: unless the group exists, the node founds it without the other `members`.
   bool is_forced = false;

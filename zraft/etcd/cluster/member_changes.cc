@@ -14,12 +14,12 @@
 namespace zraft::etcd {
 namespace {
 
-// A connection counts as steady after this time. That is one second less than in etcd, because zraft nodes may try to
-// reconnect only once a second.
+// A voter counts as in contact once its connection has lasted this long. etcd requires 5 s. zraft requires one second
+// less, because its nodes may take up to a second longer to reconnect: they may try only once a second.
 constexpr std::uint64_t steady_contact_ms = 4'000;
 constexpr std::uint64_t missing_share = 10;  // a learner may miss 1/10 of the log when it is promoted
 
-// Counts of the voters, as clients of etcd see them.
+// The numbers of members that etcd's clients see as voters. This includes a member that still waits for its vote.
 struct Voters {
   std::size_t all = 0;
   std::size_t started = 0;
@@ -31,8 +31,9 @@ std::optional<std::uint64_t> contact_ms(const net::PeerStatus& from, raft::NodeI
   return contact == from.contacts.end() ? std::nullopt : std::optional(contact->since_ms);
 }
 
-// True if the member is running. `here` is the member that received the request. It may not have connected yet to a
-// member that has just started, so a recent first contact of that member with the leader counts too.
+// True if the member `id` is running. Usually that means it is connected to `here`, the member that received the
+// client's request. A member that has just started may not be connected to `here` yet. So it also counts as running if
+// it connected to the leader less than `steady_contact_ms` ago.
 bool runs(raft::NodeId id, const net::PeerStatus& leader, const net::PeerStatus& here) {
   return id == here.self || contact_ms(here, id) ||
          contact_ms(leader, id).value_or(steady_contact_ms) < steady_contact_ms;

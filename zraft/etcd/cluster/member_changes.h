@@ -21,7 +21,8 @@ namespace zraft::etcd {
 using Changed = std::expected<raft::Membership, Status>;
 
 struct ChangeRules {
-  bool is_strict = true;  // enough voters must have started, and be in contact with `here`
+  // True if a change requires that a majority of the voters has started and is connected to the member `here`.
+  bool is_strict = true;
   std::size_t learners_max = 1;
   net::PeerStatus here = {};  // the status of the member that received the client's request
 };

@@ -55,7 +55,8 @@ void MemberReconciler::poll_at_change(Duration pause_max) {
 void MemberReconciler::poll() {
   host::survey_nodes(loop_, client_, {group_}, {options_.own_address}, [this](host::Survey own, const auto& silent) {
     if (!silent.empty()) return poll_later(forming_pause);
-    // The node still lists a removed member, possibly beside a newer member of the same group.
+    // `own.others` has this node's statuses for the group. Drops those that are no current member: the status of a node
+    // that is still forming the group, and that of a removed member, which may be listed beside its successor.
     std::erase_if(own.others,
                   [](const auto& row) { return host::is_candidate(row) || row.is(net::MemberRole::removed); });
     if (own.others.empty() || own.others.front().leader.empty()) want();
@@ -74,8 +75,8 @@ void MemberReconciler::warn(const std::string& why) {
 
 // --- without a member ---
 
-// Asks the host to form the group. Each step is posted from the host's loop to this object's loop, where prepare()
-// runs, and the result is posted back.
+// Asks the host to found or join the group. Before each step of that process, the host lets prepare() do the work that
+// is specific to etcd. prepare() runs on this object's loop, so the step and its result are posted between the loops.
 void MemberReconciler::want() {
   if (has_ended_) return;
   const auto here = [this](const host::Step& step, GoOn go_on) {
@@ -198,8 +199,9 @@ void MemberReconciler::compare(const net::PeerStatus& member) {
   });
 }
 
-// Reports a second cluster with the same id as a problem of this node. A copy of a member that was forced to run alone,
-// for example for a test, only causes a warning: this cluster still has all its members, so it stays ready.
+// Looks in `rows`, the statuses of other nodes, for a second cluster with this cluster's id, and reports it as a
+// problem of this node. The exception is a copy of a member's data that was forced to run alone elsewhere, for example
+// for a test. Such a copy causes only a warning, because this cluster still has all its members and can stay ready.
 void MemberReconciler::report_rivals(const net::PeerStatus& member, host::Statuses rows) {
   const auto is_copy = [&member](const net::PeerStatus& row) { return is_forced_copy(member, row); };
   const auto copy = std::ranges::find_if(rows, is_copy);
@@ -222,8 +224,8 @@ void MemberReconciler::report_rivals(const net::PeerStatus& member, host::Status
 }
 
 void MemberReconciler::configure_store(const net::PeerStatus& member) {
-  // Waits until a new leader has applied its log. Before that, the leader may report an earlier group version, and the
-  // settings for that version would drop history at once.
+  // A new leader configures the store only after it has applied its log. Until then it may report an outdated group
+  // version. It would then propose `before_etcd_rules`, and those settings would drop history at once.
   if (log_as_new_leader_.term != member.term) log_as_new_leader_ = {.term = member.term, .index = member.last};
   if (member.applied < log_as_new_leader_.index) return poll_later(quick_pause);
   const kv::Configure& wanted = member.version >= versions::v11 ? options_.store.now : options_.store.before_etcd_rules;
@@ -239,8 +241,8 @@ void MemberReconciler::configure_store(const net::PeerStatus& member) {
                 const Code code = reply.error.code;
                 const bool is_final = code == Code::unsupported || code == Code::bad_request;
                 if (is_final) options_.log(LogLevel::error, "cannot set quota and retention: " + reply.error.text);
-                // The store may deny the command if the group's version has risen since the command was built. The next
-                // poll retries.
+                // The store may deny the command if the group version has risen since the command was built.
+                // `configured_` then stays unchanged, so the next poll sends the command again.
                 const auto* data = std::get_if<net::Data>(&reply.body);
                 const auto outcome = kv::decode_revision_outcome(data == nullptr ? BytesView() : BytesView(data->data));
                 const bool is_denied = outcome && std::holds_alternative<kv::Denied>(*outcome);

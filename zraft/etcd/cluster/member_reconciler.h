@@ -21,15 +21,16 @@ namespace zraft::etcd {
 
 class MemberReconciler {
  public:
-  // The store configuration that the leader proposes: `now` since group version 11, `before_etcd_rules` for older
-  // groups.
+  // The quota and the history retention that this member proposes when it leads. It proposes `now` in a group of
+  // version 11 or later, and `before_etcd_rules` in an older group.
   struct StoreSettings {
     kv::Configure now = {};
     kv::Configure before_etcd_rules = {};
   };
   struct Options {
-    std::string own_address = {};                        // this node's "host:port"
-    std::shared_ptr<client::LocalNode> local_node = {};  // null: the reconciler reaches this node over TCP too
+    std::string own_address = {};  // this node's "host:port"
+    // An in-process connection to this node. If null, the reconciler uses TCP, as it does for other nodes.
+    std::shared_ptr<client::LocalNode> local_node = {};
     Candidacy own = {};
     host::DesiredGroup desired = {};  // derived from `own`
     StoreSettings store = {};
@@ -40,7 +41,8 @@ class MemberReconciler {
     std::function<void(node::Task)> post_to_reconciler = {};
     // Starts the first member with the data of etcd. May block.
     std::function<Result<>(const net::RestorePeer& first)> import = {};
-    // Prepares the import of this node's etcd data. Called at most once, when another node founds the group. May block.
+    // Converts this node's etcd data to a snapshot, so that its member has less to fetch when it joins the group.
+    // Called at most once, while this node waits for another node to found the group. May block.
     std::function<void()> stage = {};
     // Called once, after the group's first election. From then on, the group may have writes that are not in etcd's
     // files.
@@ -68,14 +70,15 @@ class MemberReconciler {
   void warn(const std::string& why);
   [[nodiscard]] Duration answer_time() const { return client_.attempt_timeout(); }
 
-  // The etcd-specific work for the steps in which the host forms the group.
+  // want() asks the host to found or join the group. prepare() does the etcd-specific work before each step of the
+  // host.
   void want();
   void prepare(const host::Found& step, GoOn go_on);
   void prepare(const host::Join& step, GoOn go_on);
   void prepare(const host::Wait& step, GoOn go_on);
   void prepare(const Error& why, GoOn go_on);
 
-  // The steps while this node has a member.
+  // The functions that maintain this node's member once it exists. keep() gets the member's status after each poll.
   void keep(const net::PeerStatus& member);
   void compare(const net::PeerStatus& member);
   void report_rivals(const net::PeerStatus& member, host::Statuses rows);
@@ -100,12 +103,16 @@ class MemberReconciler {
   bool has_copy_ = false;
   bool is_introduced_ = false;
   bool is_ready_ = false;
-  // The term and the group version in which this member, as the leader, last configured the store.
+  // The term and the group version at the time when this member, as the leader, last set the store's quota and
+  // retention.
   std::pair<raft::Term, std::uint16_t> configured_;
-  raft::Position log_as_new_leader_;  // this member's last log position when it was first seen leading the term
+  // This member's last log position when it was first seen as the leader of its term. It configures the store only
+  // after it has applied the log up to here.
+  raft::Position log_as_new_leader_;
 };
 
-// True if `row` describes a clone of `member`'s group that was forced to run alone, on a machine outside the cluster.
+// True if the status `row` comes from a copy of `member`'s group that was forced to run alone. Such a copy has its own
+// leader, and runs at an address that no member of the group has.
 [[nodiscard]] bool is_forced_copy(const net::PeerStatus& member, const net::PeerStatus& row);
 
 }  // namespace zraft::etcd

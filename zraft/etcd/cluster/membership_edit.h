@@ -18,8 +18,8 @@ struct MembershipEdit {
   Instant deadline = {};
   // Computes the new membership. `was_sent`: true if an earlier attempt may already have been applied.
   std::function<Changed(const net::PeerStatus& leader, bool was_sent)> change = {};
-  // Authorizes the edit. Called once, before a valid change is sent. An error ends the edit. Null: everybody is
-  // allowed.
+  // Checks the client's permission, and passes the result to its argument. An error ends the edit. Called once, after
+  // `change` has succeeded and before the new membership is sent. If null, everybody is allowed.
   std::function<void(MoveOnlyFunction<void(const Status&)>)> admit = {};
   net::Requesters requesters = {};
 };

@@ -13,7 +13,8 @@
 namespace zraft::etcd {
 namespace {
 
-// If zraft cannot hash a password, the user cannot log in. The change is still applied, because etcd has applied it.
+// Converts a WAL request that sets a password into a change with the password's hash. If hashing fails, the hash is
+// empty and the user cannot log in. The change is returned anyway, because etcd has applied it.
 template <class Request>
 std::optional<kv::ChangeAccounts> with_hash(const Request& request, bool may_be_empty) {
   const bool is_in_clear = (may_be_empty || !request.password().empty()) && request.hashedpassword().empty();

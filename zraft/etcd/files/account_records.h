@@ -17,7 +17,8 @@
 
 namespace zraft::etcd {
 
-// Each function adds one database item to the accounts, and returns false if the item is invalid.
+// These three functions each add one item of etcd's buckets `auth`, `authUsers` or `authRoles` to `to`. They return
+// false if the item is invalid.
 [[nodiscard]] bool take_auth_record(kv::Accounts& to, BytesView key, BytesView value);
 [[nodiscard]] bool take_user_record(kv::Accounts& to, BytesView value);
 [[nodiscard]] bool take_role_record(kv::Accounts& to, BytesView value);

@@ -14,8 +14,10 @@ namespace {
 
 constexpr std::size_t pages_for(std::size_t bytes) { return (bytes + page_size - 1) / page_size; }
 
-// True if a leaf of `bytes` ends before the next item. If the item does not fit but much of the last page would stay
-// empty, the leaf grows onto further pages instead. Without that rule, values of 4 KiB would take twice their size.
+// True if the next item, of `next_item` bytes, starts a new leaf instead of joining the current leaf of `bytes` bytes.
+// That requires that the item does not fit into the leaf's last page, and that little of this page stays empty.
+// Otherwise the leaf grows onto further pages. Without the second condition, values of 4 KiB would take twice their
+// size.
 bool ends_leaf(std::size_t bytes, std::size_t next_item) {
   constexpr std::size_t waste_divisor = 16;
   const std::size_t free_bytes = pages_for(bytes) * page_size - bytes;
@@ -54,7 +56,7 @@ Bytes leaf(std::uint64_t page, std::span<const Item> items, std::uint32_t flags)
   return pages;
 }
 
-// A page below a branch, with its first key.
+// A child of a branch page in the B+ tree: the child's first key and its page number.
 struct Child {
   Bytes key;
   std::uint64_t page;
@@ -159,8 +161,10 @@ Bytes head_pages(const std::map<std::string, std::uint64_t>& roots, std::uint64_
     Bytes place;
     Encoder to(place);
     to.u64(root);
-    to.u64(0);                                            // the bucket's sequence counter
-    if (root == 0) append_head(to, 0, Kind::leaf, 0, 1);  // an empty bucket is stored inline in the list
+    to.u64(0);  // the bucket's sequence counter
+    // An empty bucket has no page of its own. Its empty leaf is stored inline, in the bucket's entry in the list of
+    // buckets.
+    if (root == 0) append_head(to, 0, Kind::leaf, 0, 1);
     buckets.push_back({.key = name, .value = std::move(place)});
   }
   all += leaf(list_of_buckets, buckets, is_bucket);

@@ -57,7 +57,8 @@ class Tree {
   Tree(std::uint64_t first, std::size_t items, const KeyOf& key_of, const SizeOf& size_of);
 
   [[nodiscard]] const std::vector<Leaf>& leaves() const { return leaves_; }
-  [[nodiscard]] const Bytes& branches() const { return branches_; }  // the pages after the leaves
+  // Returns the encoded branch pages, which follow the leaf pages in the file.
+  [[nodiscard]] const Bytes& branches() const { return branches_; }
   [[nodiscard]] std::uint64_t root() const { return root_; }
   [[nodiscard]] std::uint64_t end() const { return end_; }  // the next page after the bucket
 
@@ -78,7 +79,8 @@ struct Bucket {
 };
 [[nodiscard]] Bucket bucket_of(std::uint64_t first, std::span<const Item> items);
 
-// Encodes the pages before the first bucket. `roots`: each bucket's root page, 0 if empty. `pages`: the file's total.
+// Encodes the first four pages of the file: both meta pages, the free list and the list of buckets. `roots` maps each
+// bucket's name to its root page, or to 0 if the bucket is empty. `pages` is the number of pages in the whole file.
 [[nodiscard]] Bytes head_pages(const std::map<std::string, std::uint64_t>& roots, std::uint64_t pages);
 
 }  // namespace zraft::etcd::bolt

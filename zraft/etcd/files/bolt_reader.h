@@ -31,7 +31,8 @@ class Reader {
   // Visits the items in the order of their keys. A bucket that does not exist is empty.
   [[nodiscard]] Result<> visit(BytesView bucket, const Visit& visit, Pages pages = Pages::all) const;
   [[nodiscard]] Result<> visit_at(BytesView bucket, const VisitAt& visit, Pages pages = Pages::all) const;
-  [[nodiscard]] std::uint64_t transaction() const { return head_.transaction; }  // rises with each write
+  // Returns the id of the file's last complete transaction. The id rises with each write.
+  [[nodiscard]] std::uint64_t transaction() const { return head_.transaction; }
   [[nodiscard]] const Input& file() const { return file_; }
   [[nodiscard]] const std::string& name() const { return file_.name; }
 

@@ -56,8 +56,8 @@ Result<std::vector<std::string>> segment_names_in(const DataDirectory& directory
   return names;
 }
 
-// Drops the WAL segments that have only entries up to `applied`. A segment's name contains the index of its first
-// entry. The last fully applied segment is kept, because the segment after it may be empty.
+// Removes from `names` the WAL segments whose entries are all at or below `applied`. A segment's name contains the
+// index of its first entry. The newest of those segments stays in `names`, because the segment after it may be empty.
 void drop_applied_segments(std::vector<std::string>& names, raft::Index applied) {
   const auto needed = std::ranges::find_if(names | std::views::reverse, [applied](std::string_view name) {
     std::uint64_t first = 0;
@@ -85,7 +85,7 @@ std::unexpected<Error> refusal_of(const DataDirectory& directory, const Error& e
                                  "directories for all members with `etcdutl snapshot restore FILE`");
 }
 
-// The files of a directory, checked and ready for a replay.
+// Opens and checks the database and the WAL in etcd's data directory, so that the WAL can be replayed.
 class MemberFiles {
  public:
   // `on_read` is called for each read of a file. An error from `on_read` ends the work.
@@ -157,9 +157,10 @@ class MemberFiles {
     return files;
   }
 
-  // Reads the members from the newest *.snap file, which holds etcd's v2 store; newer etcd releases have no v2 store.
-  // If etcd has taken no snapshot, the list starts empty, because the WAL has all membership changes. Like etcd, this
-  // function skips a damaged file, so more of the WAL is replayed.
+  // Reads the members from the newest *.snap file, which holds etcd's v2 store. If that file has no members, as in
+  // newer etcd releases without a v2 store, an older file or `in_database` is used. Like etcd, skips a damaged file, so
+  // more of the WAL is replayed. If etcd has taken no snapshot, returns an empty list: the WAL then has all membership
+  // changes.
   [[nodiscard]] Result<MembersAt> v2_members(const WalReader& wal, const MembersAt& in_database) const {
     if (wal.snapshots().empty()) return MembersAt{};
     bool has_skipped = false;
@@ -179,7 +180,8 @@ class MemberFiles {
   const OnRead on_read_;
 };
 
-// Returns the WAL's part of a fingerprint "db TRANSACTION APPLIED wal NAME CHECKSUM", from " wal" on; "" without a WAL.
+// Returns " wal NAME CHECKSUM" for the newest WAL segment, or "" if there is no WAL. This is the second half of the
+// text that fingerprint_of() returns; the first half is "db TRANSACTION APPLIED".
 Result<std::string> fingerprint_of_wal(const DataDirectory& directory) {
   const auto segments = segment_names_in(directory);
   if (!segments) return fail(segments);

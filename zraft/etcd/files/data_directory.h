@@ -22,8 +22,8 @@
 namespace zraft::etcd {
 
 struct DataDirectory {
-  std::string member = {};  // the folder with `snap`
-  std::string wal = {};     // empty: the folder `wal` in `member`
+  std::string member = {};  // the path of etcd's folder `member`, which contains `snap`
+  std::string wal = {};     // the path of etcd's WAL folder; empty: the folder `wal` in `member`
   // True if etcd may be running. The reader then takes no lock, and fails with `busy` if etcd replaces data during the
   // read.
   bool may_be_in_use = false;
@@ -32,7 +32,7 @@ struct DataDirectory {
   std::size_t learners_max = 1;  // the learner limit with which etcd ran
 
   [[nodiscard]] std::string wal_folder() const { return wal.empty() ? member + "/wal" : wal; }
-  // For messages: the paths that an operator must move away to wipe the member.
+  // Returns the paths that an operator must move away to wipe the member, as a phrase for error messages.
   [[nodiscard]] std::string places() const { return wal.empty() ? member : member + " and everything in " + wal; }
 };
 
@@ -45,17 +45,18 @@ struct DirectorySurvey {
   raft::Index committed = {};      // the commit index that this member knows
   std::uint64_t store_bytes = 0;   // size of keys, values, leases and history, as the quota counts it
   std::uint64_t store_memory = 0;  // the part of `store_bytes` that an import holds in memory
-  bool has_corruption = false;     // etcd has the alarm CORRUPT, for another member or for no specific one
-  bool lacks_space = false;        // etcd has the alarm NOSPACE
-  bool may_have_logins = false;    // etcd's authentication may be on
-  int minor_version = 0;           // the cluster's version, for example 5 for 3.5; 0: unknown
+  // True if etcd has raised the alarm CORRUPT for another member, or without naming a member.
+  bool has_corruption = false;
+  bool lacks_space = false;      // etcd has the alarm NOSPACE
+  bool may_have_logins = false;  // etcd's authentication may be on
+  int minor_version = 0;         // the cluster's version, for example 5 for 3.5; 0: unknown
 };
 
 // Returns a text that changes whenever etcd has run on the directory, but not when the files are copied. Returns
 // nothing if the directory has no file of etcd. The call is quick. Errors: busy (etcd runs), corrupt, io.
 [[nodiscard]] Result<std::optional<std::string>> fingerprint_of(const DataDirectory& directory);
 
-[[nodiscard]] bool is_in_use(const DataDirectory& directory);  // by a running etcd
+[[nodiscard]] bool is_in_use(const DataDirectory& directory);  // true if a running etcd uses the directory
 
 // True if etcd has written to the directory since `fingerprint` was taken, and the directory has keys or leases. False
 // if there is no database. A defragmentation does not count as a write. Errors: busy (etcd runs), io.
@@ -70,13 +71,13 @@ struct TrialImport {
   // By member name: whether the member's hash at `revision` equals that of the imported store. Members whose hash could
   // not be compared are left out.
   std::map<std::string, bool> is_same_as = {};
-  std::uint64_t database_bytes = 0;  // the size that counts against etcd's quota
-  Duration import_time = {};         // excludes the time for comparing hashes
+  std::uint64_t database_bytes = 0;  // the imported store's size by the rules of etcd's quota
+  Duration import_time = {};         // how long the import took, without the comparison of the hashes
 };
 // Returns, for each running member that answers, its JSON for GET /members/hashkv at this revision.
 using AskForHashes = std::function<std::map<std::string, std::string>(std::int64_t revision)>;
-// Builds the store as import_member() does, compares it with etcd's, and drops it. Errors: as survey(), and
-// cancelled.
+// Makes a dry run of import_member(): builds the store, compares its hash with the hashes that `ask` gets from the
+// running etcd members, and discards the store. Errors: those of survey(), and cancelled.
 [[nodiscard]] Result<TrialImport> try_import(const DataDirectory& directory, const AskForHashes& ask,
                                              const std::function<bool()>& is_stopped);
 

@@ -30,8 +30,8 @@ std::optional<std::size_t> offset_in(BytesView record, BytesView value, std::int
   return record.substr(offset).starts_with(value) ? std::optional(offset) : std::nullopt;
 }
 
-// Computes the size that a store needs for a history, without keeping the keys. Each version of a key counts once: as
-// current data, or as history after a change has replaced that version.
+// Adds up the size that the imported store will need for etcd's keys and their history, without keeping the keys in
+// memory. Each version of a key counts once, either as current data or as history.
 class HistorySize {
  public:
   HistorySize(kv::Revision compacted, bool is_compaction_done) : compacted_(compacted), is_done_(is_compaction_done) {}
@@ -46,8 +46,8 @@ class HistorySize {
       if (!is_done_) size_ -= std::exchange(newest_[std::hash<Bytes>()(item.key)], whole);
       return;
     }
-    // In the compacted revision, the key's previous version is gone. The import may add an item without a value in its
-    // place (machines/rules/store_import.h), which needs space too.
+    // For a change in the compacted revision, etcd no longer has the key's previous version. The import may put an item
+    // without a value in that version's place (machines/rules/store_import.h), so the key is counted once more.
     const bool is_first = item.mod_revision == compacted_;
     std::int64_t more = std::int64_t{machines::change_bytes} + (is_first ? std::ssize(item.key) : 0);
     if (!is_first && (change.is_deletion || item.writes != 1)) more -= machines::quota_bytes(0, 0, false);
@@ -60,7 +60,8 @@ class HistorySize {
 
  private:
   const kv::Revision compacted_;
-  const bool is_done_;  // etcd has finished the compaction; if not, a key may have many versions before `compacted_`
+  // True if etcd has finished the compaction. If it has not, a key may still have many versions before `compacted_`.
+  const bool is_done_;
   std::map<std::size_t, machines::Growth> newest_;
   machines::Growth size_;
 };
@@ -111,7 +112,8 @@ Result<Database> Database::open(Input file) {
   return it;
 }
 
-// Reads one item of the bucket `meta`. A scheduled compaction counts, because etcd's clients already see its effect.
+// Reads one item of the bucket `meta`, and returns false if it is invalid. A compaction that etcd has only scheduled
+// also raises `compacted_`, because etcd's clients already see its effect.
 bool Database::take_meta(BytesView key, BytesView value) {
   has_storage_version_ = has_storage_version_ || key == "storageVersion";
   if (key == "consistent_index") {

@@ -52,7 +52,8 @@ class Database {
   [[nodiscard]] raft::Index applied() const { return applied_; }
   [[nodiscard]] const Guards& guards() const { return guards_; }
   [[nodiscard]] const MemberList& members() const { return members_; }
-  // True since etcd 3.6, which trusts the members in the database. Earlier releases trust the v2 store (member_list.h).
+  // True if members() is authoritative, which is so if etcd 3.6 or later wrote the file. Earlier releases keep the
+  // authoritative list of members in their v2 store (member_list.h).
   [[nodiscard]] bool has_true_members() const { return has_storage_version_; }
   [[nodiscard]] bool has_logins() const { return accounts_.accounts().is_on; }
   // The etcd that wrote the file had at least this minor version, for example 5 for 3.5. 0: unknown.
@@ -60,8 +61,9 @@ class Database {
 
   // Returns upper bounds for the size of the loaded store, as the quota counts it. This call needs little memory.
   [[nodiscard]] Result<StoreSize> store_size() const;
-  // Returns the size with which the loaded store counts against etcd's quota. That size is less than the used pages of
-  // this file. The result is too large while etcd has an unfinished compaction. This call needs little memory.
+  // Returns the size that the store from load() will have by the rules of etcd's quota. That size is less than the size
+  // of the pages in use in this file. The result is an overestimate while etcd has an unfinished compaction. This call
+  // needs little memory.
   [[nodiscard]] Result<std::uint64_t> database_bytes() const;
   // Loads keys, history, leases and accounts into a store. Large values stay in the file, which the store keeps open.
   [[nodiscard]] Result<machines::StoreImport> load() const;

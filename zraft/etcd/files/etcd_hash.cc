@@ -45,8 +45,8 @@ Result<std::uint32_t> etcd_hash_of(const machines::MemoryStore& store, const Dat
     if (item != nullptr && item->revision() == bolt::number_at(key) && key.back() != 't') {
       hash = hash_with(*hash, key, *item);
     } else if (value.empty() && key.back() != 't') {
-      // `etcdutl snapshot restore --bump-revision` writes this empty record. It never becomes outdated, so etcd hashes
-      // it.
+      // `etcdutl snapshot restore --bump-revision` writes this empty record. No later change replaces the record, so
+      // etcd treats it as current and includes it in the hash.
       hash = crc32c(key, *hash);
     }
   });

@@ -12,9 +12,10 @@
 
 namespace zraft::etcd {
 
-// Returns the hash of `store`, which is the result of `database.load()`. The database supplies only the sub-revision
-// numbers of compacted changes, because a store does not keep them. Requires: compacted >= store.compacted(). Errors:
-// those of the file.
+// Returns the hash that etcd would report for the contents of `store`, after a compaction at the revision `compacted`.
+// The hash covers etcd's sub-revision numbers. A store does not keep those of compacted changes, so they are read from
+// `database`.
+// Requires: `store` is the result of `database.load()`, and compacted >= store.compacted(). Errors: those of the file.
 [[nodiscard]] Result<std::uint32_t> etcd_hash_of(const machines::MemoryStore& store, const Database& database,
                                                  kv::Revision compacted);
 

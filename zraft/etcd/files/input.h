@@ -15,7 +15,7 @@
 namespace zraft::etcd {
 
 struct Input {
-  std::string name = {};  // for errors
+  std::string name = {};  // the file's name in error messages
   std::uint64_t size = 0;
   // Returns exactly these bytes. Requires: they lie within `size`. Errors: io, cancelled.
   std::function<Result<Bytes>(std::uint64_t offset, std::size_t length)> read = nullptr;

@@ -11,14 +11,15 @@
 namespace zraft::etcd {
 namespace {
 
-// A database up to this size can be copied between two transactions of etcd.
+// The size limit for copying a running etcd's database into memory. The copy is usable only if etcd commits no
+// transaction meanwhile, so it must be quick.
 constexpr std::uint64_t copied_bytes_max = std::uint64_t{128} << 20;
 constexpr int copying_attempts = 5;
 
 // Opens the database and caches the pages that any write of etcd may replace. The other pages are read on demand.
 Result<Database> open_with_changing_pages(Input file) {
   struct Remembered {
-    std::map<std::uint64_t, Bytes> parts;  // by offset
+    std::map<std::uint64_t, Bytes> parts;  // the cached bytes, by their offset in the file
     bool is_complete = false;
   };
   const auto remembered = std::make_shared<Remembered>();

@@ -40,14 +40,16 @@ Result<> guard(const std::string& folder) {
   const std::string path = folder + guard_name;
   std::error_code error;
   if (fs::is_directory(path, error)) return {};
-  fs::remove(path, error);  // etcd writes a file of this name to test the folder, and may leave it if killed
+  // Removes a plain file at `path`. etcd writes one there to test the folder, and may leave it behind if it is killed.
+  fs::remove(path, error);
   fs::create_directories(path, error);
   if (error) return cannot_change(path, error);
   std::ofstream(path + "/README") << guard_text;
   return sync_folder(folder);
 }
 
-// Moves the files in the order of their names, so the newest segment of the WAL stays until the end.
+// Moves etcd's files with these name endings into the subfolder `before-zraft`. Returns false if there are none. The
+// files move in the order of their names, so the newest WAL segment is the last to go.
 Result<bool> move_aside(const std::string& folder, std::initializer_list<const char*> endings) {
   std::vector<std::string> names;
   for (const char* ending : endings) {

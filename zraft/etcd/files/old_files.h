@@ -16,14 +16,16 @@
 
 namespace zraft::etcd {
 
-// Moves etcd's files to `before-zraft`, and keeps etcd from starting here. Returns whether there were files to move.
-// Requires: zraft has all writes in these files (has_run_since).
+// Moves etcd's files into subfolders named `before-zraft`, and keeps etcd from starting on this directory. Returns true
+// if there were files to move.
+// Requires: etcd has not written to the files since they were imported (see has_run_since()).
 [[nodiscard]] Result<bool> set_old_files_aside(const DataDirectory& directory);
 
 // True if a cluster of zraft has formed here, and nobody has wiped the folder `member` since.
 [[nodiscard]] bool has_trace_of_zraft(const DataDirectory& directory);
 
-// Lets etcd use the directory again. Call it only if zraft has no member there, and has not lost a member's data.
+// Lets etcd start on the directory again, which set_old_files_aside() has prevented.
+// Requires: zraft has no member in this directory, and the reason is not that a member's data was lost.
 [[nodiscard]] Result<> admit_etcd(const DataDirectory& directory);
 
 }  // namespace zraft::etcd

@@ -24,7 +24,8 @@ std::unexpected<Error> cannot_read(const std::string& path) {
               "cannot read " + path + ": " + std::generic_category().message(why) + advice);
 }
 
-// Falls back to a plain open, because only the owner may use O_NOATIME. O_NONBLOCK avoids a hang if the path is a pipe.
+// Opens the file for reading without updating its access time. Only the file's owner may use O_NOATIME, so for other
+// users the open is repeated without that flag. O_NONBLOCK avoids a hang if the path is a pipe.
 int open_untouched(const std::string& path, int flags) {
   flags |= O_RDONLY | O_CLOEXEC | O_NONBLOCK;
   const int descriptor = ::open(path.c_str(), flags | O_NOATIME);

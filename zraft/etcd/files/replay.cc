@@ -54,9 +54,10 @@ void change_guards(Guards& guards, const etcdfiles::Request& request) {
   if (alarm.action() == pb::AlarmRequest::DEACTIVATE) guards.alarms.erase({alarm.alarm(), alarm.memberid()});
 }
 
-// Returns the caller as whom the request is replayed. Compactions and lease grants run as the node itself, not as a
-// user: if etcd checks their user at all, it does so before writing to its WAL. A caller without a name has no right to
-// any key, but may revoke a lease that has no keys.
+// Returns the identity whose permissions the store checks when it replays the request. Compactions and lease grants run
+// as the node itself, which skips the check: if etcd checks their user at all, it does so before writing the WAL. Other
+// requests run as the user in their header. If that name is empty, the request has no right to any key, but may revoke
+// a lease that has no keys.
 kv::Caller caller_of(const etcdfiles::Request& request) {
   if (request.has_compaction() || request.has_lease_grant()) return {.kind = kv::Caller::Kind::node};
   return {
@@ -83,7 +84,8 @@ std::uint64_t growth_of(const kv::RevisionCommand& command) {
   return std::holds_alternative<kv::GrantLease>(command) ? machines::lease_bytes : 0;
 }
 
-// Returns the part of a transaction whose permissions every etcd release checks.
+// Returns the transaction without its nested transactions, and with only the key of each put. Every etcd release checks
+// the permissions for this remainder; only later releases also check the parts that are left out.
 kv::Txn always_checked(kv::Txn operations) {
   for (auto* branch : {&operations.then, &operations.otherwise}) {
     std::erase_if(*branch, [](const kv::Operation& one) { return std::holds_alternative<kv::Txn>(one.what); });
@@ -94,11 +96,12 @@ kv::Txn always_checked(kv::Txn operations) {
   return operations;
 }
 
-// What etcd did with a write, given the releases that may have written the files. See the table in replay.h.
+// What etcd did with a write in the WAL. The WAL does not record that, so it is inferred from the etcd releases that
+// may have written the files. See the table in replay.h.
 enum class Outcome : std::uint8_t {
   carried_out,
   refused,
-  in_doubt,  // carried out or refused; this matters only if the write changes the store
+  in_doubt,  // etcd may have applied or refused it; harmless if it would not change the store
   disputed,  // etcd may have applied the write differently than the store would
 };
 
@@ -106,7 +109,8 @@ bool is_without_keys(const kv::KeyRange& keys) {
   return !keys.end.empty() && keys.end != kv::no_end && keys.end <= keys.key;
 }
 
-// True if the command uses an empty key range. Whether etcd allows that depends on the shape of its permission tree.
+// True if the command names a key range whose end is not after its start. Whether etcd permits such a command depends
+// on the order in which etcd holds the user's permissions, so the outcome cannot be inferred.
 bool names_range_without_keys(const kv::RevisionCommand& command) {
   return std::ranges::any_of(kv::needs_of(command).keys, is_without_keys, &kv::KeyUse::keys);
 }
@@ -199,8 +203,9 @@ Result<Replayed> replay(const WalReader& wal, const Database& database, raft::In
         etcdfiles::V2Request old;
         etcdfiles::Request request;
         if (entry.type() == etcdfiles::Entry::MEMBER_CHANGE && change.ParseFromString(entry.data())) {
-          // For applied entries, the database shows which learners etcd accepted, so `learners_max` is not used: the
-          // setting may have changed since. etcd 3.4 has no such setting.
+          // `learners_max` applies only to entries that etcd had not applied yet, and not to etcd 3.4, which lacks that
+          // setting. For an applied entry, the setting may have been different at the time. The limit is then 1, and
+          // apply() accepts a further learner if the database lists it.
           const bool is_undecided = entry.index() > applied.value && database.minor_version() != 4;
           const std::size_t limit = is_undecided ? learners_max : 1;
           if (!changes_members || now.members.apply(change, database.members(), limit)) return {};

@@ -43,11 +43,12 @@ struct MembersAt {
 struct Replayed {
   MemberList members = {};
   Guards guards = {};
-  // An upper bound for the bytes that the replayed writes add, not counting old values that a put keeps. An import
-  // holds all these bytes in memory.
+  // An upper bound for the bytes by which the replayed writes enlarge the store. An import holds all these bytes in
+  // memory. If a put keeps the key's old value (`ignore_value`), that value is not counted.
   std::uint64_t growth = 0;
-  bool may_have_logins = false;     // authentication is on, or the WAL has a request to enable it
-  bool has_changed_rights = false;  // the WAL has a request to change users or roles; set only with a store
+  bool may_have_logins = false;  // authentication is on, or the WAL has a request to enable it
+  // True if the WAL has a request to change users or roles. Always false if replay() got no store.
+  bool has_changed_rights = false;
 };
 
 // Applies the writes after the entry `applied` to `store`, which may be null. `learners_max`: etcd's learner limit,

@@ -21,8 +21,8 @@ namespace {
 constexpr std::uint32_t key_page_bytes = 1U << 20U;
 constexpr std::size_t part_items_max = 1000;
 
-// The time to live of a lease that record_of() invents for a key whose owner is not among the leases. Such a lease
-// exists only in the file, so nobody will renew it.
+// The time to live of a lease that record_of() adds to the file for a key whose session or lease is not in the file. No
+// client knows of the added lease, so nobody will renew it.
 constexpr std::int64_t seconds_of_stand_in = 5;
 
 constexpr std::size_t change_key_size = 17;
@@ -42,10 +42,10 @@ Bytes SnapshotLayout::Place::key_in_file() const {
   return key_of_change(mod_revision, number) + (key.empty() ? "t" : "");
 }
 
-// Encodes the key's record. etcd never deletes a key whose lease is not in the file. So the first pass adds a
-// placeholder lease if the key's owner is
-//   1. a session (a client's lease may have the same id, so the placeholder gets a free id), or
-//   2. a lease that has ended between the revision of the snapshot and the reading of the leases.
+// Encodes the key and its value as a record of etcd's database. etcd would never delete a key whose lease is missing
+// from the file. So this function adds a short lease to `leases_` if the key belongs to
+//   1. a zraft session. A client's lease may have the same id as the session, so the added lease gets an unused id.
+//   2. a lease that ended after the snapshot's revision, but before the leases were read.
 Bytes SnapshotLayout::record_of(kv::MvccKeyValue&& item) {
   const std::uint64_t owner = item.owner;
   mvccpb::KeyValue record;
@@ -56,7 +56,7 @@ Bytes SnapshotLayout::record_of(kv::MvccKeyValue&& item) {
     record.set_lease(session->second);
   } else if (!leases_.contains(static_cast<std::uint64_t>(record.lease())) && leases_.contains(owner) &&
              owner >= kv::lease_bit) {
-    // The lease id is negative; the key shows it without the sign bit.
+    // The lease has a negative id, but fill() has dropped the sign bit (kv::id_of_owner()). `owner` is the real id.
     record.set_lease(static_cast<std::int64_t>(owner));
   }
   if (record.lease() != 0) leases_.try_emplace(static_cast<std::uint64_t>(record.lease()), seconds_of_stand_in);
@@ -91,8 +91,8 @@ Bytes SnapshotLayout::plan(const kv::Accounts& accounts) {
   for (std::size_t at = 1; at < places_.size(); ++at) {
     if (places_[at].mod_revision == places_[at - 1].mod_revision) places_[at].number = places_[at - 1].number + 1;
   }
-  // etcdutl takes the file's revision from its last record. If a deletion made the snapshot's revision, the file gets a
-  // marker: a deletion of the empty key, which no client can read or watch.
+  // etcdutl takes the file's revision from its last record. If the snapshot's revision only deleted keys, no record has
+  // that revision. So a record is added for it: a deletion of the empty key, which no client can read or watch.
   if (revision_ > (places_.empty() ? 1 : places_.back().mod_revision)) {
     places_.push_back({.mod_revision = revision_, .number = 0, .size = 0, .key = {}});
   }
@@ -104,7 +104,8 @@ Bytes SnapshotLayout::plan(const kv::Accounts& accounts) {
     small["lease"].push_back({.key = {}, .value = stored.SerializeAsString()});
     bolt::append_number(small["lease"].back().key, lease);
   }
-  // With this record, the restored cluster's revisions begin after `revision_`, even if the newest key was deleted.
+  // Marks the history as compacted at `revision_`. A cluster that is restored from the file then continues after that
+  // revision, even if no remaining key has it.
   small["meta"] = {{.key = "finishedCompactRev", .value = key_of_change(revision_, 0)}};
   std::map<std::string, std::uint64_t> roots;
   Bytes pages;

@@ -20,7 +20,8 @@ namespace zraft::etcd {
 
 class SnapshotLayout {
  public:
-  static constexpr std::size_t part_bytes = std::size_t{256} << 10;  // about the size of a result of leaves_of()
+  // The approximate number of bytes that one call of leaves_of() returns.
+  static constexpr std::size_t part_bytes = std::size_t{256} << 10;
 
   explicit SnapshotLayout(kv::Revision revision) : revision_(revision) {}
 
@@ -29,15 +30,18 @@ class SnapshotLayout {
   // Takes the answer to next_keys(). Returns true if more keys follow.
   [[nodiscard]] bool add(kv::TxnResult keys);
 
-  // Returns the pages before the keys. Planning a million keys takes about 0.2 s.
+  // Assigns each key its position in the file, which takes about 0.2 s for a million keys. Returns the start of the
+  // file: all bbolt pages that precede the bucket `key`, including those with the users, roles and leases.
   [[nodiscard]] Bytes plan(const kv::Accounts& accounts);
   [[nodiscard]] bool is_planned() const { return keys_ != nullptr; }
-  // The revision of the file. In a store without a history, keys can have later revisions than the store reports.
+  // Returns the highest revision in the file. It can exceed the revision given to the constructor: in a store that
+  // keeps no history, a key can have a later revision than the store reports.
   [[nodiscard]] kv::Revision revision() const { return places_.empty() ? revision_ : places_.back().mod_revision; }
   [[nodiscard]] std::uint64_t file_bytes() const { return keys_->end() * bolt::page_size; }
 
   [[nodiscard]] std::size_t leaves_left() const { return keys_->leaves().size() - next_leaf_; }
-  [[nodiscard]] kv::Txn next_contents();  // requires: leaves are left
+  // Returns the read that fetches the keys and values for the next leaf pages. Requires: leaves_left() > 0.
+  [[nodiscard]] kv::Txn next_contents();
   // Encodes the answer to next_contents() as leaf pages. Returns nullopt if the store has changed since the first pass.
   [[nodiscard]] std::optional<Bytes> leaves_of(kv::TxnResult contents);
   [[nodiscard]] const Bytes& branches() const { return keys_->branches(); }
@@ -55,12 +59,14 @@ class SnapshotLayout {
 
   [[nodiscard]] Bytes record_of(kv::MvccKeyValue&& item);
 
-  const kv::Revision revision_;                     // the revision that the snapshot shows
-  std::map<std::uint64_t, std::int64_t> leases_;    // the time to live of each lease, in seconds
-  std::map<std::uint64_t, std::int64_t> sessions_;  // the lease that represents each session
-  std::deque<Place> places_;                        // sorted by key until plan(), then in file order
-  std::unique_ptr<const bolt::Tree> keys_;          // the layout of `places_` in the file
-  std::size_t first_leaf_ = 0;                      // the first leaf that the last next_contents() requested
+  const kv::Revision revision_;                   // the revision that the snapshot shows
+  std::map<std::uint64_t, std::int64_t> leases_;  // the time to live of each lease, in seconds
+  // Maps each zraft session that owns keys to the id of the lease that replaces it in the file.
+  std::map<std::uint64_t, std::int64_t> sessions_;
+  std::deque<Place> places_;                // sorted by key until plan(), then in file order
+  std::unique_ptr<const bolt::Tree> keys_;  // the layout of `places_` in the file
+  // Index of the first leaf whose keys the latest next_contents() has requested.
+  std::size_t first_leaf_ = 0;
   std::size_t next_leaf_ = 0;
 };
 

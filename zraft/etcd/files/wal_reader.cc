@@ -34,7 +34,8 @@ struct FrameSize {
   std::uint64_t whole = 0;
 };
 
-// Compares the bytes with a copy shifted by one, which is fast enough for the 64 MB of zeros in a new segment.
+// True if all bytes are zero. Comparing the bytes with themselves, shifted by one, is fast enough for the 64 MB of
+// zeros in a new WAL segment.
 bool is_zero(BytesView bytes) { return bytes.empty() || (bytes[0] == '\0' && bytes.starts_with(bytes.substr(1))); }
 
 // True if a sector of these bytes is all zeros, which indicates a torn write.
@@ -54,7 +55,8 @@ bool begins_frame_of(BytesView bytes, RecordType type) {
 
 class SegmentScan {
  public:
-  // `checksum` is the running CRC: the scan starts from that of the previous segment, and updates it.
+  // `checksum` is the CRC that continues across all WAL segments. It holds the value at the end of the previous
+  // segment, and the scan updates it with each record.
   SegmentScan(const Input& file, std::optional<std::uint32_t>& checksum) : file_(file), checksum_(checksum) {}
 
   Result<> run(bool is_last, const TakeRecord& take) {
@@ -86,9 +88,10 @@ class SegmentScan {
     return true;
   }
 
-  // Fails if more than a torn write follows `end`, where the valid records stop. Each write of etcd is some entries,
-  // then a hard state, then a sync. So if the tail twice has a hard state followed by an entry, the record at `end` was
-  // synced, and has been corrupted since.
+  // Checks the bytes after `end`, the offset at which the valid records stop. A crash may leave one torn write there.
+  // Each write of etcd consists of entries and then a hard state, and is synced before the next write. So a hard state
+  // that is followed by an entry marks the boundary of two writes. Fails on finding two such boundaries: the record at
+  // `end` was then synced, and has been corrupted since.
   Result<> check_tail(std::uint64_t end) {
     int writes = 0;
     for (std::uint64_t offset = end; offset < file_.size; offset += word_bytes) {

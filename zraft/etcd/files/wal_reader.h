@@ -37,9 +37,9 @@ class WalReader {
                                      const std::function<Result<>(const etcdfiles::Entry&)>& visit) const;
 
  private:
-  // Entries that were written one after the other, and not replaced.
+  // A sequence of log entries that are adjacent in the WAL, and that no later entry has overwritten.
   struct Run {
-    std::uint64_t written_before = 0;  // number of earlier entries in all segments
+    std::uint64_t written_before = 0;  // how many entries precede the first one in the WAL, overwritten or not
     std::uint64_t first = 0;           // the log index of the first entry
     std::uint64_t count = 0;
   };

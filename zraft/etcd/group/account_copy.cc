@@ -22,9 +22,9 @@ void AccountCopy::await(std::uint64_t changes, Then<void> then) {
   if (waiting_.size() == 1) read(/*asks_leader=*/false);
 }
 
-// Reads the users and roles at this node first, and retries with a linearizable read if they are older than await()
-// requires. That can happen because the required number of changes may come from the leader, and this node's member may
-// lag.
+// Refreshes `table_` for the callers of await(). The first read is local. If its result has fewer changes than the
+// first caller needs, a linearizable read follows (`asks_leader`). A caller may have learned the number of changes from
+// the leader, while this node's member lags.
 void AccountCopy::read(bool asks_leader) {
   auto take = [this, life = lifetime_.watch(), asks_leader, asked_for = waiting_.size()](StoreAnswer answer) {
     if (life.is_over()) return;

@@ -19,7 +19,7 @@ class AccountCopy {
   class Reader {
    public:
     virtual ~Reader() = default;
-    // The callback must not add or remove a reader.
+    // Called after table() has changed. Must not call add_reader() or remove_reader().
     virtual void on_accounts_changed() = 0;
   };
 
@@ -31,8 +31,9 @@ class AccountCopy {
   void remove_reader(Reader& reader) { readers_.erase(&reader); }
   // Calls `then` once table() reflects at least `changes` changes of users and roles.
   void await(std::uint64_t changes, Then<void> then);
-  // Wraps the callback of a read of watch events (kv::Changes). The wrapper delays `then` until each Reader has seen
-  // users and roles that are at least as new as those events.
+  // Returns a callback for a read of watch events (kv::Changes). That callback first makes table() at least as new as
+  // the events, and only then passes the answer to `then`. So each Reader learns of a lost permission before the
+  // events.
   [[nodiscard]] Then<kv::RevisionAnswer> before(Then<kv::RevisionAnswer> then);
 
  private:
@@ -47,7 +48,7 @@ class AccountCopy {
   std::uint64_t generation_ = 0;  // the MemberStatus::generation() to which `table_` belongs
   kv::AccountTable table_;
   std::set<Reader*> readers_;
-  std::vector<Waiting> waiting_;  // not empty while a read is in flight
+  std::vector<Waiting> waiting_;  // the pending calls of await(); a read is in flight if there are any
   node::Lifetime lifetime_;
 };
 

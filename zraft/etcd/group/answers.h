@@ -54,14 +54,15 @@ class Answers {
  public:
   virtual ~Answers() = default;
   virtual void send(const google::protobuf::Message& answer) = 0;
-  // Sends one encoded answer, given without the gRPC prefix. The pieces are copied and released as the client reads.
-  // They count in queued_bytes(), but the caller limits their memory.
+  // Sends one encoded protobuf message, given without gRPC's length prefix. The transport keeps the pieces, and copies
+  // and releases them as the client reads. They count in queued_bytes(), but limiting their memory is up to the caller.
   // Requires, for JSON: the elements of a repeated field are consecutive, and no other field occurs twice.
   virtual void send_encoded(Pieces /*answer*/) {}  // NOLINT(performance-unnecessary-value-param): overrides keep it
   // Starts an encoded answer of `size` bytes; send_part() copies each part. If the call ends before the last part, the
   // client gets an incomplete answer and treats that as an error.
   virtual void begin_parts(std::size_t /*size*/) {}
-  virtual void begin_parts_of(const Pieces& whole) { begin_parts(size_of(whole)); }  // JSON streams need the contents
+  // Like begin_parts(), but takes the whole answer. A JSON stream needs the contents to compute the size of the JSON.
+  virtual void begin_parts_of(const Pieces& whole) { begin_parts(size_of(whole)); }
   virtual void send_part(BytesView /*part*/) {}
   // Ends the call. Nothing may follow.
   virtual void finish(Status status) = 0;
@@ -88,7 +89,7 @@ class Answers {
     constexpr std::string_view scheme = "Bearer ";
     token_ = header.substr(header.starts_with(scheme) ? scheme.size() : 0);
   }
-  // The user that the token authenticated, kept for a call that outlives the token.
+  // The etcd user as whom the call runs, once known. A stream keeps this user after its token has expired.
   [[nodiscard]] const std::optional<Bytes>& proved_user() const { return proved_user_; }
   void set_proved_user(Bytes user) { proved_user_ = std::move(user); }
 

@@ -82,7 +82,8 @@ void Callers::admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admi
 }
 
 void Callers::admit_to_status(const Answers& caller, Then<kv::Admitted> then) {
-  const kv::Caller who = identify(&caller).user;  // the status needs no role
+  // Only the etcd user is checked, because a status request needs no zraft role.
+  const kv::Caller who = identify(&caller).user;
   const Bytes query = kv::signed_by(who, encode(kv::RevisionQuery(kv::Needs{.rank = kv::Needs::Rank::user})));
   reads_.ask_stale({query, {}}, options_.deadline_of(&caller, loop_.now()),
                    [this, kind = who.kind, query, then = std::move(then)](StoreAnswer answer) mutable {

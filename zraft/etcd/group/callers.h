@@ -25,10 +25,11 @@ class Callers {
 
   // --- roles ---
 
-  // Fails if the node's check of roles (Guard::refuse_early()) would refuse the request now. Otherwise returns the
-  // callback that writes the outcome to the audit log, or null.
+  // Checks the sender's zraft roles before the request is sent to the group (Guard::refuse_early()), and fails if they
+  // forbid it. On success, returns the callback that writes the request's outcome to the audit log; it may be null.
   [[nodiscard]] Result<Audited> refuse_early(const Sender& sender, const net::RequestBody& request) const;
-  // False if refuse_early() would neither refuse nor log a read or write of keys, so that the call can be skipped.
+  // False if the call of refuse_early() can be skipped for this sender's reads and writes of keys, because it would
+  // neither refuse nor log them.
   [[nodiscard]] bool may_refuse_early(const Sender& sender) const;
   // Passes the error to `then` in a later task, because callers of a read or write do not expect a synchronous
   // callback.
@@ -54,9 +55,10 @@ class Callers {
   // True if a request about users failed only because this group does not support accounts.
   [[nodiscard]] bool lacks_accounts(const Status& why) const;
 
-  // Calls `send` with the message and a callback. If needed, the message is signed: it then names `who` as its caller.
-  // Older groups reject signed messages, and only authentication needs them. So a node that is unsure sends the message
-  // unsigned, and retries signed if the store denies it with `no_user`.
+  // Calls `send(message, callback)`, and signs the message if needed. To sign means to add `who` as the caller whose
+  // permissions the store checks. Only authentication needs that, and older groups reject signed messages. So if this
+  // node is unsure, it sends the message unsigned first. If the store denies it with `no_user`, it is sent again,
+  // signed.
   template <class Value, class Send>
   void send_as(const kv::Caller& who, Bytes&& message, const Send& send, Then<Value>&& then) const {
     if (who.kind == kv::Caller::Kind::nobody) return send(std::move(message), std::move(then));

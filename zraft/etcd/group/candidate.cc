@@ -29,7 +29,8 @@ kv::Revision created_in(const kv::TxnResult& joined) {
   return std::get<kv::RangeResult>(joined.results.at(0).what).items.at(0).create_revision;
 }
 
-// Deletes the key unless it was written after its creation.
+// Leaves the queue for the lock by deleting the candidate's key. The key stays if it was written again after its
+// creation, because another call has then taken over the place.
 void leave(GroupClient& group, const Candidate::Place& place) {
   kv::Txn leaving = only(kv::DeleteOperation{.keys = {.key = place.key}});
   leaving.comparisons.push_back(
@@ -130,7 +131,8 @@ void Candidate::take_over() {
                  if (!outcome) return end(std::unexpected(outcome.error()));
                  const auto* taken = std::get_if<kv::TxnResult>(&*outcome);
                  if (taken == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
-                 // If the comparison failed, the call that created the key has deleted it meanwhile.
+                 // If the comparison failed, the earlier call that created the key has deleted it. So this call joins
+                 // the queue anew.
                  taken->has_held ? look(&MemberReads::ask_here) : join();
                });
 }

@@ -48,7 +48,7 @@ class Candidate {
  public:
   struct Campaign {
     Bytes name = {};         // the name of the lock or election
-    std::int64_t lease = 0;  // 0: the candidate gets a new lease of one minute
+    std::int64_t lease = 0;  // the lease of the candidate's key; 0: a new lease of one minute is granted
     Bytes value = {};
   };
   struct Place {
@@ -90,8 +90,8 @@ class Candidate {
   node::Lifetime lifetime_;
 };
 
-// Returns the status for a lock or election call that the store refuses. etcd serves these calls through an internal
-// client, which loses the status code.
+// Returns the status for a lock or election call that the store refuses. The code is always `unknown`, as in etcd,
+// which serves these calls through an internal client that loses the original code.
 [[nodiscard]] Status refusal_of(const kv::Refusal& refusal);
 
 using client::keys_of_candidates;

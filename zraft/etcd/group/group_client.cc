@@ -60,7 +60,8 @@ GroupClient::GroupClient(node::Loop& loop, node::Network& network, GroupOptions 
 
 // --- the start ---
 
-// Starts with a read, because a member knows the version of its group only after a leader has confirmed its state.
+// Makes the store keep a history of revisions, unless it already does. That requires a minimum group version. A read
+// comes first, because a member knows the group's version only after a leader has confirmed the member's state.
 void GroupClient::begin(Instant deadline, Then<void> then) {
   if (history_ == History::begun) return then({});
   if (history_ == History::unwanted) history_ = History::wanted;
@@ -109,13 +110,14 @@ void GroupClient::probe(MoveOnlyFunction<void(bool)> then) {
     });
   }
   if (!status_.has_member()) return then(status_.is_current());
-  // If the store denies this query, this node learns that authentication is on.
+  // The test query asks for the alarms. If the store denies it, this node also learns that authentication is on.
   Bytes query = encode(query_of_alarms());
   if (reads_.may_have_authentication()) query = kv::signed_by(Sender::this_node().user, query);
   reads_.ask_member({std::move(query), {}}, net::Consistency::bounded, loop_.now() + options_.step_timeout(),
                     [this, then = std::move(then)](const std::optional<StoreAnswer>& answer) mutable {
                       if (answer && !*answer && answer->error().denial)
-                        status_.suspect();  // the alarms are still unread
+                        // Schedules another check, because the denied query has not read the alarms.
+                        status_.suspect();
                       then(answer.has_value());
                     });
 }
@@ -164,8 +166,8 @@ void GroupClient::write_patiently_once_sent(const Answers& caller, const kv::Rev
   send_patiently(&caller, callers_.identify(&caller), encode(command), std::move(then));
 }
 
-// Charges the write to GroupOptions::patient_bytes until it ends. A retry needs both the command and its signed form,
-// so the command counts twice.
+// Sends a write that may outlive its call, and counts its memory against GroupOptions::patient_bytes until it ends. The
+// command counts twice, because a retry needs both the plain command and the copy that names its user.
 void GroupClient::send_patiently(const Answers* caller, Sender&& who, Bytes&& command,
                                  Then<kv::RevisionOutcome>&& then) {
   auto charge = std::make_unique<node::Allowance::Charge>(options_.patient_bytes, (2 * command.size()) + write_bytes);
@@ -209,7 +211,8 @@ void GroupClient::send(const Answers* caller, Sender&& who, Bytes&& command, Ins
       outlives_call ? writes_.cancel_unless_applied(write->number) : writes_.cancel(write->number);
     });
   }
-  if (outlives_call) deadline = options_.deadline_of(caller, loop_.now());  // this deadline applies only to begin()
+  // The wait in begin() below gets the call's own deadline. The write keeps its longer one, in `write->deadline`.
+  if (outlives_call) deadline = options_.deadline_of(caller, loop_.now());
   if (history_ == History::begun && !has_left) {
     if (caller == nullptr || command.size() <= node::ByteWindow::small_write_bytes) {
       return send_now(write, std::move(command), std::move(then));
@@ -232,7 +235,8 @@ void GroupClient::send_in_turn(const std::shared_ptr<WriteInProgress>& write, co
     if (!may) {
       ++failed_writes_;
       if (write->audited) write->audited(may.error());
-      const bool is_busy = may.error().code == Code::busy;  // clients of etcd know this error by its exact text
+      // `busy` is reported as etcd's "too many requests", because clients recognize that error by its exact text.
+      const bool is_busy = may.error().code == Code::busy;
       return callers_.refuse_later(is_busy ? statuses::too_many_requests : status_of(may.error()), std::move(then));
     }
     auto end = [this, life = lifetime_.watch(), bytes, sent = loop_.turn_time(),
@@ -275,7 +279,7 @@ void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, Bytes&
 std::expected<kv::RevisionOutcome, Status> GroupClient::decode(const client::Outcome& outcome) {
   if (outcome.error.code != Code::ok) {
     ++failed_writes_;
-    // Clients of etcd know this error by its exact text.
+    // An overload is reported as etcd's "too many requests", because clients recognize that error by its exact text.
     if (outcome.error == client::WriteLimit::refusal()) return std::unexpected(statuses::too_many_requests);
     status_.suspect();
     return std::unexpected(status_of(outcome.error));
@@ -323,8 +327,9 @@ void GroupClient::read_here(const Answers* caller, const kv::RevisionQuery& quer
   read_by(&MemberReads::ask_local, caller, query, std::move(then));
 }
 
-// A new watch must not report a write that this node has already acknowledged. So if the member is cut off and misses
-// that write, the revision is raised to the highest one that clients have seen.
+// A new watch starts after the revision in this answer, and must not report a write that this node has already
+// acknowledged. A member that is cut off from the leader may lack such a write. In that case the revision in the answer
+// is raised to the highest one that clients have seen.
 void GroupClient::read_start_of_watch(Then<kv::RevisionAnswer> then) {
   begin(loop_.now() + options_.request_time(), [this, then = std::move(then)](auto begun) mutable {
     if (!begun) return then(std::unexpected(std::move(begun.error())));
@@ -360,18 +365,19 @@ void GroupClient::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> t
                   &MemberReads::ask_local, std::move(pace));
 }
 
-// Does not wait if an earlier answer has already reached the revision `query.from`. The wait could be in vain, because
-// a restarted member does not know which log entry made the last change.
+// Reads without waiting if an earlier answer has shown that the revision `query.from` exists. A wait is for a change
+// after a log index, and a restarted member does not know the index of its last change. So the wait could be in vain.
 void GroupClient::await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
   if (query.from <= reads_.answered()) return read_changes(std::move(query), std::move(then));
   callers_.ask_as(Sender::this_node(), encode_for_any_build(std::move(query)), loop_.now() + time_for_change,
                   &MemberReads::ask_after_change, std::move(then));
 }
 
-// Encodes the query so that the answering node can decode it. Builds before version 10 can neither filter by ranges nor
-// split a revision into pages. Another node answers only if this node has no member that keeps up. Without a member,
-// this node reads the other node's build from that node's status. With a lagging member, it knows only that the other
-// build supports the group's version.
+// Encodes the query so that the answering node can decode it. zraft builds from before group version 10 can neither
+// filter by key ranges nor split a revision into pages, so these fields are left out for them. That matters only if
+// another node answers, which happens in two cases:
+//   1. This node has no member. The other node's status then shows the newest version that its build supports.
+//   2. This node's member lags. Then it is only known that the other build supports the group's current version.
 Bytes GroupClient::encode_for_any_build(kv::ReadChanges query) const {
   const std::uint16_t build = status_.has_member() ? status_.member().version : status_.member().version_newest;
   if (!status_.follows() && build == versions::v5) {

@@ -32,12 +32,13 @@ class GroupClient {
   void write_as(Sender sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
   // Like write(), but retries after the call has ended and through a loss of quorum. `caller` only names the writer.
   void write_patiently(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
-  // Like write(), until the write may have reached the log. From then on it is like write_patiently(), so that `then`
-  // learns the outcome even after the call has ended. Refuses the write while GroupOptions::patient_bytes is used up.
+  // Like write(), except for what happens when the client's call ends. If the write cannot have reached the log yet, it
+  // is cancelled. Otherwise it is retried as in write_patiently(), so that `then` learns the outcome. Refuses the write
+  // while the memory for such writes (GroupOptions::patient_bytes) is used up.
   void write_patiently_once_sent(const Answers& caller, const kv::RevisionCommand& command,
                                  Then<kv::RevisionOutcome> then);
-  // Writes a command that is safe to apply twice, and whose outcome has no keys. The write needs no session, so it does
-  // not wait behind this node's other writes.
+  // Writes a command that is safe to apply twice, and whose outcome contains no keys. The write bypasses the session
+  // that makes this node's other writes exactly-once and ordered, so it does not wait behind them.
   void write_at_least_once(const Sender& sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
 
   // Linearizable read: sees every write that was acknowledged before.
@@ -61,7 +62,8 @@ class GroupClient {
   // Sends one step of a long read, for which this node's member holds one state of the store (held_state.h). Never
   // falls back to the leader.
   void ask_hold(const kv::Hold& hold, Then<kv::RevisionAnswer> then);
-  [[nodiscard]] kv::RevisionQuery query_of_alarms() const;  // a query that the store's version supports
+  // Returns a query for the alarms. A group before version 10 does not support it, and gets kv::ReadOverview instead.
+  [[nodiscard]] kv::RevisionQuery query_of_alarms() const;
 
   // Calls `then` as soon as this node runs a member, and MemberStatus::problem() is empty.
   void await_ready(MoveOnlyFunction<void()> then);
@@ -74,7 +76,8 @@ class GroupClient {
   }
   // Returns an id for a new lease. The id is random, so a client cannot renew another cluster's lease with it.
   [[nodiscard]] std::int64_t draw_lease() { return random_.between(1, INT64_MAX - 1); }
-  // Counts of this object's writes: those in flight, and those that the group has not confirmed.
+  // pending_writes() is the number of writes that are queued or in flight. failed_writes() is the total number of
+  // writes that have ended without a confirmation by the group.
   [[nodiscard]] std::uint64_t pending_writes() const { return pending_writes_ + turns_.waiting(); }
   [[nodiscard]] std::uint64_t failed_writes() const { return failed_writes_; }
 
@@ -89,10 +92,11 @@ class GroupClient {
 
  private:
   enum class History : std::uint8_t {
-    unwanted,  // no client has used this API
+    unwanted,  // no client has used the etcd API, so the store need not keep a history of revisions
     wanted,
     begun,
-    // The group was replaced. Waiting watches send no request that would start the new history, so probe() starts it.
+    // The group was destroyed and created again, so its history must be started again. Watches that only wait send no
+    // request that would do that, so probe() does.
     replaced,
   };
   struct WriteInProgress {

@@ -28,7 +28,8 @@ using roles::Audited;
 struct Sender {
   kv::Caller user;
   net::Requesters requesters;
-  bool is_limited = false;  // its roles cover only some keys, so its writes are not batched with others
+  // True if the client's roles let it write only some keys. Its writes are then not batched with other writes.
+  bool is_limited = false;
 
   [[nodiscard]] static Sender this_node() { return {.user = {.kind = kv::Caller::Kind::node}, .requesters = {}}; }
 };
@@ -37,10 +38,13 @@ struct GroupOptions {
   std::string own_address = {};  // this node's "host:port"
   std::string name = "kv";       // the name of the group
   std::shared_ptr<net::TlsContext> tls = {};
-  std::shared_ptr<client::LocalNode> local_node = {};  // null: the client reaches this node over TCP too
-  Duration election_timeout = Duration::seconds(1);    // of this node; the timeouts derive from it
+  // An in-process connection to this node. If null, the GroupClient uses TCP, as it does for other nodes.
+  std::shared_ptr<client::LocalNode> local_node = {};
+  // This node's election timeout, from which step_timeout() and request_time() are computed.
+  Duration election_timeout = Duration::seconds(1);
   bool raises_alarm = false;  // raise NOSPACE when the store refuses a write because of its quota
-  // If true, only this node's member is asked for the leader, because other nodes may have started another group.
+  // If true, the GroupClient learns who leads only from this node's member. It does not ask other nodes, because they
+  // may have started a different group of the same name.
   bool needs_own_member = false;
   std::shared_ptr<roles::Guard> guard = {};  // checks requests against the roles of clients; null: there are no roles
   std::function<kv::Caller(const Answers&)> identify = {};  // finds a call's user; null: all are anonymous

@@ -46,8 +46,8 @@ void HeldState::freeze_for(const Answers& caller, Then<void> then) {
   });
 }
 
-// If the member does not answer from the held state, reads from the history instead. If the history is compacted,
-// retries the held state, because a member that was only busy still has it.
+// Reads from the frozen state that the member holds. If that fails, reads the same revision from the store's history.
+// If that revision is compacted, tries the frozen state again: a member that was only busy still holds it.
 // NOLINTNEXTLINE(misc-no-recursion): from a callback
 void HeldState::read(kv::Txn ranges, Then<kv::RevisionAnswer> then) {
   if (!is_frozen_) return group_.read_here(nullptr, std::move(ranges), std::move(then));

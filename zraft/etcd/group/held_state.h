@@ -19,6 +19,7 @@
 
 namespace zraft::etcd {
 
+// Makes this node's member hold one fixed state of the store, so that all pages of a long read come from that state.
 // The destructor releases the state. No callback runs after the GroupClient is destroyed.
 class HeldState : public std::enable_shared_from_this<HeldState> {
  public:
@@ -34,11 +35,11 @@ class HeldState : public std::enable_shared_from_this<HeldState> {
   void freeze(node::Task then);
   // Like freeze(), but first checks that the caller may read all keys.
   void freeze_for(const Answers& caller, Then<void> then);
-  // True if a state is held, but a compaction had freed `revision` before the state was frozen.
+  // True if the frozen state cannot serve `revision`, because a compaction had freed that revision before freeze().
   [[nodiscard]] bool is_too_late_for(kv::Revision revision) const { return is_frozen_ && revision < oldest_; }
   // Requires: each range names its revision.
   void read(kv::Txn ranges, Then<kv::RevisionAnswer> then);
-  // Restarts `idle_timeout`, as read() does.
+  // Notes that the long read continues, so that the state is held for another `idle_timeout`. read() does so too.
   void note_progress() { used_ = group_.loop().now(); }
 
  private:
@@ -48,7 +49,7 @@ class HeldState : public std::enable_shared_from_this<HeldState> {
   GroupClient& group_;
   const node::Lifetime::Watch group_life_ = group_.life();
   const std::uint64_t id_;
-  bool is_known_ = false;  // the member may have a hold with `id_`
+  bool is_known_ = false;  // true if the member may hold a state under `id_`, which release() must then free
   bool is_frozen_ = false;
   kv::Revision oldest_ = 0;  // the compacted revision of the frozen state
   Instant used_;

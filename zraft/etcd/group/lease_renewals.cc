@@ -105,7 +105,8 @@ void LeaseRenewals::ask_passed(std::int64_t lease, Then<Passed> then) {
        }});
 }
 
-// Subtracts a millisecond, because some time has passed when the client asks, even if the clock has not moved yet.
+// Subtracts an extra millisecond, so that a lease that was just renewed reports less than its full time to live. Some
+// time has always passed since the renewal, even if the clock does not show it yet.
 std::int64_t LeaseRenewals::seconds_left(const kv::LeaseState& lease, Passed passed) {
   if (!passed) return 0;
   const Duration left = Duration::seconds(lease.seconds) - *passed - Duration::milliseconds(1);

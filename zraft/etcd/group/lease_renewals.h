@@ -18,7 +18,8 @@ namespace zraft::etcd {
 
 class LeaseRenewals {
  public:
-  // `user` returns the user who signs the next request. If the group refuses a request, all renewals in it fail.
+  // `user` is called for each request, and returns the etcd user in whose name the request is sent. One request renews
+  // many leases. If the group refuses it, all those renewals fail.
   LeaseRenewals(GroupClient& group, std::function<kv::Caller()> user) : group_(group), user_(std::move(user)) {}
 
   struct Renewed {
@@ -44,8 +45,8 @@ class LeaseRenewals {
 
   [[nodiscard]] static kv::RenewLeases request_for(const Renewals& all);
   [[nodiscard]] Sender sender_of(const Renewals& all) const;
-  // Passes the result to the callbacks of the renewals. Returns the renewals that a query cannot do, and that must be
-  // written to the log instead.
+  // Passes `result`, the store's reply, to the callbacks of the renewals in `all`. A renewal is normally sent as a
+  // query. Returns the renewals that the query could not perform; they must be written to the log instead.
   template <class Message>
   static Renewals tell(Renewals all, const std::expected<Message, Status>& result);
   void renew_waiting();

@@ -11,7 +11,8 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr std::int64_t share_of_lagging_member = 10;  // a lagging member gets 1/10 of a current member's timeout
+// A read waits for this node's member only 1/10 of the usual time if the member is known to lag.
+constexpr std::int64_t share_of_lagging_member = 10;
 constexpr std::int64_t share_of_keyless_answer = 4;
 
 // True for errors that are specific to one node, so that another node may succeed.
@@ -33,7 +34,8 @@ MemberReads::MemberReads(node::Loop& loop, client::AsyncClient& client, const Gr
   });
 }
 
-// Returns the deadline for this node's member. It is early enough that the leader still has time to answer instead.
+// Returns the time at which a read stops waiting for this node's member. It is early enough that the leader can still
+// be asked before `deadline`.
 Instant MemberReads::end_of_try(Instant deadline) const {
   const Instant now = loop_.now();
   const Duration time =
@@ -59,9 +61,9 @@ void MemberReads::ask_leader(Question&& query, Instant deadline, Then<kv::Revisi
       std::move(query.requesters));
 }
 
-// Asks this node's member, and falls back to `other`. The read allows the maximum staleness, so the member contacts the
-// leader only once after it starts. Also falls back if the member does not know the client's authentication token,
-// because the member may lag.
+// Sends the query to this node's member. Sends it through `other` instead if the member does not answer or lags. Does
+// the same if the member does not know the client's authentication token, which a lagging member may lack. The read
+// allows the maximum staleness, so the member needs the leader's confirmation only once after it starts.
 void MemberReads::ask_member_or(Ask other, Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   auto take = [this, other, deadline, query, then = std::move(then)](std::optional<StoreAnswer> answer) mutable {
     const bool is_final = answer && (*answer || answer->error().denial != kv::Denial::invalid_token);
@@ -78,8 +80,9 @@ void MemberReads::ask_local(Question&& query, Instant deadline, Then<kv::Revisio
   ask_member_or(&MemberReads::forward_local, std::move(query), deadline, std::move(then));
 }
 
-// This node's member has usually applied the leader's revision when the answer arrives. If not, the answer waits
-// briefly for the member to catch up.
+// Asks the leader, but reports no revision that this node's member has not applied, unless clients have seen it
+// already. The member has usually applied the leader's revision when the answer arrives. If not, the answer is delayed
+// briefly so that the member can catch up.
 void MemberReads::ask_leader_keyless(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   if (!status_.has_member() || status_.leads()) return ask_leader(std::move(query), deadline, std::move(then));
   auto take = [this, then = std::move(then)](const client::Outcome& outcome) mutable {
@@ -140,9 +143,9 @@ void MemberReads::ask_stale(Question&& query, Instant deadline, Then<kv::Revisio
       std::move(query.requesters));
 }
 
-// A watch waits for a revision, but a member can wait only for a log index. So the request waits for a change after the
-// log index of the last answer. A member that is stuck looks like an idle store, so this function also schedules a
-// status check.
+// A member can wait only for a log index, not for a revision. So the request waits for the first change after the log
+// index of the last answer. If no change comes, the store may be idle or the member may be stuck. To tell these apart,
+// this function also schedules a status check.
 void MemberReads::ask_after_change(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   const net::QueryChanges request{
       .group = options_.name, .after = shown_.answered_index, .data = std::move(query.query)};
@@ -175,7 +178,8 @@ void MemberReads::ask_member(Question&& query, net::Consistency consistency, Ins
       options_.own_address, std::move(request), deadline,
       [this, may_lag, least = shown_.highest, then = std::move(then)](const net::Reply& reply) mutable {
         if (reply.error.code == Code::denied) return then(take_answer(reply));
-        // An error of the state machine has Data too, and counts as an answer: every member would agree.
+        // If the state machine itself returns an error, the reply's body is still net::Data. Such an error is a final
+        // answer, because every member would return the same error.
         std::optional<StoreAnswer> answer;
         if (std::holds_alternative<net::Data>(reply.body)) answer = take_answer(reply);
         const kv::Revision revision = answer && *answer ? revision_in(**answer) : 0;
@@ -194,8 +198,9 @@ void MemberReads::note_alarm(std::uint64_t member) {
   if (shown_.alarms.empty()) shown_.alarms = {member};
 }
 
-// Returns the status for a denial. A denial of the caller's identity or rights suggests that authentication is on; an
-// error such as `user_exists` does not. If that guess is wrong, requests only name their user needlessly.
+// Returns the status for a denial. If the store denied the caller's identity or rights, also notes that authentication
+// may be on. Other denials, such as `user_exists`, say nothing about that. A wrong note is harmless: requests then only
+// name their user needlessly.
 Status MemberReads::take_denial(const kv::Denied& denied) {
   if (denied.why <= kv::Denial::no_permission) shown_.may_have_authentication = true;
   return status_of(denied.why);
@@ -222,7 +227,8 @@ StoreAnswer MemberReads::take_answer(const net::Reply& reply) {
   const auto* data = std::get_if<net::Data>(&reply.body);
   if (data == nullptr || revision <= 0) return answer;
   shown_.answered = revision;
-  // An older build does not report the log index. In all groups of such a build, a revision is a log index.
+  // An older zraft build does not report the log index. The revision is used instead, because such a build uses log
+  // indexes as revisions.
   shown_.answered_index = data->index == raft::Index{} ? raft::Index{kv::number_of(revision)} : data->index;
   return answer;
 }

@@ -52,12 +52,14 @@ class MemberReads {
   void ask_here(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Like ask_here(), but a member that is cut off answers even if it lags.
   void ask_local(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  // Like ask_leader(), for an answer without keys. The reported revision is lowered to one that clients have already
-  // seen or that this node's member has applied (rule 4 above).
+  // Like ask_leader(), for a query whose answer contains no keys, such as a lease renewal. The revision in the answer
+  // is lowered to one that clients have already seen or that this node's member has applied. So later local reads never
+  // report a lower revision.
   void ask_leader_keyless(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Asks only this node's member, however stale it is. The revision of the answer does not raise highest_revision().
   void ask_stale(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  // Waits until halfway to the deadline for a change after answered(). If this node's member lags, waits at the leader.
+  // Sends a query that is answered as soon as the store changes after the revision answered(). Without a change, the
+  // answer comes after half of the time until `deadline`. If this node's member lags, the query goes to the leader.
   void ask_after_change(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Asks this node's member. `then` gets nullopt if the member times out, or if its revision is below
   // highest_revision() and `may_lag` is false.
@@ -87,7 +89,7 @@ class MemberReads {
     kv::Revision highest = 0;
     kv::Revision applied_here = 0;
     kv::Revision answered = 0;
-    raft::Index answered_index = {};  // the last log entry that `answered` includes
+    raft::Index answered_index = {};  // the log index of the state that had the revision `answered`
     std::vector<std::uint64_t> alarms = {};
     bool may_have_authentication = false;
   };

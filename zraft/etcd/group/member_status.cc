@@ -98,8 +98,8 @@ bool MemberStatus::take(const net::Reply& reply) {
   leaderless_since_ = there.leader.empty() ? std::optional(leaderless_since_.value_or(loop_.now())) : std::nullopt;
   cluster_id_ = cluster_note_of(there).id;
   member_id_ = public_id_of(there.membership, there.self);
-  // A status reply names a leader only if the address in the membership is not the one to use. The client must not
-  // learn the leader's address from such a status.
+  // `reply.leader` is set only if the leader must be reached at another address than the membership lists. `client_`
+  // must then not learn from `status`, which has the outdated address.
   if (reply.leader.empty()) client_.learn(*status);
   return true;
 }
@@ -120,7 +120,7 @@ void MemberStatus::end_learning(Instant asked, bool has_answer) {
 
 // --- checks ---
 
-// Schedules another check even if one is in progress, because that check may have missed the new problem.
+// Schedules a check of the member's status. Does so even during a check, which may have missed the new problem.
 void MemberStatus::suspect() { check_at(checked_.value_or(loop_.now()) + check_pause); }
 
 void MemberStatus::check_at(Instant due) {
@@ -157,9 +157,9 @@ void MemberStatus::check() {
   });
 }
 
-// Waits for the host's next status report. Each report has a stamp, a number that changes with the member's status. No
-// change is missed: the check after a report sees all earlier changes, and the next request is answered as soon as the
-// stamp differs from that report's.
+// Asks the host to reply when the member's status changes, and then checks the member. Each reply has a number,
+// `stamp_`, that changes with the status. The next request passes that number back, and is answered as soon as the
+// host's number differs. So a change between two requests is not missed.
 void MemberStatus::await_report() {
   const std::optional<raft::Index> seen = std::exchange(stamp_, std::nullopt);
   if (!seen) return;

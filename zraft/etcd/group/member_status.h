@@ -50,14 +50,15 @@ class MemberStatus {
   [[nodiscard]] bool is_current() const { return is_current_; }
   // True if this node's member keeps up: it is current, applies the committed entries, and reports no problem.
   [[nodiscard]] bool follows() const { return has_member() && is_current_ && !is_stalled_ && member_.problem.empty(); }
-  // True if the member knows no leader, and either reaches no quorum or has been leaderless for three timeouts.
+  // True if the member knows no leader, and does not expect one soon: it is not connected to a quorum, or it has had no
+  // leader for three times GroupOptions::step_timeout().
   [[nodiscard]] bool is_cut_off() const;
-  // True if the store has revisions, and the features of this group version (base/versions.h).
+  // True if the group's store supports etcd's revisions, and the group version (base/versions.h) is at least `version`.
   [[nodiscard]] bool store_has(std::uint16_t version) const {
     return member_.has_revisions && member_.version >= version;
   }
   [[nodiscard]] std::uint64_t cluster_id() const { return cluster_id_; }
-  [[nodiscard]] std::uint64_t member_id() const { return member_id_; }  // as clients see it
+  [[nodiscard]] std::uint64_t member_id() const { return member_id_; }  // the member's id as etcd's clients see it
   // The current term. It is at least the term of every answer so far.
   [[nodiscard]] raft::Term term() const { return std::max(member_.term, client_.term()); }
   // Increases when the group is replaced by another group with the same name.
@@ -102,8 +103,9 @@ class MemberStatus {
   std::size_t others_failed_ = 0;  // consecutive failed status requests to other nodes
 
   bool is_current_ = false;
-  bool is_stalled_ = false;  // the member has not applied `committed_`
-  raft::Index committed_;    // the commit index at `sampled_`
+  // True if the member has still not applied the entries that were already committed at an earlier check.
+  bool is_stalled_ = false;
+  raft::Index committed_;  // the member's commit index at the time `sampled_`
   Instant sampled_;
 
   std::optional<Instant> checked_;  // when the last check began; nullopt while a check runs

@@ -15,7 +15,8 @@
 namespace zraft::etcd {
 
 struct ClusterNote {
-  std::uint64_t id = 0;  // the cluster id that clients see; stays when the group's id changes
+  // The cluster id that etcd's clients see. It stays the same even if zraft's own group id changes.
+  std::uint64_t id = 0;
   // The cluster id derived from the settings of the founding node. `id` may differ if etcd's data was imported.
   std::uint64_t initial_id = 0;
   // The last log position when the group began. After an import, this is the end of etcd's log.

@@ -18,12 +18,16 @@ constexpr Duration idle_pause = Duration::milliseconds(5);
 constexpr Duration memory_pause = Duration::milliseconds(20);
 constexpr Duration shrinking_pause = Duration::milliseconds(100);
 constexpr Duration shrinking_pause_of_watch = Duration::microseconds(200);
-constexpr Duration silent_failures = Duration::seconds(2);  // no warning before this; an election is shorter
+// Failing reads are logged only after they have failed for this long, so that a mere election causes no warning.
+constexpr Duration silent_failures = Duration::seconds(2);
 constexpr Duration warning_interval = Duration::seconds(20);
-constexpr std::int64_t few_revisions = 1'000;     // watches that miss fewer revisions count as equally far behind
-constexpr std::size_t reads_max = 8;              // limit for history reads in flight
-constexpr std::size_t small_pages_per_page = 16;  // a page is small up to 1/16 of `page_bytes`
-constexpr std::size_t stored_overhead = 32;       // bytes per key-value pair, besides the key and the value
+// Watches that lag by about the same number of revisions share a read of the history. For that grouping, any smaller
+// lag is rounded up to this number.
+constexpr std::int64_t few_revisions = 1'000;
+constexpr std::size_t reads_max = 8;  // limit for history reads in flight
+// A page of changes counts as small up to 1/16 of `page_bytes`. Small pages are still delivered when memory is short.
+constexpr std::size_t small_pages_per_page = 16;
+constexpr std::size_t stored_overhead = 32;  // bytes per key-value pair, besides the key and the value
 
 const kv::KeyRange all_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 
@@ -41,7 +45,8 @@ std::size_t bytes_of(const std::vector<kv::ChangeOfKey>& changes) {
 struct PageMemory {
   explicit PageMemory(const WatchHubOptions& options) : kept(options.kept_bytes), further(options.revision_bytes) {}
   node::Allowance::Charge kept;
-  node::Allowance::Charge further;  // the bytes of a large revision that exceed what `kept` may count for one revision
+  // A single revision may fill at most half of `kept_bytes`. Its remaining bytes count here, against `revision_bytes`.
+  node::Allowance::Charge further;
 };
 
 // The number of changes before this revision.
@@ -115,7 +120,7 @@ bool WatchHub::Ranges::remove(const kv::KeyRange& keys, std::uint64_t watch) {
 
 std::vector<WatchHub::Audience> WatchHub::Ranges::keep_wanted(std::vector<kv::ChangeOfKey>& changes) const {
   std::vector<Audience> audiences;
-  std::map<const Numbers*, std::size_t> places;  // each set's index in `audiences`
+  std::map<const Numbers*, std::size_t> places;  // maps the watches of a key range to their index in `audiences`
   std::size_t kept = 0;
   for (kv::ChangeOfKey& change : changes) {
     bool is_wanted = false;
@@ -305,9 +310,9 @@ bool WatchHub::can_join_feed(const Watch& watch) const {
   return feed_ && watch.wanted.next >= feed_->next + (feed_->passed == 0 ? 0 : 1);
 }
 
-// Puts the watch on the feed if possible, or else on a history reader, which start_reads() starts. The watch shares its
-// reader with watches that are at most twice as far behind, so a long pass does not delay a watch that has missed
-// little.
+// Starts or resumes the reading for a watch. A watch that has caught up joins the feed, the shared read of new changes.
+// Any other watch joins a Reader of the history, which start_reads() starts later. Watches share a Reader only if their
+// lags differ by at most a factor of two. So a watch that has missed little never waits for a long scan.
 void WatchHub::go_on(std::uint64_t number, Watch& watch) {
   if (can_join_feed(watch)) return join_feed(number, watch);
   const Subscription& wanted = watch.wanted;
@@ -413,9 +418,9 @@ void WatchHub::on_history(const std::shared_ptr<Reader>& reader, Answer answer) 
   ready_.push_front(reader);
 }
 
-// Called when the reader's next revision has been compacted. Ends the watches that need that revision. Watches with a
-// later start revision move to new readers. Each start revision below `compacted` gets its own reader, because the
-// member may still have some of those revisions.
+// Called when the revision that `reader` needs next has been compacted. Ends the watches that need that revision, and
+// moves the watches that start later to new readers. The member may still have some revisions below `compacted`,
+// because it frees them later. So each start revision below `compacted` is tried by a reader of its own.
 void WatchHub::on_history_compacted(Reader& reader, kv::Revision compacted) {
   Numbers lost;
   std::map<kv::Revision, std::shared_ptr<Reader>> later;
@@ -446,7 +451,8 @@ void WatchHub::give_history(Reader& reader, const std::vector<Audience>& audienc
   if (read.passed == 0) offer(Numbers(reader.watches), {});
 }
 
-// Called after a page that ends with a whole revision. Hands the watches that have caught up to the feed.
+// Called when `reader` has delivered a page of changes that ends with a complete revision. Moves the watches that have
+// caught up to the feed, the shared read of new changes. Queues the reader's next read for the other watches.
 void WatchHub::move_on(const std::shared_ptr<Reader>& reader, const kv::Changes& read) {
   if (inside_.lock() == reader) inside_.reset();
   const bool begins_feed = !feed_ && read.next > read.revision && !reader->watches.empty();
@@ -466,8 +472,9 @@ void WatchHub::move_on(const std::shared_ptr<Reader>& reader, const kv::Changes&
   if (begins_feed) read_feed(wanting_previous_ != 0);
 }
 
-// Called if a page must wait for memory. Moves half of the page's audiences (the watches of one key range each) to a
-// new reader. After repeated splits, only the watches with large events wait.
+// Called if there is not enough memory for the page of changes that `reader` has read. `audiences` has the watches of
+// each key range with changes in that page. Moves half of them to a new reader, so that both read smaller pages. After
+// repeated splits, only the watches with large events wait. If a split cannot help, the whole reader waits.
 void WatchHub::split_or_wait(const std::shared_ptr<Reader>& reader, const std::vector<Audience>& audiences) {
   const bool is_alone = audiences.empty() || audiences.front().watches.size() == reader->watches.size();
   if (is_alone || is_out_of_memory()) return wait_for_memory(reader);
@@ -487,7 +494,8 @@ void WatchHub::wait_for_memory(const std::shared_ptr<Reader>& reader) {
   watch_memory();
 }
 
-// Arms the wake-up for the readers that wait for memory. While memory suffices, they resume one at a time.
+// Arranges for the readers in `starved_` to be woken when memory is freed. If there is enough memory already, a timer
+// wakes them one at a time, `memory_pause` apart.
 void WatchHub::watch_memory() {
   if (starved_.empty()) return;
   waiter_.wait(kept().room());
@@ -530,9 +538,9 @@ void WatchHub::shrink_cover() {
   }
 }
 
-// Reads the next page of the feed, for the key ranges in `cover_`. If a watch enlarges these ranges during the read,
-// the answer may miss its changes. The feed then reads again with `of_all_keys`. If it read only the enlarged ranges,
-// each further watch could force another retry.
+// Reads the next page of new changes for the watches that have caught up, limited to the key ranges in `cover_`. If a
+// new watch enlarges `cover_` during the read, the answer may lack that watch's changes. The read is then repeated for
+// all keys (`of_all_keys`). Repeating it only for the enlarged ranges would let each further watch force another retry.
 void WatchHub::read_feed(bool with_previous, bool of_all_keys) {
   if (fed_.is_empty() || !feed_) return feed_.reset();
   shrink_cover();
@@ -557,7 +565,7 @@ void WatchHub::on_feed(Answer answer, bool has_previous, bool has_all_keys) {
   const auto read_again = [this, generation = generation_, has_previous] {
     if (generation == generation_) read_feed(has_previous);
   };
-  // The history may have been compacted and freed beyond the feed while this node was behind.
+  // While this node lagged, a compaction may have freed revisions that the shared read of new changes has not read yet.
   if (const kv::Refusal* compaction = compaction_in(answer)) {
     Numbers lost = all_fed();
     std::erase_if(lost, [&](std::uint64_t number) { return watches_.at(number).wanted.next >= compaction->revision; });
@@ -584,8 +592,8 @@ void WatchHub::on_feed(Answer answer, bool has_previous, bool has_all_keys) {
                               });
   if (needs_previous && !has_previous) return read_feed(true, has_all_keys);
   give_feed(audiences, std::move(*read));
-  // Inside a large revision, such as a range deletion, previous values are read only if a watch of the last page wanted
-  // them.
+  // Between revisions, previous values are read if any watch wants them. In the middle of a revision that spans several
+  // pages, such as a range deletion, they are read only if a watch that got events from the last page wants them.
   read_feed(feed.passed == 0 ? wanting_previous_ != 0 : needs_previous);
 }
 

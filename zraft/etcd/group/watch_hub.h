@@ -32,13 +32,15 @@
 namespace zraft::etcd {
 
 struct WatchHubOptions {
-  // Memory limit for the pages of changes that watchers hold. One revision counts for at most half of the limit, so one
-  // slow client blocks nobody. Small pages may exceed the limit by 50%.
+  // The memory limit for the changes that watchers still hold because their clients have not read them. A single
+  // revision counts for at most half of the limit, so one slow client cannot use it up and block the others. Small
+  // pages of changes are still delivered until the limit is exceeded by 50%.
   node::Allowance kept_bytes = std::size_t{256} << 20;
   std::uint32_t page_bytes = 1U << 20;
   LogSink log = {};
-  // Memory limit for the part of large revisions that `kept_bytes` does not count. A revision stays in memory until it
-  // is complete. Above this limit, the revision's watches end as compacted, so their clients list the keys again.
+  // The memory limit for very large revisions, which stay in memory until they are completely read. It counts the bytes
+  // by which a revision exceeds half of `kept_bytes`. Above this limit, the watches that receive the revision end as if
+  // it were compacted, so their clients list the keys again.
   node::Allowance revision_bytes = {};
 };
 
@@ -47,7 +49,7 @@ class WatchHub {
   // The changes of one read, for all watches that they concern.
   struct Page {
     std::vector<kv::ChangeOfKey> changes = {};
-    // A watcher holds `share` as long as it keeps any data derived from the page.
+    // Keeps the page counted against the memory limits. A watcher holds a copy while it keeps any of the page's data.
     std::shared_ptr<const void> share = {};
     mutable std::any encoded = {};  // cache: the first watcher encodes the page, the others reuse it
   };
@@ -60,7 +62,7 @@ class WatchHub {
   struct Part {
     const Page& page;
     std::span<const Run> runs;
-    kv::Revision next = 0;  // all revisions before `next` are complete
+    kv::Revision next = 0;  // with this part, the watch has got all changes before the revision `next`
     // True if the changes belong to the revision `next`, which is larger than a page. A later part completes that
     // revision, and may have no runs. If the watch ends first, its client must get none of these changes.
     bool is_unfinished = false;
@@ -86,7 +88,7 @@ class WatchHub {
     bool wants_previous = false;
   };
 
-  // Counts memory that a watcher keeps besides pages, until this object is destroyed.
+  // Counts a watcher's own buffers against WatchHubOptions::kept_bytes, until this object is destroyed.
   struct Charge : node::Allowance::Charge {
     explicit Charge(const WatchHub& hub) : node::Allowance::Charge(hub.options_.kept_bytes) {}
     void clear() { set(0); }
@@ -121,9 +123,9 @@ class WatchHub {
   struct Cursor {
     kv::Revision next = 0;
     std::uint64_t passed = 0;  // how many changes of the revision `next` were read
-    Numbers unfinished = {};   // the watches that have received a part of that revision
-    std::size_t counted = 0;   // the part of `bytes` that is charged to kept()
-    std::size_t bytes = 0;     // all bytes read of that revision
+    Numbers unfinished = {};   // the watches that have received only a part of the revision `next`
+    std::size_t counted = 0;   // how much of `bytes` counts against WatchHubOptions::kept_bytes
+    std::size_t bytes = 0;     // the size of the changes of the revision `next` that were read so far
     std::optional<Instant> failing_since = {};
   };
   // The watches of one range of keys, and their changes.
@@ -131,8 +133,9 @@ class WatchHub {
     Numbers watches;
     std::vector<Run> runs = {};
   };
-  // Watches by their ranges. The ranges are indexed by the length of their keys' common prefix and then by the prefix.
-  // So a change is compared only with ranges that may contain its key.
+  // Finds the watches whose key range contains a changed key. Each range is indexed by the prefix that all its keys
+  // share: first by the length of that prefix, then by the prefix. So a key is compared only with ranges that may
+  // contain it.
   class Ranges {
    public:
     bool add(const kv::KeyRange& keys, std::uint64_t watch);     // returns true if the range is new
@@ -140,30 +143,34 @@ class WatchHub {
     [[nodiscard]] bool is_empty() const { return by_length_.empty(); }
     // Returns the watched ranges, sorted and merged as in a KeyCover. Ranges with a gap between them stay apart.
     [[nodiscard]] std::vector<kv::KeyRange> cover() const;
-    // Removes the changes that concern no watch. Returns the audiences of the remaining changes.
+    // Removes the changes that concern no watch. Returns, for each watched range with changes, its watches and the
+    // positions of its changes.
     [[nodiscard]] std::vector<Audience> keep_wanted(std::vector<kv::ChangeOfKey>& changes) const;
 
    private:
     std::map<std::size_t, std::map<Bytes, std::map<kv::KeyRange, Numbers, Order>, std::less<>>> by_length_;
   };
-  // One pass over the history. Its watches stay until they pause, end or join the feed.
+  // One scan of past changes for a set of lagging watches. A watch leaves the set when it pauses, ends or catches up.
   struct Reader {
-    // Each query of a reader lists its key ranges; this limits the encoded list. A lower limit needs more readers, and
-    // each reader scans all changes.
+    // Each query of a reader lists the key ranges of its watches. Once the encoded list reaches this size, further
+    // watches get a new reader. A lower limit would cost time, because each additional reader scans all changes.
     static constexpr std::size_t cover_bytes_max = std::size_t{1} << 20;
 
-    Cursor cursor;  // no watch needs an earlier revision; some may begin later
+    Cursor cursor;  // the position of the next read; the earliest one that any of `watches` needs
     bool wants_previous = false;
     Numbers watches = {};
     Ranges ranges = {};
-    std::vector<kv::KeyRange> cover = {};  // covers `ranges`; empty if they have changed since the last read
-    std::size_t cover_bytes = 0;           // an upper bound of the encoded size of `cover`; never falls
+    // The merged form of `ranges`, which the queries list. Cleared when `ranges` changes, and rebuilt for the next
+    // read.
+    std::vector<kv::KeyRange> cover = {};
+    std::size_t cover_bytes = 0;  // an upper bound of the encoded size of `cover`; never falls
   };
   struct Watch {
     Subscription wanted;
     Watcher* watcher = nullptr;
-    kv::Revision read = 0;                // the watch has read the history up to this revision
-    std::shared_ptr<Reader> reader = {};  // null: the watch is on the feed, or paused
+    kv::Revision read = 0;  // the watch has read the history up to this revision
+    // The scan of the history that serves this watch. Null if the watch has caught up, or is paused.
+    std::shared_ptr<Reader> reader = {};
     bool is_fed = false;
   };
 
@@ -211,24 +218,26 @@ class WatchHub {
   std::uint64_t generation_ = 0;  // the MemberStatus::generation() of the group to which all watches belong
   Instant next_warning_;
 
-  // The readers that have not started yet, so further watches can join them. The key is the bit width of the reader's
-  // distance from the newest revision, and `wants_previous`.
+  // The readers that have not started yet, so further watches can join them. The key has two parts: the bit width of
+  // the number of revisions by which the reader's watches lag, and whether those watches want previous values.
   std::map<std::pair<int, bool>, std::shared_ptr<Reader>> open_;
   std::deque<std::shared_ptr<Reader>> ready_;    // readers that wait for their next read
   std::deque<std::shared_ptr<Reader>> starved_;  // readers that wait for memory
-  // The only reader that may be in the middle of a revision, with watches that have received just a part of it.
+  // The reader whose watches have received only a part of a revision, if any. At most one reader may be in that state.
   std::weak_ptr<Reader> inside_;
   std::size_t reads_ = 0;    // history reads in flight
   node::RoomWaiter waiter_;  // wakes the readers in `starved_` when memory is freed
   bool is_start_posted_ = false;
 
-  std::optional<Cursor> feed_;  // has a value while the feed reads or pauses
+  // The position of the feed, the shared read of new changes. nullopt while the feed is stopped.
+  std::optional<Cursor> feed_;
   Ranges fed_;
-  KeyCover cover_;                    // covers the ranges of `fed_`, and maybe some removed ranges
-  bool has_cover_grown_ = false;      // the cover has grown since the feed's last request
-  bool may_cover_shrink_ = false;     // a range has left the feed
-  Instant next_shrinking_;            // the earliest time to shrink the cover
-  std::size_t wanting_previous_ = 0;  // watches of the feed that want the previous values
+  // The key ranges that the feed reads. They include all ranges in `fed_`, and maybe some that were removed from it.
+  KeyCover cover_;
+  bool has_cover_grown_ = false;      // true if `cover_` has grown since the feed's last request
+  bool may_cover_shrink_ = false;     // true if a range was removed from `fed_` since `cover_` was rebuilt
+  Instant next_shrinking_;            // the earliest time at which `cover_` may be rebuilt
+  std::size_t wanting_previous_ = 0;  // the number of watches in `fed_` that want the keys' previous values
   node::Lifetime lifetime_;
 };
 

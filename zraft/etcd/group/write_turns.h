@@ -26,7 +26,8 @@ class WriteTurns {
   struct Write {
     std::size_t bytes = 0;
     Instant deadline;
-    std::shared_ptr<const bool> is_cancelled;  // if set, the write leaves the queue within `sweep_interval`
+    // Once the flag that this points to becomes true, the write leaves the queue within `sweep_interval`.
+    std::shared_ptr<const bool> is_cancelled;
     // Called once, when the write leaves the queue. On success, the callback sends the write, and on_ended() must
     // follow. Errors: cancelled, timeout, busy (the write has waited so long that it would not finish in time).
     MoveOnlyFunction<void(const Result<>&)> go_on;
@@ -42,7 +43,8 @@ class WriteTurns {
 
   [[nodiscard]] std::size_t waiting() const { return waiting_.size(); }  // the number of writes that are not sent yet
 
-  // May call `go_on` before it returns.
+  // Queues the write behind the other writes of `flow`, its client connection. May call `write.go_on` before it
+  // returns.
   void add(const Flow& flow, Write write);
   // Call when a write that was sent has ended. `took`: the time since it was sent; 0 if it has failed.
   void on_ended(std::size_t bytes, Duration took);

@@ -51,7 +51,8 @@ std::optional<Integer> plain_integer(std::string_view digits) {
   return error == std::errc{} && end == digits.data() + digits.size() ? std::optional(number) : std::nullopt;
 }
 
-// Parses a JSON number as an integer. A conversion through double could change the id of a lease.
+// Parses a JSON number as an integer, without going through `double`, which would round a 64-bit value such as a lease
+// id.
 template <class Integer>
 std::optional<Integer> whole_number(std::string_view text) {
   const bool is_negative = take_one_of(text, "-");

@@ -16,12 +16,13 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr std::size_t converted_bytes_max = std::size_t{64} << 10;  // per conversion, unless one field is larger
+// The most protobuf bytes that are converted to JSON in one step. Only a single larger field can exceed this limit.
+constexpr std::size_t converted_bytes_max = std::size_t{64} << 10;
 constexpr std::size_t field_head_bytes_max = 20;
 
 struct WireField {
   std::uint32_t tag = 0;
-  std::size_t head = 0;  // bytes before the body
+  std::size_t head = 0;  // the size of the field's tag and the varint that follows it
   std::size_t body = 0;
 };
 
