@@ -16,17 +16,18 @@ namespace zraft::net {
 
 struct Requester {
   enum class Way : std::uint8_t {
-    front_end,     // through the HTTP or etcd port of this process
-    link,          // over a connection of its own
-    link_of_node,  // like `link`, and the client has introduced itself as a node, or as a node's front end
+    front_end,     // the client has called the HTTP or etcd port of this process
+    link,          // the client has its own connection to this node, in zraft's protocol
+    link_of_node,  // like `link`, but the client says that it is a node, or a node's HTTP or etcd server
   };
   node::Principal certificate;
   std::string address;  // for the audit log
   Way way = Way::front_end;
 };
 
-// The clients of one request. The roles of each must allow the whole request. There are several clients if a front end
-// has merged their requests. The list is empty if the client has no TLS, or if the node makes the request for itself.
+// The clients on whose behalf one request is made. The roles of each client must allow the whole request. There are
+// several clients if the HTTP or etcd server has merged their requests. The list is empty if the client has no TLS, or
+// if the node makes the request for itself.
 using Requesters = std::vector<std::shared_ptr<const Requester>>;
 
 }  // namespace zraft::net

@@ -7,8 +7,8 @@
 
 namespace zraft::net {
 
-// Occupies each closed descriptor from 0 to 2, so that each use of stdin and stdout still fails as if they were closed.
-// Call this function first in main().
+// Opens /dev/null on each closed descriptor from 0 to 2, so that no later file or socket gets that number. Reading such
+// a stdin or writing such a stdout still fails. Call this function first in main().
 void reserve_standard_descriptors();
 
 }  // namespace zraft::net

@@ -22,19 +22,20 @@ namespace zraft::net {
 namespace {
 
 constexpr std::size_t small_max = std::size_t{64} << 10;
-// count_memory() never closes a small connection. A connection is small if its memory is at most `small_max`, and at
-// most the limit of all inbound connections divided by `small_share`.
+// A small connection is never closed to free memory. To count as small, it may use at most `small_max` bytes, and at
+// most 1/`small_share` of the memory limit for all inbound connections.
 constexpr std::size_t small_share = 4'096;
 // Socket buffers count towards the memory limit of a cgroup. So if memory is scarce, the kernel is told to accept only
 // `few_unsent_bytes` per inbound socket. Memory is scarce if the node's limit (node::MemoryAccount) is below
 // `little_memory`. If there is no MemoryAccount, it is scarce if `inbound_bytes_max` is below `low_limit_bytes`.
 constexpr std::size_t low_limit_bytes = std::size_t{64} << 20;
-constexpr std::int64_t little_memory = std::int64_t{5} << 29;  // 2.5 GiB, compared with the memory limit of the node
+// A node whose memory limit is below these 2.5 GiB counts as short of memory.
+constexpr std::int64_t little_memory = std::int64_t{5} << 29;
 constexpr int few_unsent_bytes = 32 << 10;
-// Limits for one turn of a connection, so that other connections are served too.
+// Limits on how much one connection sends at a time, so that the event loop serves other connections too.
 constexpr std::size_t write_turn_max = std::size_t{4} << 20;
 constexpr int fill_turn_max = 16;
-constexpr int read_turn_max = 4;  // reads of a full buffer per turn
+constexpr int read_turn_max = 4;  // after this many reads in a row, other connections are served
 constexpr char handshake_record = 0x16;
 
 std::string host_in(const std::string& address) {
@@ -106,7 +107,7 @@ void TcpConnection::on_ready() {
   const bool can_write = std::exchange(is_waiting_to_write_, false);
   if (can_write) {
     shared_->loop.report_ready(socket_, wants_input(), false);
-    flush();  // also detects an error of the socket
+    flush();  // if the socket was reported because of an error, flush() detects that
   }
   if (is_open() && !(can_write && (is_input_over_ || is_paused_))) read_soon();
 }
@@ -117,7 +118,8 @@ TcpConnection::Detached::~Detached() {
   if (socket >= 0) ::close(socket);
 }
 
-// A new object takes over the socket, because tasks of this loop may still refer to this object.
+// This object cannot itself move to the other loop, because tasks of this loop may still refer to it. So only its
+// socket and state move, and a new object adopts them.
 void TcpConnection::detach(Detached& to) {
   shared_->loop.forget(socket_);
   to.socket = std::exchange(socket_, -1);
@@ -245,7 +247,7 @@ void TcpConnection::flush() {
   }
   count_memory();
   watch_delivery();
-  if (!written) {  // before closing, reads the data that the other side has already sent
+  if (!written) {  // the send has failed: read what the peer has already sent, and then close
     if (read()) close({Code::io, "the connection to " + remote_ + " failed: " + written.error().text});
     return;
   }
@@ -260,8 +262,8 @@ void TcpConnection::flush() {
   on_flushed();
 }
 
-// Closes an inbound connection if the other machine stops acknowledging data. The kernel's timeout is off for inbound
-// connections (set_short_timeout), because the receiver of a snapshot may read slowly.
+// Closes an inbound connection if the peer stops acknowledging data. The kernel's TCP_USER_TIMEOUT is not used for this
+// on inbound connections, because it would also close one whose peer just reads a snapshot slowly.
 void TcpConnection::watch_delivery() {
   if (!is_inbound_ || !has_short_timeout_ || delivery_timer_ != node::TimerId{}) return;
   EventLoop& loop = shared_->loop;
@@ -282,9 +284,9 @@ void TcpConnection::pause_input(bool is_paused) {
   shared_->loop.report_ready(socket_, wants_input(), is_waiting_to_write_);
 }
 
-// Reads the available data, up to the limit for one turn. Returns false if the connection is closed. An HTTP request
-// that must wait keeps all bytes that were read with its header, so the reads are smaller while inbound connections
-// hold much memory.
+// Reads the available data, in at most `read_turn_max` calls. Returns false if the connection is closed.
+// HTTP connections use smaller reads while inbound connections hold much memory. The reason is that a request that must
+// wait keeps all bytes that were read together with its header.
 bool TcpConnection::read() {
   std::span<char> buffer = shared_->read_buffer;
   if (shared_->settings.is_http && shared_->inbound_bytes > shared_->bytes_max / 4) {
@@ -298,7 +300,7 @@ bool TcpConnection::read() {
   return true;
 }
 
-// `size`: the number of bytes in the buffer, or a negative error number.
+// Handles the result of one recv(). `size` is the number of bytes received into `buffer`, or -errno.
 TcpConnection::Next TcpConnection::on_received(std::ptrdiff_t size, std::span<char> buffer) {
   if (size == -EAGAIN || size == -EWOULDBLOCK) return Next::wait;
   if (size == -EINTR) return Next::read_more;
@@ -384,9 +386,10 @@ bool TcpConnection::give(BytesView input) {
 
 std::size_t TcpConnection::small_bytes() const { return std::min(small_max, shared_->bytes_max / small_share); }
 
-// Updates the memory count of an inbound connection. Above the total limit, closes the largest inbound connection,
-// unless it is within small_bytes(). One large incomplete frame from another host at a time is not counted. A leader
-// with more memory may send an entry that alone exceeds the limit, and would otherwise resend it for ever.
+// Updates the memory count of an inbound connection. If all inbound connections together exceed their limit, closes the
+// largest one, unless it is within small_bytes().
+// One connection from another node at a time may hold a large incomplete frame that is not counted. Otherwise an entry
+// that alone exceeds the limit could never arrive, and a leader with more memory would resend it for ever.
 void TcpConnection::count_memory() {
   if (!is_inbound_ || is_closed()) return;
   const std::size_t input = memory();
@@ -404,9 +407,9 @@ void TcpConnection::count_memory() {
   (*std::ranges::max_element(shared_->large, {}, &TcpConnection::counted_bytes_))->evict();
 }
 
-// An evicted connection keeps its memory until a later task closes it. So within one turn of the loop, connections
-// could keep evicting each other while the memory grows. Above 3/2 of the limit, a connection that grows is therefore
-// evicted itself.
+// evict() closes a connection to free memory, but the memory is freed only in a later task. Until then, connections
+// could keep evicting each other while the total grows. So once the total exceeds 3/2 of the limit, a connection that
+// wants to grow is evicted itself.
 bool TcpConnection::may_grow(std::size_t size) {
   const bool is_overdrawn = (shared_->evicted_bytes + shared_->inbound_bytes) / 3 > shared_->bytes_max / 2;
   if (is_overdrawn && is_inbound_ && !evicted_ && counted_bytes_ + size > small_max) evict();
@@ -415,7 +418,7 @@ bool TcpConnection::may_grow(std::size_t size) {
 
 void TcpConnection::evict() {
   const std::size_t bytes = counted_bytes_;
-  forget_memory();  // so that no second connection is closed for the same bytes
+  forget_memory();  // takes the bytes out of `inbound_bytes`, so that they cause no second eviction
   evicted_ = std::make_unique<Error>(
       Error{Code::busy, "closed the connection to " + remote_ + ": it used " + std::to_string(bytes) +
                             " bytes, and all connections together may use " + std::to_string(shared_->bytes_max) +

@@ -34,9 +34,9 @@ struct TcpConnections {
   struct Settings {
     Duration dead_after = {};               // how long the peer may be unresponsive; see NetworkSettings
     node::Allowance inbound_bytes_max = 0;  // memory limit for all inbound connections together
-    std::string advice = {};                // tells the user what to do when `inbound_bytes_max` is reached
+    std::string advice = {};  // appended to the error when `inbound_bytes_max` is reached; tells the user what to do
     std::shared_ptr<TlsContext> tls = {};
-    bool is_http = false;  // TLS negotiates h2 or http/1.1 (ALPN)
+    bool is_http = false;  // true if the connections carry HTTP, so that TLS negotiates h2 or http/1.1 (ALPN)
     bool is_unix = false;  // addresses are names of Unix sockets
   };
   TcpConnections(EventLoop& its_loop, Settings its_settings) : loop(its_loop), settings(std::move(its_settings)) {}
@@ -48,9 +48,10 @@ struct TcpConnections {
   TcpResolver resolver{loop};
   std::vector<char> read_buffer = std::vector<char>(std::size_t{256} << 10);
   TcpCalls calls;
-  // Read buffers for connections that are read together: each connection gets one part.
+  // The buffer for reading several connections in one system call. Each connection gets `part_size` bytes of it.
   const std::unique_ptr<char[]> parts = std::make_unique_for_overwrite<char[]>(TcpCalls::calls_max * part_size);
-  std::vector<std::weak_ptr<TcpConnection>> to_flush;  // weak, to avoid a cycle of ownership
+  // The connections that wait to send. The pointers are weak, because each connection owns this struct.
+  std::vector<std::weak_ptr<TcpConnection>> to_flush;
   std::vector<std::weak_ptr<TcpConnection>> to_read;
   // Scratch lists, used only while `to_flush` or `to_read` is processed. They are members so that they keep their
   // capacity.
@@ -61,10 +62,12 @@ struct TcpConnections {
   std::size_t inbound_bytes = 0;
   // The bytes of the connections that are about to be closed to free memory. `inbound_bytes` does not include them.
   std::size_t evicted_bytes = 0;
-  std::set<TcpConnection*> large;         // inbound connections that use much memory
-  const TcpConnection* exempt = nullptr;  // the connection whose incomplete frame is not counted; see count_memory()
+  std::set<TcpConnection*> large;  // the inbound connections that are large enough to be closed to free memory
+  // The one connection whose large incomplete frame does not count towards `inbound_bytes`; see count_memory().
+  const TcpConnection* exempt = nullptr;
   node::Allowance::Charge charge{settings.inbound_bytes_max};
-  std::size_t bytes_max = settings.inbound_bytes_max.size();  // cached; updated whenever `charge` changes
+  // The current memory limit for all inbound connections. It is read again whenever `charge` changes.
+  std::size_t bytes_max = settings.inbound_bytes_max.size();
 };
 
 class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
@@ -117,10 +120,11 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   [[nodiscard]] virtual bool end_input() { return false; }
   // Called when the queue is empty, to add the next bytes. Returns false if there is nothing to send.
   [[nodiscard]] virtual bool fill() { return false; }
-  virtual void on_all_sent() {}                          // called when all is sent and fill() has nothing more
-  [[nodiscard]] virtual std::size_t memory() const = 0;  // bytes of incomplete input, and of output not yet queued
-  virtual void on_flushed() {}                           // called after each attempt to send; may call close()
-  // Returns the text that follows the peer's name in the error when the peer closes the connection.
+  virtual void on_all_sent() {}  // called when all is sent and fill() has nothing more
+  // Returns the bytes that the subclass buffers: incomplete input, and output that is not yet in the queue.
+  [[nodiscard]] virtual std::size_t memory() const = 0;
+  virtual void on_flushed() {}  // called after each attempt to send; may call close()
+  // Returns the end of the error text for a connection that the peer has closed. The peer's address comes before it.
   [[nodiscard]] virtual std::string end_text() const;
   // The last callback. The owner may destroy its pointer to this object here.
   virtual void on_closed(const Error& why) = 0;
@@ -129,9 +133,9 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
 
   [[nodiscard]] SendQueue& queue() { return queue_; }
   [[nodiscard]] bool has_tls() const { return shared_->settings.tls != nullptr; }
-  void flush_soon();    // call after a change of the queue
+  void flush_soon();    // schedules a flush(); call it after adding to the send queue
   void flush();         // sends at once
-  void count_memory();  // call after a change of memory() or of the queue
+  void count_memory();  // updates the memory count; call it after a change of memory() or of the send queue
   // Call before queueing `size` bytes. Returns false if the connection will be closed for lack of memory; the bytes
   // must then not be queued.
   [[nodiscard]] bool may_grow(std::size_t size);
@@ -180,16 +184,20 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   const std::string remote_;
   const bool is_inbound_;
   State state_ = State::connecting;
-  std::unique_ptr<TcpDialer> dialer_;  // while connecting
+  std::unique_ptr<TcpDialer> dialer_;  // set only while the connection is being established
   std::unique_ptr<TlsStream> tls_;     // null: no TLS
-  std::optional<Bytes> held_;          // input that waits while the names in the certificate are resolved
+  // Input that is held back while DNS lookups check that the peer's certificate is valid for the peer's IP address.
+  std::optional<Bytes> held_;
   SendQueue queue_;
-  std::size_t counted_bytes_ = 0;   // this connection's part of TcpConnections::inbound_bytes
-  std::unique_ptr<Error> evicted_;  // why the connection will be closed; its bytes are then in `evicted_bytes`
-  bool may_begin_tls_ = false;      // can be true only until the first byte has arrived
+  std::size_t counted_bytes_ = 0;  // this connection's part of TcpConnections::inbound_bytes
+  // Set once this connection is to be closed to free memory: the error to close it with. From then on, `counted_bytes_`
+  // is part of TcpConnections::evicted_bytes instead of `inbound_bytes`.
+  std::unique_ptr<Error> evicted_;
+  // True if the client's first byte has not arrived yet, and will decide whether TLS is used.
+  bool may_begin_tls_ = false;
   bool is_flush_wanted_ = false;
   bool is_read_wanted_ = false;
-  bool is_waiting_to_write_ = false;  // the kernel's buffer is full
+  bool is_waiting_to_write_ = false;  // true while the socket's send buffer is full
   bool is_input_over_ = false;
   bool is_paused_ = false;
   bool has_short_timeout_ = false;

@@ -19,7 +19,7 @@ struct TcpResolver::State : std::enable_shared_from_this<State> {
   State(EventLoop& its_loop, LookUp how) : loop(its_loop), look_up(std::move(how)) {}
 
   struct Lookup {
-    std::string name;  // lookups with the same name have the same result
+    std::string name;  // identifies what is looked up; concurrent requests with the same name share one lookup
     std::function<Found()> run;
   };
   void request(Lookup lookup, Done done);
@@ -29,11 +29,11 @@ struct TcpResolver::State : std::enable_shared_from_this<State> {
   EventLoop& loop;
   const LookUp look_up;
   std::mutex mutex;
-  bool is_open = true;  // guarded by the mutex
+  bool is_open = true;  // false once the TcpResolver is destroyed; guarded by `mutex`
 
   // The members below are used only on the loop.
   std::map<std::string, std::vector<Done>> waiting;  // the callbacks of each pending lookup, by its name
-  std::deque<Lookup> later;                          // lookups that wait until others have ended
+  std::deque<Lookup> later;                          // lookups that wait because `lookups_max` are in progress
   std::size_t in_progress = 0;
 };
 

@@ -20,7 +20,7 @@ class TcpResolver {
  public:
   using Found = Result<std::vector<Endpoint>>;  // a success has at least one endpoint
   using Done = MoveOnlyFunction<void(const Found&)>;
-  using LookUp = std::function<Found(const Address&)>;  // may block
+  using LookUp = std::function<Found(const Address&)>;  // the function that resolves an address; it may block
 
   static constexpr std::size_t lookups_max = 16;  // limit for concurrent lookups; further lookups wait
 
@@ -33,12 +33,13 @@ class TcpResolver {
 
   // `done` is called on the loop, after this returns. Errors: io.
   void find(const Address& address, Done done);
-  // Like find(), but runs is_address_of(ip, names). `done` gets an error if that check fails.
+  // Checks on a lookup thread that one of the DNS `names` resolves to `ip`. Calls `done` as find() does, with an error
+  // if no name resolves to `ip`.
   void confirm(const std::string& ip, const std::vector<std::string>& names, Done done);
 
  private:
   struct State;
-  std::shared_ptr<State> state_;  // shared with the threads
+  std::shared_ptr<State> state_;  // shared with the lookup threads, which may outlive this object
 };
 
 }  // namespace zraft::net

@@ -17,11 +17,13 @@ namespace {
 
 constexpr unsigned host_flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
 
-// Returns the cipher list for OpenSSL, without ciphers that OpenSSL has dropped. The ciphers of TLS 1.3 are always on.
+// Converts Go's cipher names to a cipher list for OpenSSL. Leaves out the ciphers that OpenSSL no longer supports, and
+// those of TLS 1.3, which are always enabled.
 Result<std::string> cipher_list_of(const std::vector<std::string>& ciphers) {
   std::string list;
   for (const std::string& cipher : ciphers) {
-    const std::string standard = cipher.ends_with("_POLY1305") ? cipher + "_SHA256" : cipher;  // Go has both names
+    // Go accepts the names of the POLY1305 ciphers with and without "_SHA256", but OpenSSL needs the suffix.
+    const std::string standard = cipher.ends_with("_POLY1305") ? cipher + "_SHA256" : cipher;
     const std::string_view name = OPENSSL_cipher_name(standard.c_str());
     if (name.starts_with("TLS_") || cipher.contains("_WITH_RC4_") || cipher.contains("_WITH_3DES_")) continue;
     if (name == "(NONE)") {
@@ -97,7 +99,8 @@ Result<CertificateFilter> CertificateFilter::load(const TlsRules& rules) {
   for (const PemBlock& block : pem.blocks) {
     if (block.type == "X509 CRL") lists.insert(lists.end(), block.der.begin(), block.der.end());
   }
-  // 0x06 is the DER tag of an OID, and does not occur in PEM text.
+  // A file with PEM blocks also contains DER if it has the byte 0x06. That is DER's tag for an OID, and never occurs in
+  // PEM text.
   if (!pem.blocks.empty() && text->contains('\x06')) return refuse("mixes DER and PEM; use one format");
   const unsigned char* const end = lists.data() + lists.size();
   for (const unsigned char* at = lists.data(); at != end;) {
@@ -129,8 +132,8 @@ int CertificateFilter::judge(X509* certificate, bool is_leaf) const {
   return has_name && (hosts_.empty() || std::ranges::any_of(hosts_, is_its)) ? X509_V_OK : X509_V_ERR_CERT_REJECTED;
 }
 
-// Checks revocation only for clients. That still silences a revoked node, because each node sends its messages over the
-// connections that it has opened.
+// Checks revocation only if the peer is the client of the connection. A revoked node still cannot send any message,
+// because a node sends messages only over connections that it has opened as a client.
 int CertificateFilter::judge_as_etcd(std::span<const GoCertificate> sent, CertificateRole role) const {
   const auto is_listed = [this](const GoCertificate& one) { return is_revoked(one.x509); };
   if (role == CertificateRole::client && is_in_doubt_) return X509_V_ERR_UNABLE_TO_GET_CRL;

@@ -28,10 +28,10 @@ namespace zraft::net {
 // Returns the last common name of the certificate, as etcd does.
 [[nodiscard]] std::string common_name_of(const X509* certificate);
 
-// Sends the DNS name to which this side connects to the server (SNI). Does nothing for an IP address.
+// Tells the server which host name this client wants (SNI). Does nothing if `host` is an IP address.
 void name_server(SSL* ssl, std::string host);
 
-// Refuses certain certificates although their authority is trusted.
+// Refuses a certificate from a trusted CA if it is revoked, or if its name is not among the allowed names.
 class CertificateFilter {
  public:
   // Reads the list of revoked certificates. It is trusted like the file of the CA, so neither its signature nor its
@@ -41,8 +41,8 @@ class CertificateFilter {
   // refuses all certificates whose revocation it would check.
   [[nodiscard]] CertificateFilter in_doubt() const;
   [[nodiscard]] bool is_in_doubt() const { return is_in_doubt_; }
-  // Uses the last revocation file that could be read. A list applies only to the certificates of its issuer (RFC 5280,
-  // 5.3).
+  // True if the certificate is revoked, according to the last revocation file that could be read. Each list in that
+  // file applies only to the certificates of its own issuer (RFC 5280, 5.3).
   [[nodiscard]] bool is_revoked(X509* certificate) const;
 
   // Returns X509_V_OK, or the reason for a refusal. `is_leaf`: the certificate is the peer's own, not an authority's.

@@ -23,9 +23,9 @@ void Allowance::State::add(std::size_t bytes) {
   if (static_cast<std::int64_t>(bytes) < 0) room->notify();
 }
 
-// The kinds up to MemoryKind::watches are long-lived: waiting does not free their memory. They must leave
-// MemoryKind::reserve free. But if the other kinds temporarily use the reserve's memory, that does not shrink the
-// allowance of a long-lived kind.
+// The kinds of memory up to MemoryKind::watches are long-lived: waiting does not free them. Their allowances leave out
+// MemoryKind::reserve, the memory that is kept free for a deletion of all keys. Short-lived kinds may use that memory
+// temporarily, and this does not shrink a long-lived allowance.
 std::size_t Allowance::size() const {
   const Terms& terms = state_->terms;
   const MemoryAccount* const account = state_->account.get();

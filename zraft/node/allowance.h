@@ -23,10 +23,11 @@ class Allowance {
  public:
   struct Terms {
     MemoryKind kind = MemoryKind::other;
-    std::int64_t eighths = 4;  // the size, in eighths of the node's memory that all other users leave free
-    std::size_t least = 0;     // the minimum size, even when memory is short
+    // The allowance gets this many eighths of the node's memory that all other users leave free.
+    std::int64_t eighths = 4;
+    std::size_t least = 0;  // the minimum size, even when memory is short
     std::size_t most = SIZE_MAX;
-    std::int64_t least_part = 128;  // a second minimum size: the node's memory limit, divided by this
+    std::int64_t least_part = 128;  // the size is also at least the node's memory limit divided by this number
   };
   using Share = std::shared_ptr<const void>;
 
@@ -45,15 +46,15 @@ class Allowance {
   // Takes `amount` bytes until the returned Share is destroyed. Returns null unless has_room().
   [[nodiscard]] Share take(std::size_t amount, std::size_t own = 0) const;
   // Returns the bytes that the users of this allowance must give back because the key-value stores have grown. This
-  // happens to connections and watches, which may use memory that the stores' histories and MemoryKind::reserve do not
-  // need yet.
+  // applies to connections and watches: they may borrow memory that the stores will need later, for their histories and
+  // for MemoryKind::reserve.
   [[nodiscard]] std::size_t surplus() const;
   // Returns the signal that is notified when more bytes may be available.
   [[nodiscard]] const std::shared_ptr<RoomSignal>& room() const { return state_->room; }
 
  private:
   struct State {
-    void add(std::size_t bytes);  // to subtract, pass a negative number cast to unsigned
+    void add(std::size_t bytes);  // changes `used` by `bytes`; to subtract, pass a negative number cast to unsigned
 
     const std::shared_ptr<MemoryAccount> account;
     const Terms terms;
@@ -73,8 +74,8 @@ class Allowance {
     [[nodiscard]] std::size_t bytes() const { return bytes_; }
     void set(std::size_t bytes);
     void add(std::size_t bytes) { set(bytes_ + bytes); }
-    // For a size that changes with each request: rounds it down to 4 KiB, so that threads rarely write the same
-    // memory. Returns true if bytes() has changed.
+    // Like set(), but rounds `bytes` down to a multiple of 4 KiB. Use it for a size that changes with each request, so
+    // that threads rarely contend for the shared counter. Returns true if bytes() has changed.
     bool set_roughly(std::size_t bytes);
 
    private:

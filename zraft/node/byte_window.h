@@ -21,16 +21,17 @@ class ByteWindow {
   static constexpr std::size_t bytes_min = std::size_t{5} << 19;
   static constexpr std::size_t small_write_bytes = std::size_t{4} << 10;
 
-  // True if a write of this size may follow those in flight. The last write that is admitted may exceed the window. The
-  // limit is twice the window for a medium write and three times for a small write, so that such writes need not wait
-  // until a larger write has left.
+  // True if a write of `bytes` may be sent now, which it may while `bytes_in_flight` is below a limit. The write itself
+  // may cross that limit. The limit is one window for a large write, two for a medium write and three for a small
+  // write, so that smaller writes need not wait for a larger one to complete.
   [[nodiscard]] bool has_room_for(std::size_t bytes, std::size_t bytes_in_flight) const {
     const std::size_t windows = bytes <= small_write_bytes ? 3 : bytes <= medium_write_bytes ? 2 : 1;
     return bytes_in_flight < windows * (bytes_min + further_bytes_);
   }
 
   void on_sent(std::size_t bytes) { sent_bytes_ += bytes; }
-  // Call when writes have left the pipeline. `delay`: the latency that even the smallest write has.
+  // Call when writes have completed. Resizes the window to the measured rate. `delay`: the latency that even the
+  // smallest write has.
   void on_ended(Instant now, Duration delay) {
     const Duration period = now - counted_since_;
     if (period < std::max(delay, period_min)) return;
@@ -45,7 +46,7 @@ class ByteWindow {
   static constexpr Duration period_min = Duration::milliseconds(20);
 
   std::size_t further_bytes_ = 0;  // the size of the window beyond bytes_min
-  std::size_t sent_bytes_ = 0;     // since `counted_since_`
+  std::size_t sent_bytes_ = 0;     // the bytes sent since `counted_since_`
   Instant counted_since_;
 };
 

@@ -11,7 +11,8 @@ namespace {
 // Limits for the pause between two attempts to hand over the leadership for lack of space, in election timeouts.
 constexpr std::int64_t yield_pause_min = 10;
 constexpr std::int64_t yield_pause_max = 10'000;
-constexpr std::size_t small_log = std::size_t{1} << 20;  // a smaller log is not worth a second snapshot on a full disk
+// On a nearly full disk, a further snapshot is tried when the log has grown, or the state has shrunk, by this much.
+constexpr std::size_t small_log = std::size_t{1} << 20;
 constexpr std::size_t small_entry = 256;  // an entry up to this size counts as small, such as a session's keep-alive
 
 }  // namespace
@@ -22,8 +23,8 @@ bool GrowthGuard::has_room_for(std::size_t bytes) const {
 
 Result<> GrowthGuard::check(raft::EntryType type, BytesView data, BytesView command, std::size_t bytes) {
   if (has_room_for(bytes)) return {};
-  // Commands that add no data always pass. Only a machine with a LargeState can identify them. For any other machine,
-  // small entries pass instead.
+  // Commands that add no data, such as deletions, are always accepted. Only a state machine with a LargeState can tell
+  // which commands these are. For any other state machine, small entries are accepted instead.
   if (member_.runner.has_large_state() ? !member_.runner.machine().adds_data(type, data, command)
                                        : bytes <= small_entry)
     return {};
@@ -54,7 +55,8 @@ GrowthGuard::Shortage GrowthGuard::shortage() const {
   const auto obstacle_for = [&](std::size_t bytes) {
     if (!member_.log.has_room(bytes)) return Obstacle::disk_full;
     const Obstacle obstacle = obstacle_to_growth(bytes);
-    // A short backlog is not reported, because under load each snapshot delays writes for a moment.
+    // Obstacle::backlog means that snapshots do not keep up with the writes. It is reported only if it lasts, because
+    // under load each snapshot delays writes for a moment.
     const bool is_brief = obstacle == Obstacle::backlog && (!is_recent || refused_->last - refused_->since < long_wait);
     return is_brief ? Obstacle::none : obstacle;
   };
@@ -63,8 +65,8 @@ GrowthGuard::Shortage GrowthGuard::shortage() const {
                  .disk = std::ranges::min({member_.log.disk(), member_.snapshots.disk(unsaved)}, {}, &Level::left)};
   found.disk.used = std::min(found.disk.used + unsaved, found.disk.limit);
   const Obstacle of_refused = is_recent ? obstacle_for(refused_->bytes) : Obstacle::none;
-  // Report the obstacle to the last refused write if small writes meet none, or if it is the worse one: disk_full,
-  // where the log refuses entries, is worse than disk_nearly_full.
+  // `found` describes what stops a small write. Report what stops the last refused write instead in two cases: if
+  // nothing stops a small write, or if the refused write meets disk_full, which is the worse obstacle.
   if (of_refused != found.obstacle && (found.obstacle == Obstacle::none || of_refused == Obstacle::disk_full)) {
     found.obstacle = of_refused;
     found.bytes = refused_->bytes;
@@ -73,8 +75,8 @@ GrowthGuard::Shortage GrowthGuard::shortage() const {
   return found;
 }
 
-// A key-value store's next snapshot writes the values that are in the log a second time. So these values need disk
-// space twice, and the log and the snapshots may be on different disks.
+// Returns what prevents a write of `bytes` that adds data. In a key-value store, a new value needs disk space twice: in
+// the log, and in the next snapshot. The log and the snapshots may be on different disks, so both are checked.
 Obstacle GrowthGuard::obstacle_to_growth(std::size_t bytes) const {
   if (!member_.runner.has_stopped() && member_.runner.has_large_state()) {
     const std::size_t unsaved = bytes + unsaved_bytes();

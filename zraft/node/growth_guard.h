@@ -21,7 +21,8 @@
 
 namespace zraft::node {
 
-// For how long shortage() uses the size of the last refused write, if no later write succeeds.
+// After a write is refused, shortage() keeps reporting for this long whether a write of that size would be refused. A
+// successful write ends this earlier.
 constexpr Duration refusal_memory = Duration::seconds(120);
 // If writes are refused or stay uncommitted for this long, that is no longer normal operation.
 constexpr Duration long_wait = Duration::seconds(5);
@@ -42,7 +43,7 @@ class GrowthGuard {
 
   explicit GrowthGuard(Member member) : member_(std::move(member)) {}
 
-  // A quick test for entries with this total size. If it returns false, call check() for each entry.
+  // A fast path: true if entries with this total size may all be appended. If false, call check() for each entry.
   [[nodiscard]] bool has_room_for(std::size_t bytes) const;
   // Checks whether the leader may append this entry. `bytes`: the size of this entry and of those that are proposed
   // with it. Errors: busy, no_space.
@@ -52,14 +53,15 @@ class GrowthGuard {
 
   struct Shortage {
     Obstacle obstacle = Obstacle::none;  // disk_full, disk_nearly_full, backlog or none
-    std::size_t bytes = 0;               // the size of the writes that are refused; 0 if small writes are refused too
+    // The size of the refused write to which `obstacle` applies; 0 if `obstacle` applies even to small writes.
+    std::size_t bytes = 0;
     Level disk = {};
-    bool may_hand_over = false;  // no write was refused yet, and a refusal would lead to a handover
+    bool may_hand_over = false;  // true if no write was refused yet, and a refusal would hand over the leadership
   };
   // Returns which writes this member refuses, or would refuse as the leader, and why.
   [[nodiscard]] Shortage shortage() const;
-  // Hands over the leadership, unless the last attempt is recent. The pause grows with each attempt, because an
-  // election uses disk space too.
+  // Hands over the leadership, unless the last attempt is recent. The required pause between attempts grows each time,
+  // because an election uses disk space too.
   void let_another_lead();
 
  private:
@@ -67,11 +69,11 @@ class GrowthGuard {
   struct Refusals {
     Instant since;
     Instant last;
-    raft::Index snapshot;            // the end of the newest snapshot at `since`
+    raft::Index snapshot;            // the last index of the newest snapshot at the time `since`
     std::uint64_t stored_bytes = 0;  // the size of the state on disk at `since`
   };
 
-  // The writes that were refused since data was last added.
+  // Describes the writes that were refused since the last accepted write that added data.
   struct Refused {
     std::size_t bytes = 0;  // the size of the last refused write
     Instant since;

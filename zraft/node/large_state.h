@@ -25,23 +25,26 @@ class Store;
 namespace zraft::node {
 
 struct SnapshotNeeds {
-  bool is_slow_to_copy = false;  // snapshot() takes long
+  bool is_slow_to_copy = false;  // true if StateMachine::snapshot() takes long, and must run on the worker thread
   // The cost of a snapshot, as a number of bytes to write; nullopt if the cost is the snapshot's size.
   std::optional<std::uint64_t> snapshot_work;
-  std::optional<std::uint64_t> snapshot_after;  // the log size at which a snapshot would move enough values to the disk
+  // The log size at which a snapshot should be taken to move large values from memory to the disk; nullopt if too few
+  // values would move.
+  std::optional<std::uint64_t> snapshot_after;
   // Roughly the disk space that the state needs; set only if a snapshot can free disk space.
   std::optional<std::uint64_t> stored_bytes;
   bool has_waste = false;  // the last snapshot has left wasted disk space for the next snapshot to free
-  // The size of the unsaved values, which are in no snapshot yet. It is in percent of the amount that may arrive while
-  // a snapshot is written.
+  // The size of the values that are in no snapshot yet, as a percentage of the amount that may pile up while a snapshot
+  // is being written. At 100, writes count as faster than snapshots (SnapshotSaver::is_outrun).
   std::uint64_t unsaved_percent = 0;
-  std::uint64_t unlogged_bytes = 0;  // the bytes of unsaved values that are not in the log
-  std::uint64_t copied_bytes = 0;    // the bytes of unsaved values that were copied into memory of their own
+  std::uint64_t unlogged_bytes = 0;  // the size of the values that are neither in a snapshot nor in the log
+  // The size of the values that are in no snapshot yet, and that the state has copied instead of sharing a buffer.
+  std::uint64_t copied_bytes = 0;
 };
 
-// LongChanges stands for the changes of an entry that are too large to copy, such as those of a deletion of all keys.
-// It calls `show` for each change in order, and stops at the first error of `show`. It stays valid after later entries
-// are applied. `event` may read the disk.
+// A LongChanges function lists the changes of an entry that has too many to copy, such as a deletion of all keys. It
+// calls `show` for each change in order, and stops at the first error of `show`. It stays valid after later entries are
+// applied. `show` calls `event` to get the event of the change, which may read the disk.
 using ShowChange = std::function<Result<>(BytesView key, const std::function<Result<Bytes>()>& event)>;
 using LongChanges = std::function<Result<>(const ShowChange& show)>;
 
@@ -63,12 +66,13 @@ class LargeState {
  public:
   virtual ~LargeState() = default;
 
-  // True if the task may take more than a few milliseconds, or if the command may read the disk. The answer affects
-  // scheduling, never a result.
+  // True if the command, the session expiry or the query may take more than a few milliseconds. Also true for a command
+  // that may read the disk. The answer affects only scheduling, never a result.
   [[nodiscard]] virtual bool is_long_command(BytesView command) const = 0;
   [[nodiscard]] virtual bool is_long_expiry(SessionId session) const = 0;
   [[nodiscard]] virtual bool is_long_query(BytesView query) const = 0;
-  // Returns null if the query cannot run on a copy of the state.
+  // Returns a function that answers `query` later, from a copy of the current state. Returns null if the query cannot
+  // run on a copy.
   [[nodiscard]] virtual FrozenQuery freeze(BytesView query) = 0;
 
   // Between begin_changes() and end_changes(), StateMachine::apply() and expire() may omit their changes if there are
@@ -77,7 +81,7 @@ class LargeState {
   [[nodiscard]] virtual LongChanges end_changes() { return nullptr; }
 
   [[nodiscard]] virtual SnapshotNeeds needs() const = 0;
-  // Returns the key-value store, if this state has one. Only the host uses the store; the Node does not.
+  // Returns the key-value store, if this state has one. It is for higher layers; node::Node does not use it.
   [[nodiscard]] virtual kv::Store* store() { return nullptr; }
 
   // --- for a state whose values may be on the disk ---
@@ -95,14 +99,14 @@ class LargeState {
 
   // The next functions may be called at any time.
 
-  // Returns an error once a read has found uncorrectable damage in a snapshot. The request has already failed. This
-  // error makes the member stop, so that it repairs its snapshot.
+  // Returns an error once a request has found uncorrectable damage while reading a snapshot. That request has already
+  // failed. The error returned here makes the member stop, so that it repairs its snapshot.
   [[nodiscard]] virtual std::optional<Error> damage() const { return std::nullopt; }
   // Returns the parts of a snapshot in which a read has found damage that it could correct.
   [[nodiscard]] virtual std::vector<std::string> take_corrected_parts() { return {}; }
   // Returns a task to run on a worker, such as closing files, or null if there is none.
   [[nodiscard]] virtual MoveOnlyFunction<void()> take_chore() { return nullptr; }
-  // False for commands that a full disk must still take, such as deletions.
+  // True if the command adds data. False for commands that must be accepted even on a full disk, such as deletions.
   [[nodiscard]] virtual bool adds_data(BytesView /*command*/) const { return false; }
   // True if the command must be applied even after its caller has given up (Machine::outlives_deadline).
   [[nodiscard]] virtual bool outlives_deadline(BytesView /*command*/) const { return false; }

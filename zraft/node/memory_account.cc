@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::uint64_t account_limit_max = std::uint64_t{1} << 56;  // so that multiplying the limit cannot overflow
 
-// Returns the memory that an idle node holds as MemoryKind::other.
+// Returns the memory that is assumed for the program itself: what an idle node holds as MemoryKind::other.
 std::int64_t program_bytes_of(std::int64_t limit) { return std::min(std::int64_t{16} << 20, limit / 4); }
 
 // Returns the memory that the long-lived kinds (MemoryKind::stores to `watches`) must leave to the other, short-lived
@@ -48,8 +48,8 @@ void MemoryAccount::add(MemoryKind kind, std::int64_t bytes) {
 void MemoryAccount::note_measured(std::uint64_t bytes) {
   const std::int64_t other = std::max<std::int64_t>(static_cast<std::int64_t>(bytes) - drawn(), 0);
   const std::int64_t rise = other - held_[std::to_underlying(MemoryKind::other)].exchange(other);
-  // Memory that the key-value stores have freed but the process still holds is fragmentation between their keys.
-  // Waiting does not free it, so it counts in `lasting_other_` at once, and not only after end_period().
+  // If the key-value stores have freed memory but the process has not shrunk, the heap is fragmented. Waiting does not
+  // free that memory. So it is added to `lasting_other_` at once, without waiting for end_period().
   const std::int64_t stores = held(MemoryKind::stores);
   if (const std::int64_t gaps = std::min(rise, std::exchange(measured_stores_, stores) - stores); gaps > 0) {
     lasting_other_ += gaps;

@@ -24,12 +24,12 @@ namespace zraft::node {
 
 enum class MemoryKind : std::uint8_t {
   // Long-lived kinds: waiting does not free them.
-  stores,   // keys, small values and histories
+  stores,   // the keys, small values and histories of the key-value stores
   reserve,  // not in use, but kept free for what a deletion of all keys would allocate
   connections,
   watches,
   // Short-lived kinds.
-  logs,  // includes the values that no snapshot has yet, and the recent changes for watches
+  logs,  // log entries, including values that are in no snapshot yet, and the recent changes kept for watches
   caches,
   requests,
   buffers,  // incomplete input, and output for sockets
@@ -43,7 +43,8 @@ constexpr std::array<std::string_view, 11> memory_kind_names = {"stores",  "rese
 
 class MemoryAccount {
  public:
-  // The limit divided by `promised_part` is set aside for the stores. With 0, nothing is set aside.
+  // `limit` is the node's memory limit in bytes. 1/`promised_part` of it is set aside for the key-value stores. If
+  // `promised_part` is 0, nothing is set aside.
   explicit MemoryAccount(std::uint64_t limit, std::int64_t promised_part = 0) : promised_part_(promised_part) {
     set_limit(limit);
   }
@@ -52,13 +53,12 @@ class MemoryAccount {
   void set_limit(std::uint64_t limit);
 
   [[nodiscard]] std::int64_t held(MemoryKind kind) const;
-  [[nodiscard]] std::int64_t drawn() const;  // the sum of all kinds except `reserve` and `other`
+  [[nodiscard]] std::int64_t drawn() const;  // the bytes held by all MemoryKinds except `reserve` and `other`
   void add(MemoryKind kind, std::int64_t bytes);
-  // Records a measurement of the process's total memory. The part beyond drawn() counts as `other`.
+  // Records the measured total memory of the process. The part that exceeds drawn() counts as MemoryKind::other.
   void note_measured(std::uint64_t bytes);
-  // Ends a period of measurements. The minimum of MemoryKind::other over the period then counts as long-lived: as
-  // memory that waiting does not free, such as the fragmentation after a deletion of keys. Call this function and
-  // note_measured() on the same thread.
+  // Ends a period of note_measured() calls. The lowest MemoryKind::other of the period then counts as memory that
+  // waiting does not free, such as fragmentation after a deletion of keys. Call both functions on the same thread.
   void end_period();
 
   // Returns the bytes that all users together may still take. Negative if they hold too much.
@@ -69,8 +69,8 @@ class MemoryAccount {
   // Returns the bytes that MemoryKind::stores may still take. Unlike free_for_long_lived(), it assumes that connections
   // and watches release their memory too (Allowance::surplus).
   [[nodiscard]] std::int64_t free_for_stores() const;
-  // Returns the unused part of the memory that is set aside for the stores. Connections and watches may not use this
-  // part, because a snapshot fills it faster than they could give it back.
+  // Returns the unused part of the memory that is set aside for the key-value stores. Connections and watches may not
+  // borrow it, because restoring a snapshot fills it faster than they could give it back.
   [[nodiscard]] std::int64_t promised() const;
   // Returns the part of MemoryKind::other that waiting does not free (see end_period()), minus what an idle node holds.
   [[nodiscard]] std::int64_t unaccounted() const;
@@ -85,8 +85,8 @@ class MemoryAccount {
   std::atomic<std::int64_t> limit_;
   std::array<std::atomic<std::int64_t>, memory_kind_names.size()> held_{};
   std::atomic<std::int64_t> lasting_other_ = 0;
-  std::int64_t least_other_ = 0;      // the minimum of `other` in the current period
-  std::int64_t measured_stores_ = 0;  // what the stores held at the last measurement
+  std::int64_t least_other_ = 0;      // the minimum of MemoryKind::other since the last end_period()
+  std::int64_t measured_stores_ = 0;  // MemoryKind::stores at the last note_measured()
 };
 
 }  // namespace zraft::node

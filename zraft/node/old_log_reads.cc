@@ -32,8 +32,8 @@ void OldLogReads::run(raft::NodeId member) {
 void OldLogReads::end(raft::NodeId member, raft::Position bound, Result<std::optional<OldLogReader::Found>> found) {
   Reading& reading = readings_.at(member);
   if (!found) reading.reader = log_.open_old_log();
-  // A reader continues from its last position, which may have been deleted although the wanted entries still exist. So
-  // after such a failure, a new reader tries once more.
+  // A reader that has succeeded before continues from its last position in the log. That position may have been deleted
+  // although the wanted entries still exist. So if such a reader fails, the read is repeated once with a new reader.
   if (!found && std::exchange(reading.has_succeeded, false)) return run(member);
   if ((found && !*found) || (reading.wanted && reading.wanted->bound != bound)) return run(member);
   reading.wanted.reset();

@@ -21,15 +21,16 @@ namespace zraft::node {
 
 class OldLogReads {
  public:
-  // Receives the entries. `news` holds the error if the read has failed. It holds the code ok for the member's first
-  // successful read, and for the first one after a failure. Otherwise it is nullopt.
+  // Receives the entries that were read for a member. `news` is the error if the read has failed. It has Code::ok if
+  // this is the first successful read for that member, or the first after a failure. Otherwise it is nullopt.
   using Done = std::function<void(raft::OldEntries entries, const std::optional<Error>& news)>;
 
   // Requires: the loop, the worker and the log outlive this object. `done` must not destroy it.
   OldLogReads(Loop& loop, Worker& worker, GroupLog& log, Done done)
       : loop_(loop), worker_(worker), log_(log), done_(std::move(done)) {}
 
-  // Starts a read for `member`, or replaces the member's pending request.
+  // Starts reading the log entries that the lagging `member` needs. If a read for that member is already pending,
+  // `wanted` replaces its request.
   void read(raft::NodeId member, const OldLogReader::Wanted& wanted);
 
  private:

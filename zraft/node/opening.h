@@ -25,9 +25,12 @@ constexpr std::uint64_t alias_bit = std::uint64_t{1} << 63;
 
 [[nodiscard]] constexpr bool is_alias(SessionId session) { return session.value >= alias_bit; }
 
-// The fields with which a write opens its session. Each write of the session has them, until one write is answered.
+// The fields that let a write open its client's session, without a separate request. Each write of the session carries
+// them until one of the writes is answered.
 struct Opening {
-  raft::Index after;  // an index that was committed before the client chose its provisional session id, the alias
+  // An index that was committed before the client chose its provisional session id. It serves to detect a delayed copy
+  // of the write, which must not reopen a session that has ended.
+  raft::Index after;
   std::uint32_t timeout_ms = 0;
   friend bool operator==(const Opening&, const Opening&) = default;
 };

@@ -6,8 +6,8 @@
 namespace zraft::node {
 namespace {
 
-// Reading the clock takes as long as applying a small entry. So if two readings are at most `quick_entries` apart, the
-// next `untimed_max` entries skip the reading.
+// Reading the clock takes as long as applying a small entry. So while entries are quick, the clock is not read after
+// each one: if two readings are at most `quick_entries` apart, the next `untimed_max` entries are not timed.
 constexpr Duration quick_entries = Duration::microseconds(20);
 constexpr int untimed_max = 7;
 

@@ -30,13 +30,14 @@ struct Outcome {
   Bytes result;  // for the client that proposed the entry
   // If the code is not ok, the entry had no effect at any member, and the client gets this error.
   Error refusal = {};
-  std::vector<Change> changes = {};  // for watches
+  std::vector<Change> changes = {};  // the changes to report to watches
   SessionId ended = {};              // the session that this entry has ended; 0: none
   // Set at some entries: a digest of the state of this member. Members compare it at the same entry to detect
   // differences.
   std::optional<std::uint64_t> digest = {};
-  OpenSession opened = {};             // the session that this entry has begun; its id is 0 if there is none
-  raft::Index repeats = {};            // the earlier entry that has applied the same write, if it is known
+  OpenSession opened = {};  // the session that this entry has begun; its id is 0 if there is none
+  // If this entry is a retry of a write, the index of the entry that has applied the write; 0 if none is known.
+  raft::Index repeats = {};
   LongChanges long_changes = nullptr;  // changes that are too large to copy; if set, `changes` is empty
   Cause cause = Cause::none;           // the cause of `refusal`
 
@@ -52,7 +53,8 @@ struct Effects : Outcome {
   raft::Index index;
 };
 
-// Consecutive entries of one record that were applied. The receiver may take the results and the changes.
+// Consecutive entries of `record` that were applied, with their outcomes. The receiver of this struct may move the
+// results and the changes out of it.
 struct AppliedEntries {
   const raft::Record& record;
   raft::Index first;
@@ -64,15 +66,17 @@ struct AppliedEntries {
   void show_each(const std::function<void(const raft::Record&, const Outcome&)>& show) const;
 };
 
-// Collects the outcomes of one job of the state machine, and decides when the job ends.
+// Collects the outcomes of one job, which is a run of entries that the state machine applies in one go. Ends the job
+// when it has used up its time, or when its outcomes are too large.
 class Outcomes {
  public:
   struct Limits {
     raft::Index first;
     raft::Index last;
     Instant begun;
-    Duration time;            // the job ends with the first entry that finishes after `begun + time`
-    bool is_on_loop = false;  // the job runs on the event loop, so it ends before a slow entry (large_state.h)
+    Duration time;  // the job ends with the first entry that finishes after `begun + time`
+    // True if the job runs on the event loop; it then stops before an entry that may take long.
+    bool is_on_loop = false;
   };
 
   // Requires: the loop outlives the calls of add().
@@ -81,7 +85,7 @@ class Outcomes {
     results.reserve(limits.last - limits.first + 1);
   }
 
-  // For a job that may take any time.
+  // Collects the outcomes of the entries `first` to `last`, without a time limit.
   Outcomes(raft::Index first, raft::Index last) : limits_{.first = first, .last = last}, next_(first) {}
 
   [[nodiscard]] const raft::Index& next() const { return next_; }  // the entry to apply
@@ -89,12 +93,12 @@ class Outcomes {
   [[nodiscard]] bool is_on_loop() const { return limits_.is_on_loop; }
   [[nodiscard]] bool is_next_long() const { return is_next_long_; }
 
-  // Moves `outcome` in as the outcome of the entry next(), and leaves it empty. `is_large`: the entry has at least
-  // raft::record_large bytes, so the time limit is checked at once.
+  // Records `outcome` for the entry next(), and leaves `outcome` empty. Pass `is_large` if the entry has at least
+  // raft::record_large bytes; the time limit is then checked at once.
   [[gnu::always_inline]] void add(Outcome& outcome, bool is_large = false) {
     Settled& settled = results.emplace_back();
     settled.index = next_;
-    if (!outcome.result.empty()) {  // even moving an empty string calls memcpy
+    if (!outcome.result.empty()) {  // skips empty results, because even moving an empty string calls memcpy
       bytes_ += outcome.result.size();
       settled.result.swap(outcome.result);
     }

@@ -9,9 +9,10 @@ namespace zraft::node {
 namespace {
 
 constexpr std::size_t questions_max = 64;  // limit for the queries in one job, because answers may be large
-// Limits for fetching values from the disk: concurrent jobs, bytes per job, and trials per query. A trial runs the
-// query without reading the disk, to find the values that it misses. A query that needs more bytes is handled as a long
-// query. So is a query that keeps missing values because the state changes.
+// A query first runs without reading the disk, to find which values it needs from there. That run is called a trial. A
+// job on the worker then fetches the values. These constants limit the concurrent jobs, the bytes per job, and the
+// trials per query. A query that exceeds the bytes or the trials is treated as a long query. Further trials are needed
+// if the state changes in between.
 constexpr std::size_t fetches_max = 2;
 constexpr std::uint64_t fetch_bytes_max = std::uint64_t{4} << 20;
 constexpr std::uint8_t trials_max = 3;
@@ -34,8 +35,8 @@ Result<> run_all(const std::vector<std::shared_ptr<Fetch>>& fetches) {
 
 // Queries that are answered on the worker.
 struct QueryRunner::Asked {
-  std::vector<Question> questions;       // without their callbacks
-  std::vector<Result<Queried>> results;  // fewer than `questions` if the time was up
+  std::vector<Question> questions;       // copies of the queries, without their `answer` callbacks
+  std::vector<Result<Queried>> results;  // one per query that has run; fewer than `questions` if the time ran out
 };
 
 void QueryRunner::ask(Bytes query, Answer answer, Instant deadline, Abandoned is_abandoned) {
@@ -105,8 +106,8 @@ void QueryRunner::await_values(Question question, std::shared_ptr<Fetch> fetch) 
   unfetched_.push_back(std::move(question));
 }
 
-// Starts one job for the waiting queries, so that the disk gets their reads at once. No job starts while fetched values
-// wait for their queries to run again, which limits their memory.
+// Fetches the values of the waiting queries from the disk, all in one job, so that the disk gets the reads together.
+// Starts no job while values that were fetched earlier are still unused, which limits the memory for fetched values.
 void QueryRunner::fetch_values() {
   const bool has_unused = !short_.empty() && short_.back().fetch != nullptr;
   if (unfetched_.empty() || fetching_.size() >= fetches_max || has_unused) return;

@@ -25,13 +25,14 @@ using Abandoned = std::shared_ptr<const std::atomic<bool>>;
 
 class QueryRunner {
  public:
-  // `seen`: the last entry that the query has seen.
+  // Receives the result of a query. `seen` is the last entry that was applied when the query ran.
   using Answer = MoveOnlyFunction<void(Result<Queried>, raft::Index seen)>;
 
   explicit QueryRunner(SharedMachine& machine) : machine_(machine) {}  // Requires: the machine outlives this object
 
-  // Queries the state machine, now or after more entries. An exception becomes bad_request. A query for the worker is
-  // not started after its deadline, or once it is abandoned.
+  // Queries the state machine. The query may wait, and more entries may be applied first. An exception of the state
+  // machine becomes bad_request. A query that must run on the worker thread is dropped if `deadline` has passed or
+  // `is_abandoned` is set before it starts.
   void ask(Bytes query, Answer answer, Instant deadline = Instant::never(), Abandoned is_abandoned = nullptr);
 
   [[nodiscard]] std::size_t size() const;  // the number of queries without an answer
@@ -42,8 +43,8 @@ class QueryRunner {
 
   [[nodiscard]] bool has_short() const { return !short_.empty(); }
   [[nodiscard]] bool has_long() const { return !long_.empty() && frozen_answer_ == nullptr; }
-  void answer_short();  // requires: has_short(), and the machine is free
-  void answer_long();   // requires: has_long(), and the machine is free
+  void answer_short();  // answers waiting short queries. Requires: has_short(), and the state machine is not busy
+  void answer_long();   // starts the next long query. Requires: has_long(), and the state machine is not busy
   void stop();          // fails all waiting queries; call it after the machine has stopped
 
  private:
@@ -70,12 +71,17 @@ class QueryRunner {
   void end_fetch(Job job);
 
   SharedMachine& machine_;
-  Queue<Question> short_;  // `short_` and `long_` include the queries that the worker is answering
+  // The queries that are ready to run: in `short_` at first, and in `long_` if they may take long. A query stays in its
+  // queue while the worker thread runs it on the state machine.
+  Queue<Question> short_;
   Queue<Question> long_;
-  Queue<Question> unfetched_;                  // queries that wait for values from the disk
-  std::list<std::vector<Question>> fetching_;  // the queries of each fetch job on the worker
-  Answer frozen_answer_;                       // for the query that the worker answers from a copy; null: none
-  const Queue<Question>* asked_ = nullptr;     // the queue whose first questions the worker answers
+  Queue<Question> unfetched_;  // queries that wait for values from the disk
+  // For each job that reads values from the disk, the queries that wait for it.
+  std::list<std::vector<Question>> fetching_;
+  // The callback of the query that the worker thread is running on a copy of the state; null if there is none.
+  Answer frozen_answer_;
+  // The queue, `short_` or `long_`, whose first queries the worker thread is running; null if there is none.
+  const Queue<Question>* asked_ = nullptr;
   const std::shared_ptr<std::atomic<std::size_t>> asked_at_ = std::make_shared<std::atomic<std::size_t>>();
 };
 

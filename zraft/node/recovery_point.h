@@ -21,16 +21,16 @@ namespace zraft::node {
   return {{mark}, {~mark ^ last.term.value}, {(mark >> 1U) ^ last.index.value}};
 }
 
-// Returns the log position from which the group was recovered. Returns nullopt if the group was not recovered from
-// `former`, or if the position was not recorded.
+// If the group was recovered from one member of the group `former`, returns the last log position of that member.
+// Returns nullopt if there was no such recovery, or if the position was not recorded.
 [[nodiscard]] inline std::optional<raft::Position> recovery_point(const raft::Membership& membership,
                                                                   raft::GroupId former) {
   const std::vector<raft::NodeId> zero = marks_of_recovery(former, {});
   const auto mark = std::ranges::find(membership.removed, zero[0]);
   if (membership.removed.end() - mark < 3) return std::nullopt;
   const raft::Position last{{mark[1].value ^ zero[1].value}, {mark[2].value ^ zero[2].value}};
-  // An old recovery has stored only `mark`, without a position. The next two ids then belong to real members, and
-  // decode to implausibly large numbers.
+  // A recovery before release 0.6.0 has stored only `mark`, without a position. The next two ids in `removed` are then
+  // those of real members, and decode to an implausibly large term or index.
   return last.term.value >> 36U == 0 && last.index.value >> 56U == 0 ? std::optional(last) : std::nullopt;
 }
 

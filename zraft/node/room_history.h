@@ -16,8 +16,9 @@ class RoomHistory {
  public:
   static constexpr Duration lasts_after = Duration::seconds(600);
 
-  // Records a report of `total` bytes, and returns how long that total has held. `run` identifies the reporting
-  // process.
+  // Records that a node reports `total` bytes as its total memory. Returns whether this total has been stable for
+  // `lasts_after`, is a recent reduction, or is just recent. `run` identifies the node's process, so a restart begins
+  // the wait again.
   Room::Age note(std::int64_t total, std::uint64_t run, Instant now) {
     if (total != total_ || run != run_) lasts_at_ = now + lasts_after;
     total_ = total;
@@ -29,7 +30,9 @@ class RoomHistory {
 
  private:
   std::int64_t total_ = -1;
-  std::int64_t former_ = 0;  // the last total that held for `lasts_after`, or the largest total reported since then
+  // The total with which a report is compared to detect a reduction: the last total that was stable for `lasts_after`,
+  // or the largest total reported since then.
+  std::int64_t former_ = 0;
   std::uint64_t run_ = 0;
   Instant lasts_at_;
 };

@@ -47,9 +47,9 @@ void RoomWaiter::wake() {
   });
 }
 
-// Returns the earliest time for the next retry. Waiters that are woken together must not retry in lockstep: capacity
-// that the first waiter takes and soon frees would be unused for the rest of each pause. So each waiter has its own
-// phase, and the golden ratio spreads the phases of consecutive waiters evenly.
+// Returns the earliest time for the next retry. A waiter retries at most once per `pause_`. If all waiters retried at
+// the same moment, capacity that is freed just after it would stay unused for a whole pause. So each waiter has its own
+// offset within the pause. Multiples of the golden ratio spread these offsets evenly.
 Instant RoomWaiter::next_turn() const {
   const std::uint64_t number = signals_.empty() ? 0 : signals_.begin()->second;
   const Duration phase = pause_ * static_cast<std::int64_t>(number * 40'503 % 65'536) / 65'536;

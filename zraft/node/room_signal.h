@@ -17,7 +17,7 @@ namespace zraft::node {
 
 class RoomWaiter;
 
-// Thread-safe.
+// Wakes the RoomWaiters that wait for some capacity, such as memory, when it is freed. Thread-safe.
 class RoomSignal {
  public:
   void notify() {
@@ -28,7 +28,8 @@ class RoomSignal {
   friend RoomWaiter;
   void wake_all();
 
-  std::atomic<bool> is_awaited_ = false;          // a waiter has checked for capacity since the last notification
+  // True if a waiter has checked for free capacity since the last notify(), so the next notify() must wake the waiters.
+  std::atomic<bool> is_awaited_ = false;
   std::mutex mutex_;                              // guards the members below
   std::map<std::uint64_t, RoomWaiter*> waiters_;  // oldest first
   std::uint64_t last_waiter_ = 0;
@@ -37,8 +38,9 @@ class RoomSignal {
 // Retries a task when a RoomSignal is notified. Runs on one loop, which must outlive this object.
 class RoomWaiter {
  public:
-  // `retry` must call wait() or wait_until() again if it still has to wait. It may destroy this object. It runs at most
-  // about once per `pause`, because a busy node frees something all the time. Requires: the pause is positive.
+  // `retry` is the task. It must call wait() or wait_until() again if it still has to wait, and it may destroy this
+  // object. Signals trigger it at most about once per `pause`, because on a busy node they are notified all the time.
+  // Requires: `pause` is positive.
   RoomWaiter(Loop& loop, Duration pause, Task retry) : loop_(loop), pause_(pause), retry_(std::move(retry)) {}
   ~RoomWaiter();
   RoomWaiter(const RoomWaiter&) = delete;
@@ -53,7 +55,7 @@ class RoomWaiter {
 
  private:
   friend RoomSignal;
-  void wake();  // from any thread
+  void wake();  // schedules a retry after a signal was notified; any thread may call it
   [[nodiscard]] Instant next_turn() const;
   void retry_now();
   void leave_signals();
@@ -61,7 +63,7 @@ class RoomWaiter {
   Loop& loop_;
   const Duration pause_;
   Task retry_;
-  // Each signal, with this waiter's key in its `waiters_`.
+  // The signals for which this waiter waits, each with this waiter's key in RoomSignal::waiters_.
   std::map<std::shared_ptr<RoomSignal>, std::uint64_t> signals_;
   std::atomic<bool> is_woken_ = false;
   bool is_waiting_ = false;

@@ -25,8 +25,8 @@ void RoundTrip::measure() {
   });
 }
 
-// Records a measured round trip. Shorter times from old periods are forgotten, because the majority may now include a
-// member that is further away.
+// Records a measured round trip. The result is the minimum over the last two `round_trip_period`s only, because the
+// nearest majority may now be further away than it was.
 void RoundTrip::note(Duration time) {
   if (time_ == Duration{} || round_trip_period <= loop_.now() - period_began_) {
     time_ = time_ == Duration{} ? time : shortest_in_period_;

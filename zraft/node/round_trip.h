@@ -15,7 +15,7 @@ class RoundTrip {
   // Requires: the loop and the node outlive this object.
   RoundTrip(Loop& loop, Node& node) : loop_(loop), node_(node) {}
 
-  [[nodiscard]] Duration time() const { return time_; }  // 0: unknown
+  [[nodiscard]] Duration time() const { return time_; }  // the recent round-trip time to a majority; 0 if unknown
   // Begins a measurement, unless one is in progress or has just ended.
   void measure();
 
@@ -24,7 +24,7 @@ class RoundTrip {
 
   Loop& loop_;
   Node& node_;
-  Duration time_;  // the shortest round trip of this period and the one before
+  Duration time_;  // the shortest round trip since the start of the previous period of measurements
   Instant period_began_;
   Duration shortest_in_period_;
   Instant next_ping_;  // the earliest time for the next ping; never() while a ping is in flight

@@ -20,9 +20,9 @@
 
 namespace zraft::node {
 
-// Maximum duration of a job of the state machine, apart from its last entry or query. A job on the event loop is short,
-// because heartbeats and votes must not wait for many large commands. A job on the worker thread delays only queries
-// and a stop, so it may take longer.
+// How long the state machine may apply entries or answer queries in one go. It finishes the entry or query in progress.
+// The limit on the event loop is short, because heartbeats and votes wait meanwhile. On the worker thread, only queries
+// and a shutdown wait, so the limit there is longer.
 constexpr Duration batch_time_on_loop = Duration::milliseconds(2);
 constexpr Duration batch_time_on_worker = Duration::milliseconds(50);
 
@@ -37,10 +37,10 @@ class SharedMachine {
   class Scheduler {
    public:
     virtual ~Scheduler() = default;
-    virtual void pump() = 0;  // starts the next tasks, if the machine is free
+    virtual void pump() = 0;  // starts the next waiting tasks of the state machine, unless it is busy
     virtual void on_broken(const Error& why) = 0;
   };
-  // A function of the state machine that runs on the worker, and since when.
+  // The name and the start time of a state machine function that is running on the worker thread.
   struct Call {
     const char* function;
     Instant since;
@@ -68,10 +68,11 @@ class SharedMachine {
   [[nodiscard]] bool is_free() const { return state_ == State::free; }
   [[nodiscard]] bool has_stopped() const { return state_ == State::stopped; }
   [[nodiscard]] std::unexpected<Error> why_stopped() const { return fail(Code::stopped, why_stopped_); }
-  // The call on the worker; nullopt if none, and during a restore.
+  // The state machine function that is running on the worker thread; nullopt if there is none, and during a restore.
   [[nodiscard]] const std::optional<Call>& call() const { return call_; }
 
-  // Runs `work` on the worker or the loop, and then `then` on the loop, unless the machine was stopped meanwhile.
+  // Runs `work` on the worker thread if `is_long` is set or the machine may block, and otherwise on the loop. Passes
+  // the result to `then` on the loop, unless the machine was stopped meanwhile.
   // Requires: called by Scheduler::pump(), which continues with the next task.
   template <class T>
   void run(const char* function, bool is_long, MoveOnlyFunction<T(Machine&)> work, MoveOnlyFunction<void(T)> then);
@@ -95,7 +96,8 @@ class SharedMachine {
   void break_down(const Error& why) const {
     if (!has_stopped()) scheduler_.on_broken(why);
   }
-  // Returns true if the state has found no damage. Otherwise calls break_down(), which may destroy this object.
+  // Returns true unless LargeState::damage() reports a damaged snapshot. In that case it stops the member with
+  // break_down(), which may destroy this object.
   [[nodiscard]] bool is_sound() const {
     const std::optional<Error> damage = large_state_ == nullptr ? std::nullopt : large_state_->damage();
     if (damage) break_down(*damage);

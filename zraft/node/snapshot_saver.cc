@@ -14,7 +14,8 @@ constexpr std::uint64_t long_log = small_snapshot;
 constexpr std::uint64_t small_waste = std::uint64_t{4} << 20;  // less wasted disk space is not worth a snapshot
 constexpr std::uint64_t unpaced_percent = 15;
 constexpr Duration paced_time_max = Duration::seconds(4);
-// A member that needs a snapshot repeats its request within this time. After it, nobody counts as waiting any more.
+// Another member that needs a snapshot repeats its request within this time. If no request arrives for so long, no
+// member is assumed to need the snapshot any more.
 constexpr Duration asker_gone_after = Duration::seconds(10);
 constexpr Duration pause_for_snapshot_max = Duration::milliseconds(250);
 
@@ -111,8 +112,8 @@ bool SnapshotSaver::has_long_log(std::uint64_t log_bytes) const {
   return rules_.bytes > 0 && log_bytes + needs_.unlogged_bytes >= due_after;
 }
 
-// Returns the number of entries from `index` to the next index at which SnapshotRules::entries allows a snapshot. That
-// index is the same at all members.
+// A snapshot is considered once every SnapshotRules::entries entries, at indexes that are the same for all members of
+// the group. Returns the number of entries from `index` to the next such index.
 std::uint64_t SnapshotSaver::entries_to_mark(raft::Index index) const {
   const std::uint64_t entries = rules_.entries;
   return entries == 0 ? UINT64_MAX : (entries - (index.value + group_.value % entries) % entries) % entries;
@@ -140,7 +141,8 @@ bool SnapshotSaver::wastes_disk() const {
          needed + *needs_.stored_bytes / 2 <= machine_.snapshots().newest_bytes();
 }
 
-// An idle group takes a snapshot of a shorter log than is_due() requires, because no write waits for the disk.
+// When the group is idle, a shorter log than is_due() requires already triggers a snapshot, because the snapshot then
+// delays no writes.
 void SnapshotSaver::on_idle() {
   const std::uint64_t log_bytes = owner_.log_bytes_between(snapshot_, machine_.applied());
   const bool is_long = long_log <= log_bytes && snapshot_work() <= log_bytes * 8;
@@ -154,8 +156,9 @@ void SnapshotSaver::on_log_full() {
   machine_.pump_later();
 }
 
-// While a snapshot is written, SnapshotNeeds::unsaved_percent may rise only at a steady rate. At that rate, it reaches
-// 100 after nearly twice the duration of the last snapshot.
+// While a snapshot is being written, new values pile up in memory (SnapshotNeeds::unsaved_percent). Returns true if
+// they pile up faster than a steady rate, at which they would reach 100 percent after nearly twice the duration of the
+// last snapshot.
 bool SnapshotSaver::is_ahead_of_snapshot() const {
   if (!is_saving_routinely() || needs_.unsaved_percent <= unpaced_percent || is_outrun()) return false;
   const auto percent = static_cast<std::int64_t>(needs_.unsaved_percent - unpaced_percent);
@@ -195,7 +198,8 @@ void SnapshotSaver::take() {
       [this, meta](Result<SnapshotTask> task) { write(meta, std::move(task)); });
 }
 
-// Syncs the state machine instead of writing a snapshot. The log can then be cut as after a snapshot.
+// Makes a state machine with its own storage sync that storage, instead of writing a snapshot. The log can then be
+// compacted as after a snapshot.
 void SnapshotSaver::sync() {
   is_sync_wanted_ = false;
   if (machine_.applied() <= snapshot_) return;
@@ -249,7 +253,8 @@ void SnapshotSaver::end_save(const raft::SnapshotMeta& meta, Result<> written) {
   if (!life.is_over()) machine_.pump();
 }
 
-// Retries at once if a caller is waiting for a snapshot. The caller gets the error if this attempt fails too.
+// Schedules the retry of a failed snapshot. There is no pause if a caller of save_now() is waiting for the next
+// snapshot. That caller gets the error if the retry fails too.
 void SnapshotSaver::retry(const Error& why) {
   const Duration again = waiting_.empty() ? retry_after_ : Duration{};
   retry_after_ = std::min(retry_after_ * 2, rules_.retry_max);

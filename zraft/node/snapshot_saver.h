@@ -27,9 +27,11 @@ class SnapshotSaver {
     virtual void on_saved(const raft::SnapshotMeta& meta) = 0;  // a snapshot or a sync has made the state durable
     // A snapshot could not be written, which has no other effect. It is retried after `again`.
     virtual void on_snapshot_failed(const Error& why, Duration again) = 0;
-    // Called when the state may have changed, while no function of the machine runs. It must not start such a function.
+    // Called when the state may have changed. No function of the state machine is running then, and this callback must
+    // not start one.
     virtual void on_state_changed() {}
-    // The description of a snapshot that ends at `index`, and the size of the log between two indexes.
+    // meta_at() returns the metadata for a snapshot that ends at `index`. log_bytes_between() returns the size of the
+    // log between two indexes.
     [[nodiscard]] virtual raft::SnapshotMeta meta_at(raft::Index index) const = 0;
     [[nodiscard]] virtual std::size_t log_bytes_between(raft::Index first, raft::Index last) const = 0;
   };
@@ -50,20 +52,21 @@ class SnapshotSaver {
   void shorten_log();
   // The group is idle. Writes a snapshot if the log is long, because this releases memory and shortens the next start.
   void on_idle();
-  // Call when the log is full, so that no further entry can make a snapshot due. Writes a snapshot, unless the rules
-  // disable snapshots.
+  // Call when the log is full. No new entry can trigger a snapshot then, so this function writes one, unless the
+  // SnapshotRules disable snapshots.
   void on_log_full();
   // Writes a new snapshot because the newest one was lost, even if nothing was applied since. Retries until it
-  // succeeds. Exception: a machine that can sync its own storage needs the snapshot only for other members, so for it
-  // the retries end when replace() is no longer called.
+  // succeeds. A state machine with its own storage (can_sync()) needs the snapshot only to send it to other members.
+  // For such a machine, the retries end once replace() has not been called for a while.
   void replace();
 
   // What the LargeState has reported after the last batch of entries. All zero if the machine has no LargeState.
   [[nodiscard]] const SnapshotNeeds& needs() const { return needs_; }
   [[nodiscard]] bool can_sync() const { return can_sync_; }
-  // The last index of the newest snapshot. If the machine can sync, only snapshots that this object has written count.
+  // The last index of the newest snapshot. For a state machine with its own storage (can_sync()), it is the newest
+  // snapshot that this object has written.
   [[nodiscard]] raft::Index saved() const { return can_sync_ ? written_ : snapshot_; }
-  // The error of the last attempt of replace(), or nullopt if that attempt has not failed.
+  // Why the last attempt to replace a lost snapshot has failed (see replace()); nullopt if it has not failed.
   [[nodiscard]] const std::optional<Error>& unreplaced() const { return unreplaced_; }
   [[nodiscard]] bool is_saving() const { return is_saving_; }
   // False once snapshot() has returned `unsupported`.
@@ -74,11 +77,11 @@ class SnapshotSaver {
   [[nodiscard]] std::uint64_t copied_bytes() const {
     return needs_.copied_bytes + (is_saving_ ? saved_needs_.copied_bytes : 0);
   }
-  // True if writes arrive faster than snapshots save them. Snapshots on request or for a repair take long, and do not
-  // count.
+  // True if the values written during the snapshot in progress have reached their limit, so writes arrive faster than
+  // snapshots save them. Always false during a snapshot on request or for a repair, because those take long.
   [[nodiscard]] bool is_outrun() const { return is_saving_routinely() && needs_.unsaved_percent >= 100; }
-  // True if writes at their current rate would outrun the snapshot in progress. Short pauses now avoid a long pause
-  // later.
+  // True if writes at their current rate would reach their limit (is_outrun()) before the snapshot in progress ends.
+  // Large writes then pause briefly, which avoids a long pause later.
   [[nodiscard]] bool is_ahead_of_snapshot() const;
 
   // --- for the runner ---
@@ -101,7 +104,7 @@ class SnapshotSaver {
   [[nodiscard]] std::uint64_t entries_to_mark(raft::Index index) const;
   [[nodiscard]] bool is_due(raft::Index index) const;
   [[nodiscard]] bool wastes_disk() const;
-  // A snapshot that becomes due while another one is being written is skipped.
+  // False while a snapshot is being written or waits for its retry. A snapshot that becomes due meanwhile is skipped.
   [[nodiscard]] bool may_take() const { return !is_saving_ && retry_timer_ == TimerId{}; }
   // Before the first entry there is nothing to save.
   [[nodiscard]] bool must_take() const { return is_wanted_ && may_take() && machine_.applied() > raft::Index{}; }
@@ -121,17 +124,19 @@ class SnapshotSaver {
   const bool can_sync_;
   SnapshotNeeds needs_;
   SnapshotNeeds saved_needs_;  // `needs_` at the time when the newest snapshot was taken or restored
-  raft::Index snapshot_;       // the last index of the newest snapshot or sync
-  raft::Index written_;        // the last index of the newest snapshot that this object has written
+  raft::Index snapshot_;  // the last index that a snapshot, or a sync of the machine's own storage, has made durable
+  raft::Index written_;   // the last index of the newest snapshot that this object has written
   bool is_saving_ = false;
   Instant saving_since_;
-  Duration saving_took_;         // the duration of the last routine snapshot
-  Instant unsaved_grew_;         // when SnapshotNeeds::unsaved_percent last rose
-  bool is_wanted_ = false;       // write a snapshot as soon as possible
-  bool tidies_ = false;          // call LargeState::tidy() before the next snapshot
-  bool is_sync_wanted_ = false;  // sync as soon as possible, although a failed snapshot waits for its retry
-  bool is_lost_ = false;         // the newest snapshot is lost: write another one, even at the same index
-  Instant replace_asked_;        // the last call of replace()
+  Duration saving_took_;    // the duration of the last snapshot that was neither requested nor a repair
+  Instant unsaved_grew_;    // when SnapshotNeeds::unsaved_percent last rose
+  bool is_wanted_ = false;  // write a snapshot as soon as possible
+  bool tidies_ = false;     // call LargeState::tidy() before the next snapshot
+  // True if the machine must sync its own storage as soon as possible, even while a failed snapshot waits for its
+  // retry.
+  bool is_sync_wanted_ = false;
+  bool is_lost_ = false;   // the newest snapshot is lost: write another one, even at the same index
+  Instant replace_asked_;  // when replace() was last called
   std::optional<Error> unreplaced_;
   std::optional<Error> no_snapshots_;  // the machine's error, if it does not support snapshots
   std::vector<Saved> waiting_;         // callers that wait for the next snapshot

@@ -15,7 +15,8 @@ namespace {
 constexpr std::size_t allowance_min = 4;
 // Each applied command raises `allowance_`, the limit for unapplied entries, by at most this number.
 constexpr std::size_t allowance_growth = 4;
-// A command's cost in the FairQueue includes its time in the state machine: 1 ms counts as much as 100 KB.
+// Callers share the queue by the cost of their writes, measured in bytes. A command's time in the state machine is
+// converted to bytes at this rate, so 1 ms costs as much as 100 KB.
 constexpr std::int64_t nanoseconds_for_byte = 10;
 constexpr std::int64_t command_cost_min = 64;
 // If command_cost() rises by more than this factor, sweep() sorts the waiting writes again.
@@ -29,13 +30,14 @@ constexpr const char* has_ended = "the leader was stopped or removed, and nothin
 constexpr const char* too_many =
     "too many writes wait for the leader (requests_max, uncommitted_bytes_max), and nothing was written: send less";
 
-// True if even `allowance_min` commands of this cost take longer than unapplied_time_max. A write may then miss its
-// deadline although the limit for unapplied entries admits it.
+// `cost` is the time to apply one command. The limit for unapplied entries is never below `allowance_min`. True if even
+// so few commands take longer than `unapplied_time_max`. A write within that limit may then still miss its deadline.
 bool is_slow(Duration cost) { return unapplied_time_max < cost * static_cast<std::int64_t>(allowance_min); }
 
 }  // namespace
 
-// Combines the replies to the parts of a request into one reply. The results of a refused part have the index 0.
+// The entries of one propose_all() may enter the log in several parts. This class combines the replies to the parts
+// into one reply. The results of a refused part have the index 0.
 class WriteQueue::Parts {
  public:
   Parts(std::size_t count, Done done) : each_(count), missing_(count), done_(std::move(done)) {}
@@ -68,7 +70,7 @@ class WriteQueue::Parts {
  private:
   std::vector<Settled> each_;
   std::size_t missing_;
-  raft::Term term_;  // 0 until some part has results
+  raft::Term term_;  // the term in the last reply that had results; 0 if there was none yet
   Done done_;        // null once the request has ended
 };
 
@@ -103,8 +105,8 @@ void WriteQueue::propose_all(const Flow& flow, raft::EntryType type, raft::Batch
   keep({.flow = flow, .type = type, .deadline = deadline, .done = std::move(done), .batch = std::move(batch)});
 }
 
-// Adjusts the limit for unapplied entries to the machine's speed. The limit is at least twice the last batch, or a
-// machine with a slow commit() would never get larger batches.
+// Adjusts `allowance_`, the limit for unapplied entries, to the state machine's speed. The limit is at least twice the
+// size of the last batch. Otherwise a machine with a slow commit() would never get larger batches.
 void WriteQueue::on_applied(std::size_t commands, Duration took) {
   forget_applied();
   if (commands > 0) {
@@ -122,8 +124,9 @@ void WriteQueue::on_applied(std::size_t commands, Duration took) {
   });
 }
 
-// Records that the next `count` log indexes hold entries of this queue, so they count towards its limit for unapplied
-// entries. If the node refuses the entries, whichever entries get these indexes count instead.
+// Records that the next `count` log indexes will hold entries from this queue, because only such entries count towards
+// the limit for unapplied entries. If the node then refuses the entries, the other entries that get these indexes are
+// counted in their place.
 void WriteQueue::note_next_entries(std::size_t count, std::size_t bytes) {
   window_.on_sent(bytes);
   const raft::Index end = node_.runner().applied() + node_.unapplied();
@@ -152,17 +155,18 @@ std::size_t WriteQueue::room_for(std::size_t bytes) const {
   return allowance_ - std::min(allowance_, unapplied());
 }
 
-// Estimates, with a margin, when an entry that enters the log now is answered. If only the last batch was slow, the
-// estimate is capped, so that writes with long timeouts are not refused. If the last two were slow, there is no cap.
-// For an idle machine the estimate is now: it must get a write, because only a write corrects `cost_`.
+// Estimates, with a margin, when an entry that enters the log now will be answered.
+// - After a single slow batch the estimate is capped, so that writes with long timeouts are not refused.
+// - After two slow batches in a row there is no cap.
+// - If no entry is unapplied, the estimate is now. The next write is then admitted, and measures `cost_` anew.
 Instant WriteQueue::earliest_answer() const {
   if (unapplied() == 0) return loop_.now();
   const auto wait = [this](Duration cost) { return cost * static_cast<std::int64_t>(unapplied() + 1) * 3 / 2; };
   return loop_.now() + std::max(std::min(wait(cost_), unapplied_time_max * 2), wait(lasting_cost_));
 }
 
-// True if the write cannot be answered by its deadline and may be refused. A request is never too late if
-// Machine::outlives_deadline() holds for one of its entries.
+// True if the write should be refused because its deadline is not after `earliest`, the estimated time of its answer.
+// False if one of its entries must be applied even after the deadline (Machine::outlives_deadline).
 bool WriteQueue::is_too_late(Waiting& write, Instant earliest) const {
   if (write.outlives_deadline || earliest < write.deadline) return false;
   const Machine& machine = node_.runner().machine();
@@ -205,8 +209,8 @@ void WriteQueue::enqueue(Waiting write) {
                     : waiting_.push(flow, bytes, std::move(write), of_machine);
 }
 
-// Refuses writes from the back of the queue, which holds the newest write of the caller with the longest backlog. A
-// write with the Flow `after_all` may be at the back too, but its caller has no backlog, so that write stays.
+// Refuses writes while the queue is too full. It takes them from the back, where the caller with the longest backlog
+// has its newest write. A write of the flow `after_all` is at the back only to keep its order, so it is never refused.
 void WriteQueue::refuse_excess() {
   std::vector<Waiting> spared;
   for (; is_overfull(); count_memory()) {
@@ -232,8 +236,8 @@ void WriteQueue::refuse(Waiting write, const char* why) {
   });
 }
 
-// Moves waiting writes into the log while the limits allow it. A request that has entered the log in part keeps its
-// place in the queue, so other flows may come between its parts.
+// Moves waiting writes into the log while the limits allow it. If only some entries of a request fit, the rest keeps
+// its place in the queue. Writes of other callers may then enter the log between the parts.
 void WriteQueue::release() {
   while (!waiting_.empty()) {
     Waiting& first = waiting_.front();
@@ -281,7 +285,9 @@ void WriteQueue::arm() {
   timer_ = loop_.wake_at(loop_.now() + waiting_sweep_interval, [this] {
     timer_ = {};
     sweep();
-    release();  // capacity also frees up with time, if the node refuses writes, or if it no longer leads
+    // Besides on_applied(), this timer must release writes too: the limits also relax as time passes, when the node
+    // refuses writes, and when it stops leading.
+    release();
     arm();
   });
 }
@@ -290,8 +296,8 @@ void WriteQueue::sweep() {
   const Instant earliest = earliest_answer();
   const auto is_late = [&](Waiting& write) { return is_too_late(write, earliest); };
   for (Waiting& write : waiting_.take_if(is_late)) refuse(std::move(write), too_late);
-  // If commands have become much slower, queue the waiting writes again at the current cost. Otherwise they would keep
-  // their low costs, and stay ahead of all later writes.
+  // The queue orders writes by the cost that they had when they were queued. If commands have become much slower since,
+  // queue the writes again at the current cost. Otherwise they would stay ahead of all later writes.
   if (command_cost() <= lowest_command_cost_ * cost_rise_max) return;
   for (Waiting& write : waiting_.take_all()) enqueue(std::move(write));
 }

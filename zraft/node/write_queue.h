@@ -48,7 +48,8 @@ class WriteQueue {
   void propose(const Flow& flow, raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {},
                Binding binding = {});
   void propose_all(const Flow& flow, raft::EntryType type, raft::Batch batch, Instant deadline, Done done);
-  // The values of Flow::kind, which says what kind of id Flow::caller is.
+  // The values of Flow::kind. They say whether Flow::caller identifies a session, a connection (`link`) or a user
+  // inside this process (`handle`). `barrier` is only for `after_all`.
   enum Kind : std::uint8_t { session, link, handle, barrier };
   // A write of this flow enters the log after all writes that are already waiting. A full queue does not refuse it.
   static constexpr Flow after_all{.kind = barrier};
@@ -66,7 +67,7 @@ class WriteQueue {
     raft::EntryType type = raft::EntryType::command;
     Bytes data = {};
     Instant deadline = {};
-    Done done = nullptr;  // moves to `parts` when the first part is proposed
+    Done done = nullptr;  // the caller's callback; if the entries are proposed in parts, it moves to `parts`
     Piece command = {};
     Binding binding = {};
     // The next three fields are for propose_all(), whose entries may enter the log in several parts.
@@ -74,7 +75,9 @@ class WriteQueue {
     std::shared_ptr<Parts> parts = nullptr;
     std::size_t proposed = 0;
     std::size_t bytes = data.size() + command.bytes.size() + batch.bytes();
-    bool outlives_deadline = false;  // caches Machine::outlives_deadline(); set only once the write is late
+    // True if the write must be applied even after its deadline (Machine::outlives_deadline). It is determined only
+    // once the write is late.
+    bool outlives_deadline = false;
   };
 
   // Entries that follow each other in the log.
@@ -92,7 +95,8 @@ class WriteQueue {
   void note_next_entries(std::size_t count, std::size_t bytes);
   void forget_applied();
   void keep(Waiting write);
-  // Returns the time of the state machine for one command, converted to bytes for the FairQueue.
+  // Returns the time that the state machine needs for one command, converted to bytes, because `waiting_` measures the
+  // cost of a write in bytes.
   [[nodiscard]] std::uint64_t command_cost() const;
   void enqueue(Waiting write);
   void refuse_excess();
@@ -107,16 +111,17 @@ class WriteQueue {
   Loop& loop_;
   Node& node_;
   const Allowance* const memory_;
-  std::unique_ptr<Allowance::Charge> charge_;  // null while no write waits
+  std::unique_ptr<Allowance::Charge> charge_;  // counts the waiting writes against `memory_`; null while none waits
   ByteWindow window_;
   RoundTrip round_trip_{loop_, node_};
-  std::size_t allowance_ = allowance_first;  // the limit for unapplied entries
-  Duration cost_;                            // the time per command in the last batch
+  std::size_t allowance_ = allowance_first;  // how many entries from this queue may be in the log and not yet applied
+  Duration cost_;                            // the state machine's time per command in the last batch
   Duration lasting_cost_;                    // the lower `cost_` of the last two batches
-  Queue<Run> runs_;                          // the unapplied entries that came through here
+  Queue<Run> runs_;                          // the index ranges of the unapplied entries that came from this queue
   std::size_t in_runs_ = 0;
   FairQueue<Waiting> waiting_;
-  std::uint64_t lowest_command_cost_ = 0;  // of the writes that have entered `waiting_` since it was empty
+  // The lowest command_cost() with which a write was queued since `waiting_` was last empty.
+  std::uint64_t lowest_command_cost_ = 0;
   bool is_release_posted_ = false;
   TimerId timer_;
   Lifetime lifetime_;

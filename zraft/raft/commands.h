@@ -47,7 +47,8 @@ class Commands {
   };
 
   Commands() = default;
-  // Requires: `packed` has exactly `count` commands. If `packed` has no owner, the caller keeps the bytes alive.
+  // Requires: `packed` holds exactly `count` commands, each after its length. If `packed.owner` is null, the caller
+  // keeps the bytes alive.
   Commands(Piece packed, std::size_t count) : packed_(std::move(packed)), count_(count) {}
   Commands(std::initializer_list<BytesView> commands) : count_(commands.size()) {
     Bytes packed;
@@ -60,7 +61,7 @@ class Commands {
     for (std::size_t left = count; left > 0 && !from.failed(); --left) from.bytes();
     return from.failed() ? Commands() : Commands(Piece{nullptr, all.substr(0, all.size() - from.left())}, count);
   }
-  // Writes one command, and returns the place after it.
+  // Writes the length and the bytes of `command` at `to`. Returns the address after them.
   static char* pack(BytesView command, char* to) {
     const std::uint32_t length = little_endian(static_cast<std::uint32_t>(command.size()));
     std::memcpy(to, &length, sizeof length);
@@ -69,7 +70,8 @@ class Commands {
 
   [[nodiscard]] bool empty() const { return count_ == 0; }
   [[nodiscard]] std::size_t size() const { return count_; }
-  [[nodiscard]] std::size_t bytes() const { return packed_.bytes.size() - (count_ * length_size); }  // without lengths
+  // Returns the total size of the commands, without their length prefixes.
+  [[nodiscard]] std::size_t bytes() const { return packed_.bytes.size() - (count_ * length_size); }
   [[nodiscard]] const Piece& packed() const { return packed_; }
   [[nodiscard]] Iterator begin() const { return Iterator(packed_.bytes.data()); }
   [[nodiscard]] Iterator end() const { return Iterator(packed_.bytes.data() + packed_.bytes.size()); }
@@ -97,10 +99,12 @@ struct Batch {
   Bytes head = {};               // the head of the first entry
   std::uint16_t counter_at = 0;  // the offset of the counter in `head`; 0 if there is no counter
   Commands commands = {};
-  bool shares_records = true;  // false: each entry gets a record of its own, as before version 13
+  // True if several entries may be encoded in one Record. If false, each entry gets its own, as before version 13.
+  bool shares_records = true;
 
   [[nodiscard]] std::size_t size() const { return commands.size(); }
-  [[nodiscard]] std::size_t bytes() const { return (head.size() * size()) + commands.bytes(); }  // of all payloads
+  // Returns the total size of the payloads of all entries.
+  [[nodiscard]] std::size_t bytes() const { return (head.size() * size()) + commands.bytes(); }
   // Removes the first `count` entries, and returns them. Requires: count <= size().
   Batch take(std::size_t count) {
     Batch taken{.head = head, .counter_at = counter_at, .commands = commands.take(count)};

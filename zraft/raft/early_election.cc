@@ -30,8 +30,8 @@ bool Core::is_in_early_election() const { return early_election_ && now_ < early
 
 bool Core::competes_early() const { return is_in_early_election() && early_election_->competes && can_campaign(); }
 
-// Begins an election that does not wait for the timers. Returns false, and begins none, while this member's promise for
-// a leader's lease still holds (thesis 6.4.1).
+// Begins an election that does not wait for the election timeout. Returns false, and begins none, while this member is
+// bound by its promise to elect nobody else during a leader's lease (thesis 6.4.1).
 bool Core::begin_early_election(NodeId gone) {
   if (now_ < config_.promised_until || (config_.lease_reads && is_protecting_leader())) return false;
   early_election_ = {.gone = gone, .end = now_ + config_.election_timeout};
@@ -51,8 +51,8 @@ void Core::on(const LookForLeader& /*input*/) {
   look_for_leader();
 }
 
-// Notes that `voter` has no leader. Sends `voter` this member's own search for a leader again, because `voter` may have
-// been down the first time.
+// Notes that `voter` has no leader. This member has asked all voters for the leader before, but `voter` may have been
+// down then. So it sends that request to `voter` again.
 void Core::note_leaderless(NodeId voter) {
   if (!leaderless_voters_ || !membership().is_voter(voter) || is_among(*leaderless_voters_, voter)) return;
   leaderless_voters_->push_back(voter);
@@ -63,8 +63,9 @@ void Core::note_leaderless(NodeId voter) {
   if (std::ranges::none_of(membership().members, may_lead) && begin_early_election({})) leaderless_voters_.reset();
 }
 
-// True if this member ranks above `rival`. Two members with the same last entry have the same membership, so they agree
-// on the ranking. Ties are broken differently in each group, which spreads the leaders of many groups over the nodes.
+// True if this member is a better candidate than `rival`: by its last entry, then by priority, then by a hash. Two
+// members with the same last entry know the same priorities, so they agree on the result. The hash differs in each
+// group, which spreads the leaders of many groups over the nodes.
 bool Core::is_better_than(NodeId rival, const RequestPreVote& request) const {
   const auto rank = [this](NodeId id, Position last) {
     const Member* const member = membership().find(id);
@@ -74,8 +75,8 @@ bool Core::is_better_than(NodeId rival, const RequestPreVote& request) const {
   return request.proposed == Term{} || rank(rival, request.last) < rank(config_.self, log_.last());
 }
 
-// Called when `rival` requests a pre-vote or searches for a leader. Returns true if this member campaigns instead of
-// `rival`.
+// Called when `rival` requests a pre-vote, or asks who leads. Returns true if this member is in an early election (one
+// that skips the timeout) and is the better candidate, so that it campaigns instead of `rival`.
 bool Core::compete_with(NodeId rival, const RequestPreVote& request) {
   if (!competes_early()) return false;
   const auto* const role = std::get_if<Candidate>(&role_);
@@ -86,7 +87,8 @@ bool Core::compete_with(NodeId rival, const RequestPreVote& request) {
     return false;
   }
   if (role == nullptr) ask_again_early();
-  // Ask the rival again: it may have refused the first request before its own early election began.
+  // Ask the rival for its pre-vote again. It may have refused the first request because it still believed in the old
+  // leader.
   if (asks_for_pre_votes && !is_among(role->granted, rival)) send(rival, request_for_pre_vote());
   return true;
 }

@@ -18,18 +18,19 @@ constexpr std::int64_t timeouts_without_service = 4;  // election timeouts after
 bool Core::can_serve(const Progress& progress) const { return can_vote(progress) && progress.pace().keeps_up(); }
 
 // True if this leader's state machine is far behind that of another voter, because it hangs or replays a long log. The
-// lag is measured in rounds: a round ends when this machine has applied what the fastest one had at the round's start
-// (pace.h). One round that takes the time limit counts. Two consecutive rounds of half the limit count too, because the
-// node refuses writes to keep the backlog of a slow machine short.
+// lag is measured in rounds (pace.h): a round ends when this machine has applied what the fastest machine had applied
+// at the round's start. The leader is late if the current round has reached the time limit. It is also late if two
+// rounds in a row reach half the limit, because the node refuses writes to keep a slow machine's rounds short.
 bool Core::is_late(const Leader& role) const {
   const Duration time_limit = config_.election_timeout * timeouts_without_service;
   return (role.pace.was_slow() ? time_limit / 2 : time_limit) <= role.pace.lag(now_);
 }
 
-// Chooses the target of a handover. Prefers a voter for which can_serve() holds, then a log that is not full, then a
-// high priority, then a long log. When the group has just woken from idleness, no voter has answered yet;
-// drive_handover() waits for the answers. A voter with priority 0 is chosen only if this leader's state machine lags
-// (is_late).
+// Chooses the target of a handover. In this order, it prefers a voter that can_serve() clients, one whose log is not
+// full, one with a higher priority, and one with a longer log. A voter with priority 0 is chosen only if this leader's
+// state machine lags (is_late).
+// can_serve() depends on recent answers, and there are none just after the group was idle. drive_handover() then waits
+// for them.
 std::optional<NodeId> Core::successor(const std::function<bool(NodeId)>& is_allowed) const {
   const auto* role = std::get_if<Leader>(&role_);
   if (role == nullptr) return std::nullopt;
@@ -52,7 +53,7 @@ void Core::on(const Transfer& input) {
   if (role == nullptr) return refuse(Code::not_leader);
   if (role->handover) return refuse(Code::busy);
   const auto target = input.target ? input.target : successor();
-  // The target must be able to lead (P70 in test/pitfalls.md).
+  // The target must be another voter, or the handover would block writes in vain (P70 in test/pitfalls.md).
   const bool can_lead = target && *target != config_.self && std::ranges::binary_search(membership().voters, *target);
   if (!can_lead) return refuse(input.target ? Code::bad_request : Code::timeout);
   hand_over(*role, {.target = *target, .id = input.id, .is_named = input.target.has_value()});
@@ -62,8 +63,8 @@ void Core::hand_over(Leader& role, Handover handover) {
   handover.end = now_ + config_.election_timeout;
   role.handover = handover;
   tell(Event::Kind::hands_over, handover.target);
-  // The target may only seem unable to serve because the leader is new or was idle. A heartbeat gets a fresh answer
-  // now.
+  // can_serve() may be false only because this leader is new or was idle, and has no recent answer from the target. A
+  // heartbeat gets such an answer now.
   if (!can_serve(*role.progresses.find(handover.target))) role.heartbeat_wanted = true;
   drive_handover(role);
 }
@@ -95,12 +96,13 @@ void Core::drive_handover(Leader& role) {
   send(handover.target, TimeoutNow{target->pace().applied()});
 }
 
-// Hands over without a request:
-// - if the log has been full for four election timeouts. A leader that cannot write snapshots cannot drop its log.
-// - if the state machine lags that long behind the state machine of another voter.
-// - to a member with a higher priority, when it is up to date.
+// Hands over the leadership on this leader's own initiative, in three cases:
+// - Its log has been full for four election timeouts, for example because it cannot write snapshots.
+// - Its state machine has lagged for that long behind the state machine of another voter.
+// - A voter with a higher priority is up to date.
 void Core::give_way(Leader& role, const Tick& tick) {
-  // After a long query, measure the lag anew, so that the state machine has time to catch up.
+  // A long query keeps the state machine from applying entries. So the measurement of its lag restarts while one runs,
+  // which gives the machine time to catch up afterwards.
   if (tick.runs_long_query) role.pace = {};
   role.pace.note(applied_, role.front, now_, config_.election_timeout);
   if (role.handover || now_ < role.handover_pause || !membership().is_voter(config_.self)) return;
@@ -117,9 +119,9 @@ void Core::give_way(Leader& role, const Tick& tick) {
 }
 
 // Hands over if the leader's disk stalls, because a leader answers a write only when the entry is durable in its own
-// log. If the other voters have committed entries that this disk has not stored for an election timeout, their disks
-// work. One of them can then lead without waiting for its own timeout. These voters must have been ahead for half an
-// election timeout, or a group whose disks are all slow would pass the leadership around.
+// log. The disk counts as stalled if it has not stored entries for an election timeout, and the other voters have
+// committed them. Their disks work, so one of them can lead at once. They must also have been ahead for half an
+// election timeout. Otherwise a group whose disks are all slow would pass the leadership around.
 void Core::leave_stalled_disk(Leader& role) {
   if (role.handover || disk_answers() || commit_ <= promises_.durable()) return;
   if (role.pace.lag(now_) < config_.election_timeout / 2) return;

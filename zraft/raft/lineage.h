@@ -15,21 +15,22 @@
 
 namespace zraft::raft {
 
-// A recovered group records the group `former`, whose place it takes, as an id in its list of removed members. Returns
-// that id. It is scrambled, because programs may give both groups and members small ids.
+// Returns the pseudo member id that stands for the group `former`. A group that was recovered from `former` keeps this
+// id in its list of removed members. The id is a hash, so that it does not collide with a real member id if a program
+// gives small ids to both groups and members.
 [[nodiscard]] inline NodeId mark_of(GroupId former) { return {Random(former.value).next() | 1}; }
 
 [[nodiscard]] inline bool was_removed(const Membership& membership, NodeId id) {
   return std::ranges::find(membership.removed, id) != membership.removed.end();
 }
 
-// True if the group of this membership has taken the place of `former`, directly or after further recoveries.
+// True if the group of this membership was recovered from the group `former`, directly or through several recoveries.
 [[nodiscard]] inline bool continues(const Membership& membership, GroupId former) {
   return was_removed(membership, mark_of(former));
 }
 
-// Returns an id to store in the list of removed members. The id records that `founder` has started the group alone in
-// this term, while the other members had no log (replacement.cc).
+// Returns a pseudo member id to store in the list of removed members. It records that `founder` has started the group
+// alone in `term`, while the other members had no log (replacement.cc).
 [[nodiscard]] inline NodeId founder_mark(NodeId founder, Term term) {
   constexpr std::uint64_t tag = 0xf0'04'de;
   return {(tag << 40U) | (Random(Random(founder.value).next() ^ term.value).next() >> 24U)};
@@ -44,8 +45,8 @@ namespace zraft::raft {
   return founder == membership.voters.end() ? NodeId{} : *founder;
 }
 
-// True if a member whose log ends in `last_term` must not campaign, because it may be missing a membership change by
-// the founder, the member that has started the group alone.
+// True if the member `self`, whose log ends in `last_term`, must not campaign yet. That is so if another member has
+// started the group alone in that term, because `self` may then be missing membership changes by that founder.
 [[nodiscard]] inline bool waits_for_founder(const Membership& membership, NodeId self, Term last_term) {
   const NodeId founder = founder_in(membership, last_term);
   return founder != NodeId{} && founder != self;

@@ -20,7 +20,7 @@ bool Core::shrink_log_to(std::size_t bytes_max) {
   free_to_ = std::max(free_to_, snapshot_.last.index);
   cut_log();
   if (log_.bytes() <= bytes_max) return true;
-  // A snapshot is expensive, so it waits until it frees half of the log.
+  // A snapshot is expensive, so one is requested only if it would free at least half of the log.
   if (snapshot_.last.index < applied_ && log_.bytes_after(applied_) <= log_.bytes() / 2) out_.needs_snapshot = true;
   return false;
 }
@@ -29,8 +29,8 @@ static std::size_t nearly_full(const Config& config) { return config.log_bytes_m
 
 bool Core::has_room() const { return log_.bytes() <= nearly_full(config_); }
 
-// Shrinks a nearly full log, or requests a snapshot, because no leader hands over to a member whose log is full. This
-// cannot wait for new entries to trigger it: a leader that is stuck sends none.
+// Shrinks a nearly full log, or requests a snapshot, so that this member can take over: a leader does not hand over to
+// a member whose log is full. New entries trigger the same shrinking, but a leader that is stuck sends none.
 void Core::make_room_to_lead() { static_cast<void>(shrink_log_to(nearly_full(config_))); }
 
 // `taken`: the size of the entries that are about to be appended before this one.
@@ -52,10 +52,10 @@ Code Core::may_append(Leader& role, std::size_t payload_size, std::size_t taken)
 }
 
 // Returns how many of the first entries of `append` a follower accepts although its log is full.
-// Thesis 3.6.2: a new leader commits nothing until a majority has its first entry, and so all entries before it. After
-// a restart, nobody knows what is committed, so no snapshot can free memory for these earlier entries. The log still
-// stays bounded, because they all fit in the leader's memory. Also, a member whose log is mostly committed accepts no
-// command beyond its limit.
+// Thesis 3.6.2: a new leader commits nothing until a majority has its first entry, and so all entries before it. A
+// follower must therefore accept these earlier entries. It cannot free memory for them with a snapshot, because after a
+// restart it does not know what is committed. Its log still stays bounded, because the entries all fit in the leader's
+// memory. A follower whose log is mostly committed can take a snapshot, so it accepts no command beyond its limit.
 std::size_t Core::count_exempt(Term term, const Append& append) const {
   const Index commit = std::max(commit_, std::min({append.commit, append.previous.index, log_.last().index}));
   const bool is_mostly_uncommitted = log_.bytes_after(commit) * 2 >= log_.bytes_after(snapshot_.last.index);

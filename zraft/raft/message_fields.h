@@ -11,7 +11,7 @@
 
 namespace zraft::raft {
 
-// The message types must not change if the variant is reordered.
+// A message's position in the variant Body is its type number on the wire, so the variant must not be reordered.
 static_assert(is_alternative<1, Body, RequestPreVote> && is_alternative<2, Body, PreVote> &&
               is_alternative<3, Body, RequestVote> && is_alternative<4, Body, Vote> &&
               is_alternative<5, Body, Append> && is_alternative<6, Body, Appended> &&
@@ -34,7 +34,7 @@ struct MessageFields {
     fields(self.granted);
     fields.ending(self.is_incomplete, std::identity());
   }
-  // The caller encodes the entries.
+  // Covers only the fixed fields of an Append. The caller encodes its entries separately.
   static void list(Is<Append> auto& self, auto& fields) { fields(self.previous, self.commit); }
   static void list(Is<Appended> auto& self, auto& fields) {
     fields(self.match, self.round);

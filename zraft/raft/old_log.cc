@@ -20,7 +20,8 @@ void Core::catch_up(Progress& progress) {
   out_.old_reads.push_back({.member = progress.id(), .bound = progress.bound()});
 }
 
-// Sends the entries that were read from the disk. If they are outdated, the next output requests a new read.
+// Sends a lagging member the entries that were read for it from the disk. If the member needs other entries by now,
+// nothing is sent, and the next Output requests a new read.
 void Core::on(const OldEntries& input) {
   auto* const role = std::get_if<Leader>(&role_);
   Progress* const progress = role == nullptr ? nullptr : role->progresses.find(input.member);
@@ -39,9 +40,10 @@ void Core::on(const OldEntries& input) {
   send(input.member, Append{.previous = *input.previous, .commit = commit_, .entries = input.entries});
 }
 
-// Detects a lost append by sending an empty one, which the member rejects if earlier entries are missing (P32 in
-// test/pitfalls.md). If the entries in flight came from memory and were dropped since, their term is unknown, so the
-// leader probes again.
+// Detects a lost append to a member that needs entries that are no longer in the leader's memory. The leader sends an
+// empty append, which the member rejects if earlier entries are missing (P32 in test/pitfalls.md). That append needs
+// the term of the last entry sent. The term is unknown if that entry was sent from memory and the log was compacted
+// since. The leader then probes the member again instead.
 void Core::look_for_lost_message(Progress& progress) {
   if (!reads_old_log_ || progress.can_send(config_.replication)) return;
   const std::optional<Position> previous = progress.old_previous();

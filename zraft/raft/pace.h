@@ -16,8 +16,9 @@ namespace zraft::raft {
 
 class Pace {
  public:
-  // Records that the member has applied the log up to `applied`, and the fastest member up to `front`. A round ends
-  // when the member reaches the `front` of the round's start. The member keeps up if its rounds take less than `limit`.
+  // Records that the member has applied the log up to `applied`, and the fastest member up to `front`. Progress is
+  // measured in rounds: a round ends when the member has applied what the fastest member had at the round's start. The
+  // member keeps up if its rounds take less than `limit`.
   void note(Index applied, Index front, Instant now, Duration limit) {
     // `applied` is below `applied_` if the member has restarted.
     const bool is_in_time = began_ && now - *began_ < limit && applied_ <= applied;
@@ -35,8 +36,9 @@ class Pace {
 
   [[nodiscard]] Index applied() const { return applied_; }
   [[nodiscard]] bool keeps_up() const { return keeps_up_; }
-  [[nodiscard]] bool was_slow() const { return was_slow_; }  // the last round took at least twice its limit
-  // For how long the member has been working on this round.
+  // True if the member's last round of catching up took at least twice the `limit` that note() was given.
+  [[nodiscard]] bool was_slow() const { return was_slow_; }
+  // For how long the member has been trying to reach `target_`, an index that the fastest member had already applied.
   [[nodiscard]] Duration lag(Instant now) const { return began_ && applied_ < target_ ? now - *began_ : Duration{}; }
 
  private:

@@ -33,8 +33,8 @@ bool Core::drops_only_lost(const Reconfigure& input) const {
 }
 
 // True while a single-step change from three voters to two may be uncommitted. The two other voters of the previous
-// membership may then still form a majority without this member. The rules for two voters do not apply then, because
-// they require that this member is in every majority.
+// membership may then still form a majority without this member. So this member must not yet continue alone as the
+// survivor of two voters, which is safe only if it is in every majority.
 bool Core::may_have_third_voter() const {
   if (log_.membership_index() <= commit_ || membership().is_joint() || membership().voters.size() != 2) return false;
   return log_.membership_at(log_.membership_index() - 1).membership.voters.size() > 2;
@@ -48,9 +48,9 @@ bool Core::succeeds_voter(NodeId learner) const {
   return membership().voters.size() < before.voters.size() && before.find(learner) == nullptr;
 }
 
-// True if this member and `lost` are the only two voters, and this member may continue alone. A member that has
-// restarted may itself be the one whose disk was missing, and the other voter may have continued alone. So only a
-// member that has had a leader since its start can be sure that it is the survivor.
+// True if this member and `lost` are the only two voters, and this member may continue alone. This requires that it has
+// had a leader since its start. Otherwise the other voter may have declared this member lost while it was down, and may
+// have continued alone itself.
 bool Core::is_survivor_of(NodeId lost) const {
   const Membership& now = membership();
   if (!is_one_of_two(now, config_.self, lost)) return false;
@@ -84,8 +84,8 @@ void Core::replace_without_leader(const Reconfigure& input) {
   adopt(role, single_step(membership(), std::move(wanted)));
 }
 
-// Appends a membership before the group's first election, as the member that has started the group alone. The entry
-// counts among the group's first entries, which no leader has sent, so it has the same term as they do.
+// Appends a membership before the group's first election. Only the founder does this, the member that has started the
+// group alone. The entry gets the same term as the group's initial entries, because no leader has sent it either.
 void Core::append_as_founder(const Membership& wanted) {
   Bytes payload;
   encode(wanted, payload);
@@ -95,9 +95,9 @@ void Core::append_as_founder(const Membership& wanted) {
   tell(Event::Kind::adopts_membership, {}, position);
 }
 
-// Returns the log index of the newest membership that this member knows to be committed, for show_membership(). Returns
-// 0 if that membership cannot prove that `other` runs on an old copy of its disk: if it is the group's first
-// membership, or if `other` is its only voter.
+// Returns the log index of the newest membership that this member knows to be committed. show_membership() sends it to
+// `other`, so that `other` can detect that it runs on an old copy of its disk. Returns 0 if the index is useless for
+// that: if it is that of the group's first membership, or if `other` is the only voter in it.
 // A change begins only after the previous change is committed. So the next-to-last membership of the log is committed
 // even while the commit index is unknown, as after a restart.
 Index Core::membership_to_show(NodeId other) const {
@@ -107,17 +107,17 @@ Index Core::membership_to_show(NodeId other) const {
   return index <= Index{1} || votes_alone ? Index{} : index;
 }
 
-// Tells `to` the index of a committed membership. If `to` runs on an old copy of its disk, from when it was the only
-// voter, it lacks that membership and stops (is_old_copy). A member tells each new leader, and tells all voters before
-// each request for pre-votes.
+// Tells `to` the index of a committed membership. `to` may run on an old copy of its disk, from when it was the only
+// voter. It then lacks that membership, and stops (is_old_copy). A member sends this to each new leader, and to all
+// voters before each request for pre-votes.
 void Core::show_membership(NodeId to) {
   const Index index = membership_to_show(to);
   if (index != Index{}) send(to, RequestPreVote{.proposed = hard_.term, .last = log_.last(), .membership = index});
 }
 
-// True if the message proves that this member, the only voter, runs on an old copy of its disk. The only voter takes
-// part in every election and every commit, so only an old disk explains why it has missed one. Such a member commits
-// entries of its own as soon as it starts, so no leader can repair it.
+// True if the message proves that this member, which believes that it is the only voter, runs on an old copy of its
+// disk. An only voter takes part in every election and every commit. So if the message shows one that it has missed,
+// its disk must be old. No leader can repair such a member, because it commits entries of its own as soon as it starts.
 bool Core::is_old_copy(const Message& message) const {
   if (!is_only_voter() || hard_.is_incomplete) return false;
   if (is_of_leader(message)) {

@@ -27,7 +27,8 @@ Result<> check_shared(const KnownRoles& known, const net::Requesters& clients, c
   return {};
 }
 
-// Checks the request of one client. Returns Verdict::lease_keys.
+// Checks the request of one client. Returns the key prefixes to which the keys of the request's leases are restricted,
+// or none if there is no restriction (Verdict::lease_keys).
 Result<std::vector<kv::KeyPrefix>> check_alone(const Rights& rights, const node::Principal& client,
                                                const net::RequestBody& request, const Result<KeyFinder>& keys) {
   const Result<> whole = check_access(rights, &client, request, keys);
@@ -50,8 +51,8 @@ Result<std::vector<kv::KeyPrefix>> check_alone(const Rights& rights, const node:
 
 }  // namespace
 
-// A node that has left the group `_roles`, which stores the roles, learns of their changes too late. So for the clients
-// of its front ends (HTTP and etcd's API), the roles count as unknown.
+// The group `_roles` stores the roles. A node that has left this group learns of role changes too late. So it treats
+// the roles as unknown for the clients of its HTTP and etcd ports.
 Rights rights_of(const KnownRoles& known, const net::Requester& client) {
   if (known.has_left && client.way == Way::front_end) return {.kind = Rights::Kind::unknown};
   return rights_of(known, &client.certificate, client.way == Way::link_of_node);
@@ -87,12 +88,14 @@ Result<Verdict> Guard::admit(const Caller& caller, net::RequestBody& request, In
     if (!lease_keys) return refuse(caller, lease_keys.error(), now);
     verdict.lease_keys = std::move(*lease_keys);
     is_of_front_end ? open_sessions_to_admin(rights, request) : sign(rights, &client->certificate, request);
-    // While the roles are unknown, the client may no longer be an admin. So it may not declare the whole group
-    // destroyed (`ends_group`). The roles then end only when every member of the group `_roles` has been destroyed.
+    // While the roles are unknown, the client may no longer be an admin. So its claim that the whole group is being
+    // destroyed (`ends_group`) is ignored. The roles then stay in force until every member of the group `_roles`, which
+    // stores them, has been destroyed.
     auto* const destruction = std::get_if<net::DestroyPeer>(&request);
     if (destruction != nullptr && rights.kind == Rights::Kind::repairs) destruction->ends_group = false;
   }
-  // The front end is about to forward this request to another node, so that node checks the effect on the roles.
+  // This node's HTTP or etcd server is about to forward the request to another node. That node will run
+  // check_effect_on_roles(), so it is skipped here.
   if (is_of_front_end && caller.sender() == nullptr && group_of(request) != roles_group) return verdict;
   const Result<> harmless = check_effect_on_roles(known, client == nullptr ? nullptr : &client->certificate, request);
   if (!harmless) return fail(harmless);
@@ -103,8 +106,8 @@ Result<> Guard::admit_to_snapshot(const Caller& caller, Instant now) {
   if (const Result<> open = check_peers_only(caller); !open) return refuse(caller, open.error(), now);
   for (const auto& client : caller.requesters()) {
     KnownRoles known = *roles();
-    // A damaged member must be able to fetch a snapshot while the roles are unknown. So another node is checked against
-    // the newest roles on this node's disk, if there are any.
+    // A damaged member must be able to fetch a snapshot even while this node cannot confirm the current roles. So a
+    // request from another node is checked against the newest roles on this node's disk, if there are any.
     if (client->way == Way::link_of_node && !known.roles.empty()) known.state = KnownRoles::State::known;
     const Result<> allowed = check_snapshot_access(rights_of(known, *client), &client->certificate);
     if (!allowed) return refuse(caller, allowed.error(), now);

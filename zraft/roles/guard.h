@@ -28,7 +28,7 @@
 
 namespace zraft::roles {
 
-// Who has sent a request to a host.
+// Identifies who has sent a request to this node.
 class Caller {
  public:
   // The caller of a request that this process makes for its own work. Such a request is always allowed.
@@ -37,9 +37,9 @@ class Caller {
   Caller(std::shared_ptr<const node::Principal> sender, net::Requesters requesters, std::uint64_t link = 0)
       : sender_(std::move(sender)), requesters_(std::move(requesters)), link_(link), is_this_node_(false) {}
 
-  // The certificate of the other side of the connection, or of the front end (the server for HTTP or etcd's API). Null:
-  // the sender is a node without a certificate. Principal::may_be_host is set only if the sender has also introduced
-  // itself as a node.
+  // The certificate of the direct sender: the other side of the connection, or the HTTP or etcd server that passes the
+  // request on. Null if the sender is a node without a certificate. Its Principal::may_be_host is set only if the
+  // sender has also introduced itself as a node.
   [[nodiscard]] const std::shared_ptr<const node::Principal>& sender() const { return sender_; }
   [[nodiscard]] const net::Requesters& requesters() const { return requesters_; }
   [[nodiscard]] std::uint64_t link() const { return link_; }  // the number of the connection; 0: inside this process
@@ -61,7 +61,8 @@ struct Verdict {
   // If not empty, the request is allowed only if the keys attached to its leases have these prefixes. Only the store
   // knows those keys, so the prefixes must reach the store as kv::Caller::lease_keys.
   std::vector<kv::KeyPrefix> lease_keys = {};
-  std::shared_ptr<const KnownRoles> roles = {};  // as of the decision; null if it did not depend on roles
+  // The roles on which the decision was based; null if it did not depend on roles.
+  std::shared_ptr<const KnownRoles> roles = {};
 };
 
 // A callback that writes the outcome of a request to the audit log. Null if the request is not audited.
@@ -83,20 +84,21 @@ class Guard {
 
   // --- decisions. Errors: denied, loading, and those of access.h ---
 
-  // Decides whether the request is allowed. `keys` finds the keys in a command of the group's state machine, or holds
-  // the reason why this node cannot. If the request concerns a session, admit() adds the client's name to the request,
-  // which limits the request to the sessions of that client.
+  // Decides whether the request is allowed. `keys` is the function that extracts the keys from a command of the group's
+  // state machine, or an error if this node has no such function. If the request concerns a session, admit() adds the
+  // client's name to the request, so that it can affect only that client's sessions.
   [[nodiscard]] Result<Verdict> admit(const Caller& caller, net::RequestBody& request, Instant now,
                                       const Result<KeyFinder>& keys = kv::key_finder());
-  // Decides whether a caller that has no member of the group may fetch a snapshot of it (FetchSnapshot).
+  // Decides whether a caller that is not a member of a group may fetch a snapshot of that group (FetchSnapshot).
   [[nodiscard]] Result<> admit_to_snapshot(const Caller& caller, Instant now);
   // Checks that a verdict still holds after a wait. Errors: busy, so that the client sends the request again.
   [[nodiscard]] Result<> confirm(const Verdict& verdict, const net::Requesters& clients) const;
 
   // --- for front ends ---
 
-  // Refuses a request that admit() would refuse now. Exception: while the host starts or forms its first group, a
-  // request is not refused with `loading`, because it can wait until the roles are known.
+  // Refuses a request that admit() would refuse now. While this node starts or forms its first group, the roles are
+  // unknown, and admit() returns `loading`. That error is not returned here, because the request can wait for the
+  // roles.
   [[nodiscard]] Result<> refuse_early(const net::Requesters& clients, net::RequestBody request, Instant now);
   // True while all reads and writes outside of the group `_roles` are allowed, and none of them is logged.
   [[nodiscard]] bool is_open() const { return is_open_; }
@@ -125,7 +127,7 @@ class Guard {
   mutable std::mutex mutex_;  // guards the members below
   std::shared_ptr<const KnownRoles> roles_ = std::make_shared<KnownRoles>(KnownRoles::State::unknown);
   Instant second_end_;
-  std::uint64_t logged_ = 0;  // the refusals counted in the current second
+  std::uint64_t logged_ = 0;  // the number of refused requests in the current second, to limit how many are logged
   std::uint64_t unreported_ = 0;
 };
 

@@ -21,12 +21,16 @@ namespace zraft::roles {
 enum class Need : std::uint8_t {
   nothing,
   read_keys,
-  write_keys,  // also `read` for the keys in conditions; applies to the keys of each named lease too
-  write_part,  // `write` for any part of the group; limited to the client's own sessions
+  // `write` for the keys that the request changes and for the keys attached to each lease that it names, and `read` for
+  // the keys in its conditions.
+  write_keys,
+  write_part,  // `write` for at least some keys of the group; allows only the client's own sessions
   read_group,
   write_group,
   read_all,  // `read` for all groups
-  repair,    // `admin`, for requests about this node's own member; works even while `_roles` has no leader
+  // `admin`, for a request about this node's own member of a group. Unlike Need::admin, it works even while the group
+  // `_roles`, which stores the roles, has no leader.
+  repair,
   admin,
 };
 [[nodiscard]] constexpr bool is_checked_by_port(Need need) { return need > Need::write_part; }
@@ -74,8 +78,9 @@ inline constexpr Right rights_table[] = {
     {Port::listen, "EnsureGroup", Need::repair, User::root},
     {Port::listen, "ChangeMembers", Need::admin, User::root},
     {Port::listen, "TransferLeadership", Need::admin, User::root},
-    {Port::listen, "PauseSpare", Need::admin, User::nobody},  // concerns no store, so etcd's users do not apply
-    // Needs no user, because etcd too upgrades by itself when all members run the new version.
+    // PauseSpare needs no etcd user, because it concerns no key-value store.
+    {Port::listen, "PauseSpare", Need::admin, User::nobody},
+    // UpgradeGroup needs no etcd user, because etcd itself upgrades without one once all members run the new version.
     {Port::listen, "UpgradeGroup", Need::admin, User::nobody},
 
     {Port::admin, "GET /", Need::nothing, User::nobody},
@@ -138,7 +143,8 @@ inline constexpr Right rights_table[] = {
     {Port::etcd, "Maintenance/Snapshot", Need::read_group, User::root},
     {Port::etcd, "Maintenance/Hash", Need::read_group, User::root},
     {Port::etcd, "Maintenance/HashKV", Need::read_group, User::root},
-    {Port::etcd, "Maintenance/Defragment", Need::read_group, User::root},  // implemented as a SaveSnapshot
+    // Defragment needs the same rights as SaveSnapshot, because it is implemented as that request.
+    {Port::etcd, "Maintenance/Defragment", Need::read_group, User::root},
     {Port::etcd, "KV/Compact", Need::write_group, User::root},
     {Port::etcd, "Maintenance/Alarm", Need::write_group, User::root},
     {Port::etcd, "Maintenance/Downgrade", Need::admin, User::root},

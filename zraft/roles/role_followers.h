@@ -14,7 +14,8 @@
 
 namespace zraft::roles {
 
-// Returns true if the client of a front end has lost a right in one change of the roles. Any thread may call it.
+// A function that describes one change of the roles. It returns true if that change has taken a right from `client`, a
+// client of the HTTP or etcd port. Any thread may call it.
 using HasLost = std::function<bool(const node::Principal& client)>;
 
 class RoleSubscribers {

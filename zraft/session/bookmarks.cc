@@ -19,9 +19,11 @@ namespace {
 constexpr BytesView bookmark_magic = "zraftbmk";
 constexpr std::uint16_t bookmark_format = 1;
 constexpr std::uint16_t format_with_journal = 2;
-// Each commit stores the sessions again, in its bookmark. They move to a journal file instead once they take
-// `small_sessions_bytes`, and all bookmarks together have stored `repeated_bytes_max` of them. A write to the journal
-// needs a sync, which costs about as much as storing `repeated_bytes_max`.
+// With each commit, the state machine stores a bookmark, which contains the sessions. Storing them again each time gets
+// expensive, so they move to a journal file once both of these hold:
+// - They take at least `small_sessions_bytes`.
+// - The bookmarks since the last move have stored `repeated_bytes_max` of session data in total. Storing that much
+//   costs about the same as the sync that a write to the journal needs.
 constexpr std::size_t small_sessions_bytes = std::size_t{16} << 10;
 constexpr std::uint64_t repeated_bytes_max = std::uint64_t{256} << 10;
 // The journal alternates between two files. It starts over in the other file when it has outgrown both
@@ -102,7 +104,8 @@ Result<Stored> Bookmarks::load() {
   Result<Bookmark> bookmark = decode_bookmark(*bytes);
   if (!bookmark && bookmark.error().code != Code::corrupt) return fail(bookmark);
   if (!bookmark) return Stored{.doubt = breach("bookmark() returns other bytes than commit() has got")};
-  // Return an error. Setting Stored::doubt instead would restore a snapshot over the state of another member.
+  // The stored state belongs to another member, so loading must fail. If it were only marked as untrusted
+  // (Stored::doubt), a snapshot would be restored over that member's state.
   if (bookmark->owner != place_.owner && bookmark->index != raft::Index{}) {
     return fail(Code::wrong_owner,
                 "open() of the state machine has opened the state of another member or group: keep each state in "
@@ -126,15 +129,16 @@ Result<> Bookmarks::load_journal(Bookmark& bookmark) {
   return {};
 }
 
-// Called after a commit. Moves the sessions from the bookmarks to the journal once storing them with each commit has
-// become too expensive. A failed write to the journal is no error: the next bookmarks just stay large.
+// Called after a commit. The state machine stores the sessions with each commit, in a bookmark. Once that has become
+// too expensive, this moves them to the journal file. A failed write to the journal is no error: the next bookmarks
+// just stay large.
 Result<> Bookmarks::write_journal_if_due(raft::Index index, SessionTable& table, BytesView sessions) {
   const bool is_due = sessions.size() >= small_sessions_bytes && repeated_bytes_ >= repeated_bytes_max;
   repeated_bytes_ = is_due ? 0 : repeated_bytes_ + sessions.size();
   if (!is_due || table.version() < versions::v12 || place_.journal.write == nullptr) return {};
   const bool goes_on = journal_ && journal_->size < std::max(small_journal_bytes, table.memory() * tables_in_journal);
-  // Sync the machine before the journal's other file is overwritten, so that no crash can bring back an old bookmark
-  // that refers to that file.
+  // The journal is about to start over in its other file, unless `goes_on`. Sync the state machine first. Otherwise a
+  // crash could bring back an old commit whose bookmark refers to the overwritten file.
   if (Result<> synced = goes_on ? Result<>() : sync(); !synced) return synced;
   const JournalEnd other{.file = static_cast<std::uint8_t>(journal_ ? 1 - journal_->file : 0), .index = {}};
   const Result<JournalEnd> end = goes_on ? append_to_journal(place_.journal, *journal_, sessions, index)
@@ -174,8 +178,8 @@ Result<node::SnapshotTask> Bookmarks::snapshot() {
   return task ? with_file(std::move(*task), node::bookmark_file, bookmark_) : std::move(task);
 }
 
-// Accepts a snapshot without a bookmark, as a plain StateMachine writes it. A program that switches to a
-// DiskStateMachine can thus still restore its old snapshots.
+// A DiskStateMachine's snapshot includes its bookmark (applied index and sessions), but a plain StateMachine's does
+// not. Both are accepted, so a program that switches to a DiskStateMachine can still restore its old snapshots.
 Result<> Bookmarks::restore(node::SnapshotReader& reader) {
   const Result<Bytes> captured = read_file(reader, node::bookmark_file);
   if (!captured && captured.error().code != Code::not_found) return fail(captured);

@@ -25,11 +25,13 @@
 
 namespace zraft::session {
 
-// What the host knows about the storage of a member.
+// Describes where a member's DiskStateMachine stores its state, and what the node knows about that state.
 struct DiskPlace {
   node::MachinePlace place = {};
-  std::uint64_t owner = 0;    // identifies the member
-  bool has_history = false;   // the state may contain commands: the member has some, and the directory has files
+  std::uint64_t owner = 0;  // identifies the member and its group, to detect a state that belongs to another member
+  // True if the stored state may contain applied commands: the member has commands in its log or snapshot, and the
+  // state machine's directory has files.
+  bool has_history = false;
   bool is_restoring = false;  // a restore has begun, and has not ended
   // Stores `is_restoring` durably. If this function is null, the flag is not stored.
   std::function<Result<>(bool is_restoring)> set_restoring = nullptr;
@@ -40,9 +42,9 @@ struct DiskPlace {
 struct Bookmark {
   std::uint64_t owner = 0;
   raft::Index index;
-  SessionTable table;  // empty if there is a journal
+  SessionTable table;  // the sessions; empty if they are stored in the journal file instead
   std::optional<JournalEnd> journal = {};
-  Bytes changes = {};  // the changes of the session table since the end of the journal
+  Bytes changes = {};  // with a journal: the encoded session changes that are newer than the journal
 };
 [[nodiscard]] Bytes encode_bookmark(std::uint64_t owner, raft::Index index, const SessionTable& table);
 // Decodes a bookmark; the bytes need not be valid. Errors: corrupt, unsupported.
@@ -71,10 +73,11 @@ class Bookmarks final : public MachineStorage {
 
   node::DiskStateMachine& machine_;
   DiskPlace place_;
-  Bytes bookmark_;  // the bookmark of the last commit
+  Bytes bookmark_;  // the bytes (applied index and sessions) last passed to DiskStateMachine::commit()
   bool is_read_back_ = false;
   std::optional<JournalEnd> journal_;
-  std::uint64_t repeated_bytes_ = 0;  // total size of the sessions in all bookmarks since the last journal write
+  // The bytes of session data that commits have stored since the sessions were last written to the journal file.
+  std::uint64_t repeated_bytes_ = 0;
   std::atomic<std::uint64_t> disk_bytes_ = 0;
 };
 

@@ -12,13 +12,15 @@
 namespace zraft::session {
 namespace {
 
-// The memory that an entry and a change need when they are reported to a watch, besides their keys and events. In a
-// packed block they need less.
+// The size that is counted for each entry and for each change, in addition to keys and events. It is the memory that
+// they need when they are reported to a watch; inside the history they may need less.
 constexpr std::size_t entry_overhead = 48;
 constexpr std::size_t change_overhead = 64;
-constexpr std::size_t packed_max = std::size_t{1} << 10;  // the largest entry that is packed
+// The changes of an entry are copied into a block that several entries share if their counted_size() is at most this.
+constexpr std::size_t packed_max = std::size_t{1} << 10;
 constexpr std::size_t block_max = std::size_t{8} << 10;
-constexpr std::size_t blocks_min = 32;  // minimum number of blocks in a full history, so that little is dropped at once
+// The history drops a whole block at a time. So blocks are small enough for a full history to have at least this many.
+constexpr std::size_t blocks_min = 32;
 
 }  // namespace
 
@@ -59,7 +61,8 @@ void ChangeHistory::count(std::size_t size) {
   }
 }
 
-// Reserves a block's memory only if the previous block is full, because there may be many groups with few changes.
+// Appends the changes of a small entry to the last block, or to a new one. A new block is allocated at its full size
+// only if the previous block has filled up, because a node may have many groups with few changes.
 void ChangeHistory::pack(raft::Index index, const std::vector<node::Change>& changes, std::size_t size) {
   const std::size_t block_size = std::min(block_max, bytes_max_ / blocks_min);
   if (blocks_.empty() || blocks_.back().large != nullptr) {

@@ -23,7 +23,7 @@ struct Changed {
   std::shared_ptr<const std::vector<node::Change>> changes;
 };
 
-// Return the size that one change, or all changes of one entry, count towards the limit of the history.
+// These return the bytes that one change, or all changes of one entry, count towards the history's size limit.
 [[nodiscard]] std::size_t counted_size(const node::Change& change);
 [[nodiscard]] std::size_t counted_size(const std::vector<node::Change>& changes);
 
@@ -37,9 +37,11 @@ class ChangeHistory {
   // All changes after this index are stored.
   [[nodiscard]] raft::Index known_from() const { return known_from_; }
 
-  // Both overloads return counted_size(). Requires: the indexes increase from call to call.
+  // Both overloads add the changes of one entry, and return their counted_size(). Requires: the indexes increase from
+  // call to call.
   std::size_t add(const Changed& entry);
-  std::size_t add(raft::Index index, std::vector<node::Change> changes);  // for changes that no watch shares
+  // This overload is for changes that are not already shared with a watch.
+  std::size_t add(raft::Index index, std::vector<node::Change> changes);
   // Forgets everything. The next changes are those after `index`.
   void begin_after(raft::Index index);
 
@@ -51,7 +53,8 @@ class ChangeHistory {
  private:
   struct Block {
     Bytes packed;  // for each entry: u64 index, u32 number of changes, and the key and the event of each
-    std::shared_ptr<const std::vector<node::Change>> large;  // instead of `packed`: one entry too large to copy
+    // If set, the block holds only these changes of one entry, which are too large to copy into `packed`.
+    std::shared_ptr<const std::vector<node::Change>> large;
     raft::Index last;
     std::size_t counted = 0;
   };
@@ -61,7 +64,7 @@ class ChangeHistory {
 
   const std::size_t bytes_max_;
   Queue<Block> blocks_;
-  std::size_t counted_ = 0;  // the counted size of all blocks
+  std::size_t counted_ = 0;  // the sum of counted_size() over all stored entries
   raft::Index known_from_;
 };
 

@@ -12,7 +12,7 @@ namespace zraft::session {
 
 constexpr const char* sessions_file = "zraft.sessions";
 
-// Files with this prefix hold log entries that follow the state of the snapshot (replay.h).
+// A snapshot may include log entries to apply after its state is restored (replay.h). Their files have this prefix.
 constexpr BytesView entries_file_prefix = "zraft.entries-";
 [[nodiscard]] inline bool is_entries_file(const std::string& name) { return name.starts_with(entries_file_prefix); }
 

@@ -19,7 +19,8 @@ namespace zraft::session {
 struct Stored {
   raft::Index index = {};  // the last entry that the stored state contains
   SessionTable table{false};
-  bool is_new = false;                    // the state is new: load() has just stored its first bookmark
+  // True if nothing was stored yet, so load() has just committed an empty state.
+  bool is_new = false;
   std::optional<std::string> doubt = {};  // if set, why the state is not trusted and a snapshot must replace it
 };
 
@@ -34,7 +35,8 @@ class MachineStorage {
   // Loads what the machine has stored. Called before all other functions. Errors: those of the machine; corrupt,
   // unsupported, wrong_owner.
   virtual Result<Stored> load() = 0;
-  // True if end_entry() stores the session records of the table, so the table must collect them.
+  // True if end_entry() stores the changes of the session table as key-value records. The table must then collect its
+  // changes in that form.
   [[nodiscard]] virtual bool takes_records() const = 0;
   virtual Result<> end_entry(raft::Index index, SessionTable& table) = 0;
   // Called after each batch of entries, and at the end of a restore.

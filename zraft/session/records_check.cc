@@ -32,9 +32,9 @@ Replies replies_of(const SessionTable& table) {
   return replies;
 }
 
-// `certain` lists the replies that the session table must have. Adds the record's write to it if that is the oldest
-// unacknowledged write of its session. Any other write may have been refused, because the results of earlier writes
-// were too large.
+// `certain` lists the writes whose replies the session table must hold. Adds the write in `record` to it if that write
+// is the oldest unacknowledged one of its session. A later write is not certain: it may have been refused because the
+// unacknowledged results before it were too large.
 void add_if_oldest(const raft::Record& record, Replies& certain) {
   if (record.type() != raft::EntryType::session) return;
   const auto entry = decode_entry(split(record.payload()).entry);

@@ -15,9 +15,11 @@
 namespace zraft::session {
 
 struct RecordsCheck {
-  std::optional<std::string> breach = {};  // how the machine breaks its contract; nullopt if the records are right
-  // The correct table to use instead of the stored one. Set only if the machine has no records at all, and the table
-  // needs no result of a command applied after the snapshot.
+  // Describes how the state machine has broken its contract; nullopt if it has stored the sessions correctly.
+  std::optional<std::string> breach = {};
+  // The session table rebuilt from the snapshot and the log, to use instead of the stored one. Set only if the state
+  // machine has stored no sessions at all, and the rebuilt table is complete. It is incomplete if it must hold the
+  // result of a command applied after the snapshot.
   std::optional<SessionTable> instead = {};
 };
 

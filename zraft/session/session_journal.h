@@ -37,7 +37,8 @@ struct JournalEnd {
 // Rebuilds the session table from the journal up to `end`. Errors: corrupt (also if the file is missing or unreadable),
 // unsupported, busy.
 [[nodiscard]] Result<SessionTable> read_journal(const JournalFiles& files, const JournalEnd& end);
-// Appends a piece that brings the journal up to the log index `index`. Returns the new end of the journal.
+// Appends `piece`, an encoded session table or its changes, which brings the journal up to the log index `index`.
+// Returns the new end of the journal.
 [[nodiscard]] Result<JournalEnd> append_to_journal(const JournalFiles& files, JournalEnd end, BytesView piece,
                                                    raft::Index index);
 

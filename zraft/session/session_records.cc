@@ -25,8 +25,8 @@ Result<Stored> SessionRecords::load() {
   if (stored.index != raft::Index{}) return stored;
   if (has_records) return Stored{.doubt = breach("durable() returns 0, although commit() has stored records")};
   if (!has_commands_) return stored;
-  // durable() is 0, so the whole log will be applied. That is safe only if the machine implements durable() and
-  // commit(); otherwise it may have applied some entries without being able to report that.
+  // durable() has returned 0, so the whole log will be applied. That is safe only if the machine implements durable()
+  // and commit(). A machine without them returns 0 even if its storage already has some entries.
   if (lacks_durable) return Stored{.doubt = breach("is_on_disk() is true, but durable() is not implemented")};
   if (node::runs_default([&] { good = machine_.commit({}, {}); })) {
     return Stored{.doubt = breach("is_on_disk() is true, but commit() is not implemented")};

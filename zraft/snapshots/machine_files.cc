@@ -119,7 +119,8 @@ Result<> write_noted_journal(storage::Files& files, storage::Files& snapshot_fil
   if (Result<> written = write_journal_file(files, log, file, offset, bytes); !written) return written;
   const JournalNote note{file, offset + bytes.size(), crc32c(bytes, goes_on ? (*noted)->checksum : crc32c(*before))};
   if (!goes_on) return create_journal_note(snapshot_files, log, note);
-  // No sync is needed: if this write is lost, the former note still describes a valid prefix of the journal.
+  // This write of the note needs no sync: if it is lost, the previous note still describes a valid prefix of the
+  // journal.
   const auto opened = snapshot_files.open(note_path_of(log), storage::OpenMode::read_write);
   return opened ? (*opened)->write_now(0, bytes_of(note)) : fail(opened);
 }

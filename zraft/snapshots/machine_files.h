@@ -12,7 +12,7 @@
 
 namespace zraft::snapshots {
 
-// The parent of the journal directories. A member gets its own, named after its log id, when it first needs one.
+// The directory for session journals. A member gets a subdirectory, named after its log id, when it first needs one.
 constexpr const char* journals_directory = "sessions";
 [[nodiscard]] std::string journal_directory_of(raft::GroupId log);
 // True if `name` is that of a journal file, or of its temporary file.
@@ -25,15 +25,17 @@ constexpr const char* journals_directory = "sessions";
 [[nodiscard]] Result<> write_journal_file(storage::Files& files, raft::GroupId log, std::uint8_t file,
                                           std::uint64_t offset, BytesView bytes);
 
-// Like write_journal_file(), but also updates the journal's note: the file `journal` beside the member's snapshots,
-// which describes a prefix of the journal. After a crash, that prefix may omit the last writes. A recovery needs the
-// note because it cannot read the bookmark in the state machine, which alone says how much of the journal is needed.
-// Layout: u8 file, u64 size, u32 checksum of that many bytes, u32 checksum of the note.
+// Like write_journal_file(), but also updates the journal's note. The note is the file `journal` beside the member's
+// snapshots, and holds the size and checksum of a prefix of the journal. After a crash, that prefix may omit the last
+// writes. A recovery checks the journal against the note. It cannot use the exact size, because only the state machine
+// stores that, in its bookmark.
+// Layout of the note: u8 file, u64 size, u32 checksum of that many bytes, u32 checksum of the note.
 [[nodiscard]] Result<> write_noted_journal(storage::Files& files, storage::Files& snapshot_files, raft::GroupId log,
                                            std::uint8_t file, std::uint64_t offset, BytesView bytes);
 [[nodiscard]] Result<> forget_journal_note(storage::Files& snapshot_files, raft::GroupId log);
 [[nodiscard]] Result<> copy_journal_note(storage::Files& snapshot_files, raft::GroupId from, raft::GroupId to);
-// False if the journal prefix that the note describes is missing or damaged. Errors: io.
+// Checks the session journal against the size and checksum that write_noted_journal() has recorded. False if that part
+// of the journal is missing or damaged. Errors: io.
 [[nodiscard]] Result<bool> is_journal_intact(storage::Files& files, storage::Files& snapshot_files, raft::GroupId log);
 
 // The total size of the state machine's files. Skips unreadable entries, and symbolic links within its directory.

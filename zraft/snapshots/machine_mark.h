@@ -18,13 +18,13 @@ constexpr const char* machines_directory = "machines";
 [[nodiscard]] std::string machine_directory_of(raft::GroupId log);
 
 enum class MachineMark : std::uint8_t {
-  none,       // another kind of state machine, or one whose state is lost
-  whole,      // the log continues from the state of the machine
+  none,       // the member has no DiskStateMachine, or the machine's stored state is lost
+  whole,      // the machine's stored state is complete, and the log continues from it
   restoring,  // a restore has begun, and may have replaced a part of the state
 };
 
-// True if `name` is that of the file with the MachineMark, of the journal's note (machine_files.h), or of their
-// temporary files.
+// True if `name` is that of the file with the MachineMark, of the file with the session journal's checksum
+// (write_noted_journal()), or of a temporary file for one of them.
 [[nodiscard]] bool is_name_of_mark(const std::string& name);
 
 // `files` is the file system that holds the snapshots. A damaged mark counts as `restoring`. Errors: io.

@@ -25,7 +25,8 @@ Result<std::optional<storage::SnapshotManifest>> ReplaySaver::finish() {
   return newest_;
 }
 
-// Does not verify the parts shared with the previous snapshot, because they were verified when written, a moment ago.
+// Writes a snapshot. Files that it shares with the previous snapshot are not verified again, because they were verified
+// a moment ago, when they were written.
 Result<> ReplaySaver::save(Result<node::SnapshotTask> task) {
   if (!task) return fail(task);
   raft::SnapshotMeta meta = newest_.meta;

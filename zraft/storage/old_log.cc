@@ -15,9 +15,11 @@ namespace zraft::storage {
 namespace {
 
 constexpr std::uint64_t passed_at_once = std::uint64_t{32} << 20;
-constexpr std::uint64_t stretch_bytes = std::uint64_t{256} << 10;  // a Stretch spans about this much of a file
-// A snapshot is preferred if the reader would scan more than this many bytes of log per byte of state. The segments
-// also hold entries of other groups, but scanning a byte costs less than sending and restoring one.
+// A new Stretch begins after about this many bytes of a segment, which limits the scan to find one entry.
+constexpr std::uint64_t stretch_bytes = std::uint64_t{256} << 10;
+// A lagging member gets a snapshot instead of old entries if finding them would scan more than this many bytes of log
+// per byte of state. The factor is above 1 because scanning a byte costs less than sending and restoring one. The
+// scanned bytes include the entries of other groups.
 constexpr std::uint64_t passed_for_state_byte = 4;
 
 std::unexpected<Error> entries_are_gone() { return fail(Code::not_found, "the log on the disk does not reach back"); }
@@ -27,7 +29,7 @@ std::unexpected<Error> state_is_smaller() { return fail(Code::too_large, "the st
 
 Result<std::optional<OldLog::Found>> OldLog::read(const Wanted& wanted) {
   Result<std::optional<Found>> found = read_some(wanted);
-  file_.reset();  // an open file would keep its disk space after it is removed
+  file_.reset();  // closes the segment, because a removed file keeps its disk space while it is open
   return found;
 }
 
@@ -57,8 +59,8 @@ Result<std::optional<OldLog::Found>> OldLog::read_some(const Wanted& wanted) {
 
 // --- files ---
 
-// Tries the segment's name first, and then the name that it has as a spare file that awaits reuse. This order is safe
-// because a segment may be renamed to a spare at any time, but never back.
+// Opens a segment. An old segment may have been renamed to a spare file that awaits reuse, so both names are tried. The
+// spare name comes second, because the rename can happen at any time but is never undone.
 Result<> OldLog::open(std::uint64_t segment) {
   if (file_ != nullptr && file_number_ == segment) return {};
   const std::string spare = join(source_.directory, spare_name(segment));
@@ -93,8 +95,9 @@ Result<std::optional<OldLog::Batch>> OldLog::batch_at(Cursor& cursor) {
   return Batch{.place = place, .size = header->extent(), .items = std::move(*items)};
 }
 
-// Reads the batch at the cursor or, at the end of a segment, the first batch of the next segment. The checksum chain
-// distinguishes the end of a segment from a damaged batch: after damage, the next segment does not continue the chain.
+// Reads the batch at the cursor or, at the end of a segment, the first batch of the next segment. A damaged batch looks
+// like the end of a segment. But each batch holds the checksum of the previous one, so after damage the next segment's
+// first batch does not match.
 Result<OldLog::Batch> OldLog::next_batch(Cursor& cursor) {
   const std::uint64_t segment = cursor.place.segment;
   auto batch = batch_at(cursor);
@@ -109,8 +112,9 @@ Result<OldLog::Batch> OldLog::next_batch(Cursor& cursor) {
 
 // --- the first pass ---
 
-// Finds the segment where the first pass begins: the newest one at whose start the group's log ended before
-// `wanted.bound`. An entry that did not exist at the start of a segment is in that segment or a later one.
+// Finds the segment from which to scan for the wanted entries. Each segment records the group's last index at its
+// start, and all later entries are in that segment or a newer one. So the scan begins at the newest segment whose
+// recorded index is below `wanted.bound`.
 Result<> OldLog::begin(const Wanted& wanted) {
   const auto names = files_.list(source_.directory);
   if (!names) return fail(names);
@@ -149,8 +153,8 @@ void OldLog::begin_after(raft::Position base) {
   ready_.clear();
 }
 
-// Continues the first pass, which notes the terms and file offsets of the entries. Returns true when it has reached
-// `wanted.base`, or false after `passed_at_once` bytes.
+// Continues the first of the two scans of the log, which only notes the terms and file offsets of the entries. Returns
+// true when it has reached `wanted.base`, or false after `passed_at_once` bytes.
 Result<bool> OldLog::pass_on_to(const Wanted& wanted) {
   for (std::uint64_t bytes = 0; term_at(wanted.base.index) != wanted.base.term;) {
     if (bytes >= passed_at_once) return false;
@@ -181,8 +185,9 @@ Result<> OldLog::note(const Item& item, Place place) {
   } else if (const auto* start = std::get_if<GroupStartItem>(&item.body)) {
     begin_after(start->base.last);
   } else if (const auto* mark = std::get_if<MarkItem>(&item.body)) {
-    // A MarkItem sets a new base of the log. Start over if that base does not match the entries seen so far: a snapshot
-    // from another member may replace entries that were never committed.
+    // A MarkItem sets a new base of the log, the entry after which the log begins. If that base does not match the
+    // entries scanned so far, forget them: a snapshot from another member may replace entries that were never
+    // committed.
     const raft::Position base = mark->base.last;
     if (last_ < base.index || term_at(base.index).value_or(base.term) != base.term) begin_after(base);
   }
@@ -217,9 +222,9 @@ std::optional<raft::Term> OldLog::term_at(raft::Index index) const {
   return stretch == nullptr ? std::nullopt : std::optional(stretch->first.term);
 }
 
-// Returns the last index whose entry exceeds neither the index nor the term of `bound`. If all terms that the first
-// pass has seen are higher, returns first_known(). The lagging member then rejects the entries, and the next read has
-// an earlier bound.
+// Returns the last index whose entry exceeds neither the index nor the term of `bound`. If all scanned entries have
+// higher terms, returns first_known(). The lagging member then rejects the entries after that index, and the leader
+// reads again with an earlier bound.
 raft::Index OldLog::last_within(raft::Position bound) const {
   raft::Index index = bound.index;
   for (const Stretch* at = stretch_of(index); at != nullptr && bound.term < at->first.term; at = stretch_of(index)) {
@@ -230,12 +235,13 @@ raft::Index OldLog::last_within(raft::Position bound) const {
 
 // --- the second pass ---
 
-// Reads on until the entry `wanted` is at the front of `ready_`. Requires: the first pass has noted and verified that
-// entry.
+// Reads batches until the entry `wanted` is at the front of `ready_`. Requires: pass_on_to() has scanned that entry,
+// and it is not after `verified_`.
 Result<> OldLog::take_more(raft::Index wanted) {
   if (!ready_.empty() && ready_.front().index() == wanted) return {};
-  // Move the cursor to the Stretch that holds the entry, unless this read continues the last one. If the last read has
-  // ended at `verified_`, the cursor may have skipped later entries. `next_` is 0 then, so the cursor moves too.
+  // Seek to the part of the log that holds `wanted`, unless this read continues exactly where the last one ended. A
+  // read that ended at `verified_` may have left the cursor beyond later entries. It has set `next_` to 0, so that this
+  // read seeks.
   if (!ready_.empty() || next_ != wanted) taken_ = {.place = stretch_of(wanted)->place, .chain = std::nullopt};
   ready_.clear();
   next_ = wanted;
@@ -247,7 +253,7 @@ Result<> OldLog::take_more(raft::Index wanted) {
       if (entries == nullptr) continue;
       for (const raft::Record& record : entries->records) {
         if (next_ < record.index() || record.last().index < next_ || term_at(next_) != record.term()) continue;
-        // A later leader may have replaced the end of the record.
+        // Take only the record's entries that are committed in its term. A later leader may have replaced the others.
         const raft::Index last = last_within({record.term(), std::min(record.last().index, verified_)});
         // alone() gives the entries their own buffer, so that a small entry does not keep a large batch in memory.
         ready_.push_back(record.part(next_, last).alone());

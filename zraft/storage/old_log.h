@@ -60,7 +60,7 @@ class OldLog final : public node::OldLogReader {
   struct Stretch {
     raft::Position first;
     Place place;                     // the location of the batch that holds the entry `first`
-    std::uint64_t bytes_before = 0;  // total size of the entries noted before `first`
+    std::uint64_t bytes_before = 0;  // total size of the entries that were scanned before `first`
   };
 
   [[nodiscard]] Result<std::optional<Found>> read_some(const Wanted& wanted);
@@ -77,7 +77,8 @@ class OldLog final : public node::OldLogReader {
   void begin_after(raft::Position base);
 
   [[nodiscard]] raft::Index first_known() const { return before_ ? before_->index : first_; }
-  [[nodiscard]] const Stretch* stretch_of(raft::Index index) const;  // null if the first pass has not noted the entry
+  // Returns the Stretch that contains the entry `index`, or null if that entry was not scanned.
+  [[nodiscard]] const Stretch* stretch_of(raft::Index index) const;
   [[nodiscard]] std::optional<raft::Term> term_at(raft::Index index) const;
   [[nodiscard]] raft::Index last_within(raft::Position bound) const;
   [[nodiscard]] Result<> take_more(raft::Index wanted);
@@ -89,13 +90,14 @@ class OldLog final : public node::OldLogReader {
   std::uint64_t file_number_ = 0;
 
   std::optional<raft::Index> begun_for_;
-  Cursor passed_;                         // the position of the first pass, which notes the entries' terms and offsets
+  // The log is scanned twice. This is the position of the first pass, which notes only the entries' terms and offsets.
+  Cursor passed_;
   std::optional<raft::Position> before_;  // the entry before `first_`, if it is known
   raft::Index first_;
   raft::Index last_;
-  raft::Index verified_;  // the noted entries up to here are committed
+  raft::Index verified_;  // the entries that the first pass has scanned are known to be committed up to here
   std::vector<Stretch> stretches_;
-  std::uint64_t bytes_ = 0;  // total size of all noted entries
+  std::uint64_t bytes_ = 0;  // total size of the entries that the first pass has scanned
 
   Cursor taken_;                    // the position of the second pass, which takes the entries themselves
   raft::Index next_;                // the entry that the second pass takes next; 0 if the pass must seek first

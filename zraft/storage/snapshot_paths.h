@@ -37,10 +37,10 @@ constexpr BytesView renamed_prefix = "zraft.file-";
 // Maps each path that the state machine has used to the position of its file in the manifest, or to nullopt for an
 // empty folder.
 using SnapshotPaths = std::map<std::string, std::optional<std::size_t>>;
-// Returns the files of a snapshot under their stored names, as the manifest lists them.
+// Maps the name under which each file of the snapshot is stored to the file's position in the manifest.
 [[nodiscard]] SnapshotPaths stored_paths(const SnapshotManifest& manifest);
-// Replaces the stored names with the paths that the state machine has used. `listed` is the content of `paths_file`.
-// Errors: corrupt.
+// Some files of a snapshot are stored under generated names. Replaces these names in `stored` with the paths that the
+// state machine has used. `listed` is the content of `paths_file`, which lists those paths. Errors: corrupt.
 [[nodiscard]] Result<SnapshotPaths> original_paths(SnapshotPaths stored, BytesView listed);
 
 }  // namespace zraft::storage

@@ -127,7 +127,8 @@ Result<> Referee::open_reference(const std::string& directory) {
 
 Result<> Referee::feed(const raft::Record& record) {
   entries_.emplace_back();
-  // Only commands that a member has proposed for a specific term have this type. Clients use session entries.
+  // An entry of the type `command` can only come from a proposal that is bound to one term, because clients send
+  // entries of the type `session`.
   if (record.type() == raft::EntryType::command) {
     ++counts_.in_term;
     const Sample data(record.payload());
@@ -139,8 +140,8 @@ Result<> Referee::feed(const raft::Record& record) {
   return {};
 }
 
-// Records the reference's answer to each query. A failed query is reported: it shows nothing of the state, so a member
-// that fails in the same way must not count as agreeing.
+// Runs each query on `reference_`, the state machine with which all members are compared, and records the answers. A
+// failed query fails the test. It shows nothing of the state, so members that fail in the same way prove nothing.
 void Referee::ask_reference() {
   for (const Bytes& query : simulation_.queries) {
     const auto answer = node::guarded([&] { return reference_->query(query); });
@@ -161,8 +162,8 @@ Referee::Right Referee::keep(BytesView bytes) {
   return {.sample = Sample(bytes), .whole = wholes_.back()};
 }
 
-// Describes how `wrong` differs from the reference's bytes. Shows long texts from shortly before their first
-// difference.
+// Describes how a member's bytes `wrong` differ from the expected bytes `right`. Shows long texts from shortly before
+// their first difference.
 std::string Referee::contrast(BytesView wrong, const Right& right) {
   const std::shared_ptr<const Bytes> whole = right.whole.lock();
   if (whole == nullptr) return Sample(wrong).text + ", but the reference has " + right.sample.text;
@@ -172,8 +173,8 @@ std::string Referee::contrast(BytesView wrong, const Right& right) {
   return shown(wrong) + ", but the reference has " + shown(*whole) + "; they differ from byte " + std::to_string(equal);
 }
 
-// Decides which release a starting host runs. The first host always starts with the earlier release, so that the group
-// cannot begin with the version of the present release.
+// Decides whether a starting host runs the earlier or the present release of the user's program. The first host always
+// starts with the earlier release, so that the group cannot begin at the version of the present release.
 void Referee::choose_release(sim::SimHost& host) {
   if (simulation_.earlier) {
     const bool is_first = runs_earlier_.empty();

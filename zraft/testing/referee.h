@@ -27,7 +27,8 @@
 
 namespace zraft::testing {
 
-constexpr const char* simulated_name = "simulated";  // the name of both the group and its backend
+// The name of the simulated group, and of its kind of state machine.
+constexpr const char* simulated_name = "simulated";
 
 class Referee final : public sim::Machines {
  public:
@@ -37,8 +38,9 @@ class Referee final : public sim::Machines {
 
   [[nodiscard]] host::Backends backends_of(sim::SimHost& host) override;
   void on_log_line(sim::SimHost& host, std::string_view text) override;
-  // Feeds newly committed entries to the reference, and queries the host's members that have advanced. Call it after
-  // each event of the host, and after its SimHost::look().
+  // Applies newly committed entries to `reference_`, the state machine with which all members are compared. Then
+  // queries each member on `host` that has applied more entries. Call it after each event of the host, after
+  // SimHost::look().
   void look(sim::SimHost& host, sim::SimHost::RaftCheckers& checkers);
   // Called when a client has received the outcome of its command.
   void on_outcome(const Bytes& command, const client::Outcome& outcome);
@@ -50,7 +52,8 @@ class Referee final : public sim::Machines {
   void check_end();
   // While this is set, the members' state machines sometimes crash between apply() and commit().
   void set_crashing(bool is_crashing) { is_crashing_ = is_crashing; }
-  // Until this call, a host that starts may run Simulation::earlier, unless it has run the present release before.
+  // After this call, each host that starts runs the present release of the program. Before it, a host may start with
+  // Simulation::earlier, unless it has already run the present release.
   void end_earlier_release() { is_earlier_over_ = true; }
   [[nodiscard]] bool runs_earlier_release(const sim::SimHost& host) const;
 
@@ -59,8 +62,9 @@ class Referee final : public sim::Machines {
   void report(const std::string& failure);
   void report(const sim::SimHost& host, const std::string& failure);
   [[nodiscard]] const std::optional<std::string>& failure() const { return failure_; }
-  [[nodiscard]] raft::Index last() const { return {entries_.size() - 1}; }  // the reference's last index
-  // Whether the member was compared at `index` or later, since its last start.
+  // Returns the last index that `reference_` has applied.
+  [[nodiscard]] raft::Index last() const { return {entries_.size() - 1}; }
+  // True if the member's query answers were compared with the expected ones at `index` or later, since its last start.
   [[nodiscard]] bool has_compared(raft::NodeId member, raft::Index index) const;
 
  private:
@@ -71,17 +75,18 @@ class Referee final : public sim::Machines {
     explicit Sample(BytesView bytes);
     friend auto operator<=>(const Sample&, const Sample&) = default;
     std::uint64_t digest;
-    std::string text;  // the beginning, in quotes
+    std::string text;  // the first bytes, escaped and in quotes
   };
-  // A result or an answer of the reference.
+  // An expected command result or query answer, as `reference_` has produced it.
   struct Right {
     Sample sample;
-    std::weak_ptr<const Bytes> whole;  // all bytes; set only for long values, until `wholes_` evicts them
+    // The complete bytes if they are too long for `sample`; expires when `wholes_` drops them.
+    std::weak_ptr<const Bytes> whole;
   };
   struct Entry {
     std::optional<Right> result = {};  // nullopt if the entry applied no command
     std::uint64_t changes = 0;         // digest of the command's changes
-    std::vector<Right> answers = {};   // one for each of Simulation::queries
+    std::vector<Right> answers = {};   // the answer to each of Simulation::queries after this entry
   };
   struct Member {
     sim::Process process;
@@ -106,18 +111,21 @@ class Referee final : public sim::Machines {
   bool is_crashing_ = false;
   bool is_earlier_over_ = false;
   std::map<sim::HostId, bool> runs_earlier_;
-  std::deque<std::shared_ptr<const Bytes>> wholes_;  // the reference's long values, oldest first
+  // Keeps the most recent long results and answers of `reference_` in full, oldest first, for failure messages.
+  std::deque<std::shared_ptr<const Bytes>> wholes_;
   std::size_t whole_bytes_ = 0;
   std::optional<std::string> failure_;
-  std::vector<Entry> entries_{1};  // by index
-  // For each command and result: how many more times the reference has applied it than clients have received it.
+  std::vector<Entry> entries_{1};  // the expected outcome of each log entry, by its index
+  // For each pair of a command and its result: how often `reference_` has produced the pair, minus how often clients
+  // have received it.
   std::map<std::pair<Sample, Sample>, std::int64_t> unclaimed_;
   std::map<Sample, std::int64_t> unknown_;         // number of unknown outcomes of each command
   std::set<std::pair<raft::Term, Sample>> bound_;  // commands that were proposed for a specific term
   Error last_refusal_;
   bool has_acknowledged_ = false;
   std::map<raft::NodeId, Member> members_;
-  std::map<sim::HostId, std::string> stories_;  // for messages: how each host's instance has reached its state
+  // For failure messages: whether each host's state machine was created after a restart or restored from a snapshot.
+  std::map<sim::HostId, std::string> stories_;
   std::unique_ptr<session::SessionMachine> reference_;
 };
 

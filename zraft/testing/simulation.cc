@@ -28,7 +28,8 @@ namespace {
 
 constexpr std::size_t spare_hosts = 2;
 constexpr std::size_t writers = 3;
-// The timeout of one request. A step of the run without faults may take three times as long.
+// The timeout of one request. Each fault-free step of a run, such as creating the group, must end within three times
+// this timeout.
 constexpr Duration request_timeout = Duration::seconds(30);
 
 // The source of commands for all clients of a run, and how many commands are left to send.
@@ -263,7 +264,7 @@ class Run {
     return false;
   }
 
-  // Waits until the operator's pending request has ended. Returns true if it has succeeded.
+  // Runs until the pending administrative request has its `answer_`. Returns true if the request has succeeded.
   bool expect_done(const std::string& what) {
     if (!expect(what, [this] { return answer_.has_value(); })) return false;
     if (!*answer_) referee_.report("without any fault, it fails that " + what + ": " + answer_->error().text);
@@ -356,8 +357,8 @@ class Run {
 
   bool restart_all() {
     for (const auto& host : hosts_) {
-      // `run` counts the starts of this host's process. Each earlier start has ended in a crash, and the current one
-      // does now.
+      // Counts each start of this host's process (`run`) as one crash. The earlier processes have all crashed, and the
+      // current one is about to.
       counts_.crashes += host->process().run;
       ++counts_.power_failures;
       host->end(sim::Ending::power_lost);
@@ -378,7 +379,7 @@ class Run {
     });
   }
 
-  // The members are declared in the order of their dependencies, so that hosts and clients are destroyed first.
+  // The fields are declared in the order of their dependencies, so that hosts and clients are destroyed first.
   const Simulation& simulation_;
   Counts& counts_;
   sim::World world_;
@@ -389,7 +390,7 @@ class Run {
   sim::SimHost::RaftCheckers checkers_;
   Supply supply_;
   bool is_updated_ = false;
-  std::optional<Result<>> answer_;  // result of the operator's last request
+  std::optional<Result<>> answer_;  // the result of the last administrative request; nullopt while it is pending
   std::vector<std::string> addresses_;
   std::vector<std::unique_ptr<sim::Mirror>> mirrors_;
   std::vector<std::unique_ptr<sim::SimHost>> hosts_;
@@ -415,7 +416,8 @@ Result<> check(const Simulation& simulation) {
   return {};
 }
 
-// Returns a new directory below `parent`, with the directory of the reference in it.
+// Creates a temporary directory below `parent`, with a subdirectory `reference` for the state machine with which all
+// members are compared. Returns the temporary directory.
 Result<std::filesystem::path> make_temporary(const std::string& parent) {
   std::error_code error;
   const std::filesystem::path base =

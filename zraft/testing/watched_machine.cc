@@ -11,12 +11,12 @@
 namespace zraft::testing {
 namespace {
 
-// The part of the wrapper that is common to StateMachine and DiskStateMachine; `Form` is one of them. A snapshot task
-// keeps its machine alive, so the task may capture `this`.
+// Wraps a user's state machine, and reports its calls to a Witness. `Form` is StateMachine or DiskStateMachine; this
+// class has the functions that both share. A snapshot task keeps its machine alive, so the task may capture `this`.
 template <class Form>
 class Watched : public Form {
  public:
-  // `machine` is `owner`, or the DiskStateMachine in it.
+  // `owner` keeps the wrapped machine alive. `machine` refers to `*owner` itself, or to the DiskStateMachine inside it.
   Watched(std::unique_ptr<node::StateMachine> owner, Form& machine, std::unique_ptr<Witness> witness)
       : machine_(machine), owner_(std::move(owner)), witness_(std::move(witness)) {}
 

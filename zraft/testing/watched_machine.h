@@ -11,16 +11,18 @@
 
 namespace zraft::testing {
 
-// Observes one instance of a state machine. Calls without a hook here need none: their errors stop the member, and the
-// host reports that.
+// Observes the calls to one instance of a state machine. The other calls of a state machine need no hook here, because
+// their errors stop the member, and the host reports that.
 class Witness {
  public:
   virtual ~Witness() = default;
   [[nodiscard]] virtual std::shared_ptr<void> context_of(BytesView /*command*/) { return nullptr; }
   virtual void on_applied(const node::Command& command, const node::Applied& applied) = 0;
-  // Called before a commit that has commands. Returns true if the process has crashed instead.
+  // Called before each commit() that follows applied commands. Returns true if it has simulated a crash of the process;
+  // the commit is then skipped.
   [[nodiscard]] virtual bool crashes() { return false; }
-  // `is_late`: commands were applied between snapshot() and its task.
+  // Called with the result of a snapshot. `is_late` is true if further commands were applied after snapshot() returned
+  // the task that writes the snapshot, and before that task ended.
   virtual void on_snapshot(const Result<>& /*written*/, bool /*is_late*/) {}
   virtual void on_restore(const Result<>& /*restored*/) {}
 };

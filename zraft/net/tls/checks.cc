@@ -25,8 +25,8 @@
 namespace zraft::net {
 namespace {
 
-// A connection whose calls block until a shared deadline. Its error texts have no subject: the caller puts the name of
-// the other side before them.
+// A blocking socket with one deadline for all its calls. Its error texts, such as "cannot be reached", are meant to
+// follow the name of the peer, which the caller adds.
 class ProbeSocket {
  public:
   explicit ProbeSocket(Duration timeout) : deadline_(Clock::now() + std::chrono::nanoseconds(timeout.ns)) {}
@@ -136,7 +136,8 @@ Result<bool> completes(SSL* ssl, ProbeSocket& socket, Call call) {
   }
 }
 
-// Verifies the certificates that the server has sent as if it had sent them as a client. Returns an X509_V_* code.
+// Checks whether this node would accept the server if the server connected to it as a client, with the certificates
+// that it has just sent. Returns an X509_V_* code.
 int verdict_on_caller(SSL* ssl, Handshake handshake) {
   const Owned<STACK_OF(X509)> sent(sk_X509_deep_copy(SSL_get_peer_cert_chain(ssl), X509_dup, X509_free));
   const Owned<X509_STORE_CTX> chain(X509_STORE_CTX_new());
@@ -204,8 +205,8 @@ Result<Bytes> talk_with_peer(const PeerProbe& probe, const LoadedFiles& loaded, 
   if (!is_done) return fail(is_done);
   if (!*is_done) return fail(Code::wrong_owner, why_closed(ssl, socket.own_ip()));
   Bytes answer(part.data(), static_cast<std::size_t>(size));
-  // If this node has a separate certificate for outbound connections, the peer probably has one too. That certificate
-  // cannot be checked here, because the peer sends it only when it connects.
+  // Skips the check whether the peer could connect to this node if there is no CA, or if this node has a separate
+  // client certificate. The peer then probably has one too, and does not send it as a server.
   if (probe.files.ca.empty() || loaded.for_connecting != nullptr) return answer;
   const int verdict = verdict_on_caller(ssl, handshake);
   if (verdict == X509_V_OK) return answer;

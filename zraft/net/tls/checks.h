@@ -26,17 +26,17 @@ namespace zraft::net {
 
 struct PeerProbe {
   Url url = {};
-  TlsFiles files = {};  // may be empty with TlsRules::trusts_any_server
+  TlsFiles files = {};  // may be empty if `rules.trusts_any_server` is set
   TlsRules rules = {};
-  Bytes question = {};    // a request that the peer answers if it has accepted this side
+  Bytes question = {};    // the request to send; an answer to it shows that the peer has accepted this node
   Duration timeout = {};  // for the whole probe, except for DNS lookups
 };
 
-// Returns the beginning of the answer, if this node and the running peer accept each other. The text of an error begins
-// with the URL or a setting.
+// Connects to a running peer, and sends `probe.question`. Returns the beginning of the answer if both sides accept each
+// other. The text of an error begins with the peer's URL or with the name of a setting.
 [[nodiscard]] Result<Bytes> check_with_peer(const PeerProbe& probe);
 
-// Sends a request of HTTP/1.0, and returns the answer with its head, at most 64 KiB.
+// Sends `probe.question`, an HTTP/1.0 request. Returns the response including its headers, at most 64 KiB.
 [[nodiscard]] Result<Bytes> ask_peer(const PeerProbe& probe);
 
 }  // namespace zraft::net

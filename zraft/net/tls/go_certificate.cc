@@ -86,7 +86,7 @@ bool has_readable_key(const X509* certificate) {
   return curve == NID_secp224r1 || curve == NID_X9_62_prime256v1 || curve == NID_secp384r1 || curve == NID_secp521r1;
 }
 
-// Returns false for a kind of name that Go ignores.
+// Adds `name` to the list for its type in `names`. Returns false for a type of name that Go ignores.
 bool add_name(const GENERAL_NAME* name, GoNames& names) {
   switch (name->type) {
     case GEN_DNS: names.dns.push_back(content_of(name->d.dNSName)); return true;
@@ -283,8 +283,8 @@ bool is_usable_by_go(const EVP_PKEY* key) {
   return has_small_exponent && EVP_PKEY_get_bits(key) >= rsa_bits_min;
 }
 
-// Changes the type of each extension instead of removing it, because OpenSSL would re-encode the certificate after a
-// removal.
+// Hides an extension by changing its type to a Netscape comment. Removing the extension would make OpenSSL re-encode
+// the certificate.
 void hide_extensions(X509* certificate) {
   for (int i = 0; i < X509_get_ext_count(certificate); ++i) {
     X509_EXTENSION* const extension = X509_get_ext(certificate, i);

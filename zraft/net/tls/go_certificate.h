@@ -22,17 +22,18 @@ namespace zraft::net {
 // The names of a certificate, or those that a CA permits or excludes.
 struct GoNames {
   std::vector<std::string> dns;
-  std::vector<std::string> ips;  // 4 or 16 bytes. In a constraint, a mask of the same size follows
+  std::vector<std::string> ips;  // IP addresses of 4 or 16 bytes; in a name constraint, each is followed by its mask
   std::vector<std::string> emails;
   std::vector<std::string> uris;
 
   [[nodiscard]] bool is_empty() const { return dns.empty() && ips.empty() && emails.empty() && uris.empty(); }
 };
 
-// The policies of a certificate, as dotted numbers, and its limits for the chain below it (RFC 5280, section 4.2.1).
+// The policy OIDs of a certificate in dotted form, and the policy constraints that it imposes on the certificates below
+// it in a chain (RFC 5280, section 4.2.1).
 struct GoPolicies {
   std::set<std::string> own;
-  std::vector<std::pair<std::string, std::string>> mappings;  // from the issuer's policy to the subject's
+  std::vector<std::pair<std::string, std::string>> mappings;  // pairs of (issuer's policy, subject's policy)
   std::optional<std::int64_t> require_explicit;
   std::optional<std::int64_t> inhibit_mapping;
   std::optional<std::int64_t> inhibit_any;
@@ -40,13 +41,15 @@ struct GoPolicies {
 
 struct GoCertificate {
   X509* x509 = nullptr;  // not owned
-  std::string subject;   // in DER: Go compares names byte by byte
+  std::string subject;   // DER-encoded, because Go compares names byte by byte
   std::string issuer;
-  std::string identity;  // subject, key and alternative names; must be unique within a chain
-  bool is_ca = false;    // according to the basic constraints
-  bool may_sign = true;  // may sign certificates. Before X.509 version 3, a root may do so without being a CA
+  // The subject, the public key and the alternative names, concatenated. A chain may not repeat an identity.
+  std::string identity;
+  bool is_ca = false;  // true if the basic constraints extension marks this as a CA
+  // True if this certificate may sign other certificates. Before X.509 version 3, a root need not be a CA for that.
+  bool may_sign = true;
   std::optional<std::int64_t> path_length;
-  bool may_be_server = true;  // according to the extended key usage
+  bool may_be_server = true;  // true if the extended key usage allows server authentication
   bool may_be_client = true;
   bool has_unknown_critical_extension = false;
   GoNames names;
@@ -78,9 +81,10 @@ struct GoCertificate {
 // Whether Go verifies signatures of this key: RSA from 1024 bits, ECDSA and Ed25519.
 [[nodiscard]] bool is_usable_by_go(const EVP_PKEY* key);
 
-// Hides all extensions but the names from OpenSSL, whose TLS 1.2 would refuse an EC key without the key usage
-// digitalSignature. The encoded form, which is sent and whose signature is verified, stays as it is.
-// Requires: the certificate was decoded, and nothing but read_as_go() has used it since.
+// Hides all extensions except the alternative names from OpenSSL. Otherwise OpenSSL's TLS 1.2 would refuse an EC key
+// that lacks the key usage digitalSignature. The certificate's encoded bytes do not change, so it is still sent and
+// verified as it was signed.
+// Requires: since the certificate was decoded, only read_as_go() has used it.
 void hide_extensions(X509* certificate);
 
 }  // namespace zraft::net

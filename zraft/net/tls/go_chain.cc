@@ -15,7 +15,8 @@ namespace {
 
 using GoChain = std::vector<const GoCertificate*>;  // begins with the leaf
 
-constexpr int parents_tried_max = 100;  // limits the work that an unauthenticated peer can cause
+// The most issuer candidates that one chain search tries. It limits the work that an unauthenticated peer can cause.
+constexpr int parents_tried_max = 100;
 
 int check_alone(const GoCertificate& certificate) {
   if (certificate.has_unknown_critical_extension) return X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION;
@@ -38,7 +39,9 @@ bool has_signature_that_go_knows(X509* certificate) {
     case NID_rsassaPss: break;
     default: return false;
   }
-  std::uint32_t flags = 0;  // X509_SIG_INFO_TLS means one SHA-2 hash throughout, and a salt of the hash's size
+  // For RSA-PSS, OpenSSL sets X509_SIG_INFO_TLS in `flags` if the signature uses one SHA-2 hash throughout, and its
+  // salt has the size of that hash.
+  std::uint32_t flags = 0;
   return X509_get_signature_info(certificate, nullptr, nullptr, nullptr, &flags) == 1 &&
          (flags & X509_SIG_INFO_TLS) != 0;
 }

@@ -31,7 +31,7 @@ OwnedCertificate decode_certificate(const PemBlock& block) {
   return {d2i_X509(nullptr, &bytes, static_cast<long>(block.der.size())), X509_free};
 }
 
-// `subject`: the beginning of the error's text.
+// Checks that Go could parse the certificate. `subject` describes the certificate at the start of an error text.
 Result<> check_as_go(X509* certificate, const std::string& subject) {
   if (certificate == nullptr) return fail(Code::bad_request, subject + " is damaged; replace the file");
   const auto read = read_as_go(certificate);
@@ -159,8 +159,8 @@ Result<> load_authorities_as_go(SSL_CTX* context, const std::string& file) {
   return {};
 }
 
-// Skips duplicates, because most CAs appear in three files and decoding is slow. As in Go, a damaged certificate is
-// skipped too.
+// Skips duplicates, because a system lists most CAs in three files, and decoding is slow. As in Go, a damaged
+// certificate is skipped too.
 void load_system_authorities_as_go(SSL_CTX* context) {
   std::set<std::vector<unsigned char>> seen;
   for (const std::string& file : files_of_system_authorities()) {

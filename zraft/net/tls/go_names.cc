@@ -20,7 +20,7 @@ std::string in_lower_case(std::string_view text) {
 
 constexpr std::string_view mapped_ipv4{"\0\0\0\0\0\0\0\0\0\0\xff\xff", 12};  // the beginning of ::ffff:a.b.c.d
 
-// An IPv4 address equals the IPv6 address to which it is mapped.
+// Converts a binary IPv4 address to ::ffff:a.b.c.d, so that both forms compare equal. Other addresses stay the same.
 std::string as_ipv6(const std::string& ip) { return ip.size() == 4 ? std::string(mapped_ipv4) + ip : ip; }
 
 // Returns nothing if the host is no IP address.
@@ -42,8 +42,9 @@ bool is_usual_host(std::string_view name) {
 // Returns ".b.c" for "a.b.c", and "" for a single label.
 std::string_view after_first_label(std::string_view name) { return name.substr(std::min(name.find('.'), name.size())); }
 
-// True if a DNS name of a certificate matches the host. A star stands for one whole label, also in "*.etcd". A host
-// that fails is_usual_host() must match exactly. Requires: both names are in lower case.
+// True if `pattern`, a DNS name of a certificate, matches `host`. A leading star stands for one whole label, even if
+// only one label follows, as in "*.etcd". A host that fails is_usual_host() must match exactly.
+// Requires: both names are in lower case.
 bool covers_host(std::string_view pattern, std::string_view host) {
   if (pattern == host) return !host.empty() && host != ".";
   if (host.ends_with('.')) host.remove_suffix(1);
@@ -51,7 +52,8 @@ bool covers_host(std::string_view pattern, std::string_view host) {
   return pattern == host || (pattern.starts_with("*.") && pattern.substr(1) == after_first_label(host));
 }
 
-// "b.c" contains itself and all names below it, ".b.c" only those below it, and "" every name.
+// True if `domain` falls under the name constraint. The constraint "b.c" covers b.c and its subdomains, ".b.c" covers
+// only the subdomains, and "" covers every name.
 bool contains_domain(std::string_view constraint, std::string_view domain, bool is_excluded) {
   const std::string tree = in_lower_case(constraint);
   const std::string name = in_lower_case(domain);
@@ -102,7 +104,8 @@ bool has_host(const GoNames& names, std::string host) {
                              [&host](const std::string& one) { return covers_host(in_lower_case(one), host); });
 }
 
-// Unlike in OpenSSL, neither the common name nor the rest of the subject is constrained.
+// The CA's name constraints apply only to alternative names. Unlike in OpenSSL, they do not apply to the common name or
+// to the rest of the subject.
 bool allows_names(const GoCertificate& authority, const GoNames& names) {
   if (!authority.has_name_constraints) return true;
   const auto allows = [&authority](std::vector<std::string> GoNames::* kind, std::string_view name, auto contains) {

@@ -30,12 +30,13 @@ int apply_filter(int is_trusted, X509_STORE_CTX* chain) {
   return verdict == X509_V_OK ? 1 : 0;
 }
 
-// Replaces the verification of OpenSSL.
+// The callback that replaces OpenSSL's certificate verification with the rules of etcd.
 int verify_as_etcd(X509_STORE_CTX* chain, void* /*unused*/) {
   const auto* const ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
   ERR_set_mark();
   const int verdict = judge_as_etcd(chain, *handshake_of(ssl));
-  ERR_pop_to_mark();  // an error left over from a rejected candidate chain would end the connection
+  // Drops the OpenSSL errors from chains that were tried and rejected, because they would end the connection.
+  ERR_pop_to_mark();
   X509_STORE_CTX_set_error(chain, verdict);
   return verdict == X509_V_OK ? 1 : 0;
 }
@@ -85,8 +86,8 @@ Result<> check_name(SSL_CTX* context, const std::string& file, const std::string
                                      "; use a certificate with the DNS name " + name);
 }
 
-// True if the certificates in tls_ca let OpenSSL trust some other process. False if the file has only this process's
-// own certificate, and that is neither a CA nor self-signed.
+// True if the certificates in the file `tls_ca` can verify some other process. That is false if the file has only this
+// process's own certificate, and this certificate is neither a CA nor self-signed.
 bool can_verify(SSL_CTX* context) {
   return std::ranges::any_of(certificates_of_ca(context), [own = SSL_CTX_get0_certificate(context)](X509* one) {
     return X509_check_ca(one) != 0 || X509_self_signed(one, 0) == 1 || X509_cmp(one, own) != 0;
@@ -146,7 +147,7 @@ Result<Owned<SSL_CTX>> new_context(const TlsRules& rules) {
   SSL_CTX_set_verify(raw, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, apply_filter);
   // Each certificate in tls_ca is trusted, also that of an intermediate CA without its root.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(raw), X509_V_FLAG_PARTIAL_CHAIN);
-  SSL_CTX_set_mode(raw, SSL_MODE_RELEASE_BUFFERS);  // idle connections use little memory
+  SSL_CTX_set_mode(raw, SSL_MODE_RELEASE_BUFFERS);  // frees the buffers of idle connections
   SSL_CTX_set_session_cache_mode(raw, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(raw, 0);
   SSL_CTX_set_alpn_select_cb(raw, choose_protocol, nullptr);

@@ -40,11 +40,12 @@ struct LoadedFiles {
   std::shared_ptr<const CertificateFilter> filter;
 };
 
-// What the callbacks of OpenSSL know of a connection.
+// The data about one connection that this library's OpenSSL callbacks need.
 struct Handshake {
   bool is_connecting = false;
   bool is_http = false;
-  std::optional<std::string> server = std::string();  // the host to which this side connects; nullopt accepts any
+  // The host name or address for which the server's certificate must be valid; nullopt skips that check.
+  std::optional<std::string> server = std::string();
   // new_connection() sets `filter` and `identity`.
   std::shared_ptr<const CertificateFilter> filter = {};
   TlsIdentity identity = TlsIdentity::node;
@@ -59,8 +60,9 @@ struct Handshake {
 [[nodiscard]] Owned<SSL> new_connection(const LoadedFiles& loaded, const TlsFiles& files, const TlsRules& rules,
                                         Handshake& handshake);
 
-// Applies the rules of etcd to the certificates that the other side has sent, which are the untrusted ones of `chain`.
-// Returns X509_V_OK, or the reason for a refusal. Requires: nothing has used them since they were decoded.
+// Applies the rules of etcd to the certificates that the peer has sent, which are the untrusted certificates in
+// `chain`. Returns X509_V_OK, or the reason for a refusal.
+// Requires: nothing has used these certificates since they were decoded.
 [[nodiscard]] int judge_as_etcd(X509_STORE_CTX* chain, const Handshake& handshake);
 
 // Performs a handshake between two connections of this process. Returns the side that failed first, or null if none

@@ -47,7 +47,7 @@ class PemParser {
     if (!type_ && !words.starts_with('#') && is_rest_of_block(words)) {
       return note("its block has no proper BEGIN line; copy the block again");
     }
-    if (!type_ || line.contains(':')) return;  // a line with a colon is a header
+    if (!type_ || line.contains(':')) return;  // in a block, a line with a colon is a PEM header and not base64
     std::ranges::copy_if(line, std::back_inserter(base64_), [](char c) { return c != ' ' && c != '\t'; });
   }
   PemFile end() {
