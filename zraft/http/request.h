@@ -17,7 +17,8 @@ namespace zraft::http {
 // A request whose `path` is percent-decoded.
 struct Request : HttpRequest {
   std::multimap<std::string, std::string> params = {};  // the query parameters, percent-decoded
-  std::string name = {};                                // the part of the path that the route calls KEY, NAME or ID
+  // The text that the route's placeholder matched, for example "a" for the path "/v1/kv/a" and the route "/v1/kv/KEY".
+  std::string name = {};
 
   [[nodiscard]] bool has_param(const std::string& key) const { return params.contains(key); }
   // Returns "" if there is no such parameter.

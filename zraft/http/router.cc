@@ -11,7 +11,8 @@ namespace zraft::http {
 namespace {
 
 constexpr std::string_view capitals = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
-constexpr std::size_t shown_max = 100;  // characters of a name in an error
+// An error message quotes at most this many characters of a name.
+constexpr std::size_t shown_max = 100;
 
 // Matches `path` against a route such as "/v1/kv/KEY", where the word in capitals stands for any text. Returns that
 // text, or "" if the route has no such word. Returns nullopt if the path does not match.

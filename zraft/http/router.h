@@ -14,12 +14,12 @@
 
 namespace zraft::http {
 
-// In Route::parameters, accepts any parameter. Meant for pages that ignore parameters, because health checks and
-// browsers may add their own.
+// A route that lists this name in Route::parameters accepts any query parameter. Use it for pages that ignore their
+// parameters, because health checks and browsers may add some.
 constexpr std::string_view any_parameter = "*";
 
 struct Route {
-  std::string_view method;  // GET also answers HEAD
+  std::string_view method;  // a route for GET also matches HEAD requests
   std::string_view path;    // a part in capitals stands for any text, for example "/v1/kv/KEY"
   std::vector<std::string_view> parameters;
   std::function<void(const CallPtr& call)> handler;
@@ -28,7 +28,8 @@ struct Route {
 class Router {
  public:
   void add(Route route) { routes_.push_back(std::move(route)); }
-  // Returns the route, and sets `request.name`. Errors: not_found, bad_request; the text lists the valid choices.
+  // Returns the route that matches the request, and sets `request.name`. Errors: not_found, bad_request. The error text
+  // lists the valid choices.
   [[nodiscard]] Result<const Route*> find(Request& request) const;
 
  private:

@@ -19,7 +19,8 @@ class AccountTable {
  public:
   // These limits must be equal at all members, or their answers would differ.
   static constexpr std::size_t name_bytes_max = 1'000;
-  static constexpr std::size_t bytes_max = std::size_t{16} << 20;  // limit of the encoded accounts
+  // The size limit of all users and roles together, in their encoded form.
+  static constexpr std::size_t bytes_max = std::size_t{16} << 20;
 
   // Builds a table from `accounts`, and sorts its users and roles. Returns nullopt if a name occurs twice, or a size
   // limit is exceeded.
@@ -42,8 +43,8 @@ class AccountTable {
 
  private:
   using Verdict = std::optional<Denial>;
-  // The keys that a set of roles may access, as sorted ranges that neither overlap nor touch. No range has an empty
-  // `end`.
+  // The keys that a set of roles may access, as sorted ranges that neither overlap nor touch. Each range has an
+  // explicit `end`, even if it holds a single key.
   struct Coverage {
     std::vector<KeyRange> readable;
     std::vector<KeyRange> writable;

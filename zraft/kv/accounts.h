@@ -51,7 +51,7 @@ struct User {
 struct Accounts {
   bool is_on = false;            // authentication is enabled
   std::uint64_t revision = 1;    // etcd's auth revision, which counts every change except `auth enable`
-  std::uint64_t changes = 0;     // counts every change
+  std::uint64_t changes = 0;     // the number of changes to the accounts, including `auth enable`
   std::vector<User> users = {};  // users and roles are sorted by name
   std::vector<Role> roles = {};
   static void list(auto& self, auto& fields) {
@@ -79,7 +79,7 @@ enum class Denial : std::uint8_t {
   no_root_role,
   invalid_change,  // the change would remove root, or has an empty key range
   too_large,       // a name or the accounts would exceed their size limit
-  foreign_lease,   // a lease has a key outside of Caller::lease_keys
+  foreign_lease,   // the request uses a lease that owns a key outside the prefixes in Caller::lease_keys
   last = foreign_lease,
 };
 // Translates a denial into an error for zraft's own clients.
@@ -104,11 +104,12 @@ struct Caller {
     last = invalid,
   };
   Kind kind = Kind::nobody;
-  Bytes name = {};                             // the user's name, or the SHA-256 of the token
-  std::optional<std::uint64_t> revision = {};  // the auth revision in a JWT; if stale, access to all keys is denied
-  // The key prefixes that a client may access, if its zraft roles (roles/roles.h) cover only some keys. The client may
-  // use a lease only if these prefixes cover all keys of the lease. The limit applies in addition to the etcd user's
-  // permissions, and also while authentication is off. Empty if there is no such limit.
+  Bytes name = {};  // the user's name, or the SHA-256 of the token
+  // The auth revision in the caller's JWT, if it has one. If Accounts::revision is newer, the caller may access no key.
+  std::optional<std::uint64_t> revision = {};
+  // Restricts the leases of a client whose zraft roles (roles/roles.h) allow only some key prefixes. The client may use
+  // a lease only if every key of that lease has one of these prefixes. An empty list means no restriction. The
+  // restriction adds to the etcd user's permissions, and also applies while etcd's authentication is off.
   std::vector<KeyPrefix> lease_keys = {};
   static void list(auto& self, auto& fields) { fields(self.kind, self.name, self.revision); }
   friend bool operator==(const Caller&, const Caller&) = default;
@@ -121,8 +122,8 @@ struct Signed {
 [[nodiscard]] Bytes signed_by(const Caller& caller, BytesView message);
 [[nodiscard]] bool is_signed(BytesView bytes);
 [[nodiscard]] bool has_lease_keys(BytesView bytes);
-// Splits the result of signed_by() into the caller, which is encoded as a prefix, and the message. Bytes without a
-// valid prefix are returned whole, with an anonymous caller.
+// Undoes signed_by(): returns the caller that is encoded at the start of `bytes`, and the message that follows. If
+// `bytes` does not start with a valid caller, returns all of it as the message of an anonymous caller.
 [[nodiscard]] Signed split_signed(BytesView bytes);
 
 // --- commands ---
@@ -196,7 +197,8 @@ struct ChangeAccounts {
 struct LogIn {
   Bytes user = {};
   Bytes hash = {};
-  Bytes token = {};  // SHA-256 of the new token. Empty: the client gets a JWT, which the store need not know
+  // The SHA-256 of the new simple token. Empty if the client gets a JWT instead, because the store keeps no JWTs.
+  Bytes token = {};
   Duration lifetime = {};
   static void list(auto& self, auto& fields) { fields(self.user, self.hash, self.token, self.lifetime); }
   friend bool operator==(const LogIn&, const LogIn&) = default;
@@ -229,7 +231,7 @@ struct ReadAccounts {
 struct KeyUse {
   KeyRange keys = {};
   bool is_write = false;
-  bool is_prefix = false;  // the keys are those of KeyRange::of_prefix()
+  bool is_prefix = false;  // true if `keys` was made from a prefix by KeyRange::of_prefix()
   static void list(auto& self, auto& fields) { fields(self.keys, self.is_write, self.is_prefix); }
   friend bool operator==(const KeyUse&, const KeyUse&) = default;
 };

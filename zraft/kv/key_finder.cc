@@ -42,8 +42,8 @@ std::vector<KeyAccess> keys_of_query(BytesView bytes) {
   return keys_in(decode_query(bytes), false, CountsLeases);
 }
 
-// True if the command changes users or roles. A signature is the prefix that names the caller. A command with a second,
-// nested signature counts too, because such a change could be hidden behind that signature.
+// True if the command may change users or roles. A command can start with a prefix that names its caller (signed_by()).
+// If a second such prefix follows, the result is true, because it could hide a change of the accounts.
 bool changes_accounts(BytesView command) {
   const BytesView message = split_signed(command).message;
   return is_account_command(message) || is_signed(message);

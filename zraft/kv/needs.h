@@ -12,8 +12,8 @@ namespace zraft::kv {
 [[nodiscard]] Needs needs_of(const Command& command);
 [[nodiscard]] Needs needs_of(const Query& query);
 [[nodiscard]] Needs needs_of(const RevisionCommand& command);
-// Omits two rules that depend on the state of the store: a user may read their own account, and listing leases requires
-// access to the keys of the leases.
+// The result ignores two rules that depend on the state of the store. First, a user may read their own account. Second,
+// a caller who lists leases needs access to the keys of those leases.
 [[nodiscard]] Needs needs_of(const RevisionQuery& query);
 
 }  // namespace zraft::kv

@@ -14,7 +14,8 @@ struct PutView {
   BytesView key;
   BytesView value;
 
-  // True if the value dominates the command, so a store wastes little by keeping the command instead of a copy.
+  // True if the key is small compared with the value. A store then wastes little memory if it keeps the whole encoded
+  // command alive instead of copying the value out of it.
   [[nodiscard]] bool is_mostly_value() const { return key.size() <= value.size() / 8; }
 };
 

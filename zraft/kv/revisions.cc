@@ -33,7 +33,8 @@ static_assert(is_alternative<native_put_number, Command, Put> && is_alternative<
               is_alternative<put_operation_number, decltype(Operation::what), PutOperation> &&
               is_alternative<put_operation_number, decltype(OperationResult::what), PutResult>);
 
-// Reads the start of a Txn, after its tag. True if it has no comparison, and `then` is one operation of this kind.
+// Reads the start of a command or query, after its first byte. True if the message is a Txn without comparisons, and
+// its `then` branch is a single operation with the variant tag `number`.
 bool begins_lone_operation(Decoder& in, std::uint8_t number) {
   return in.u8() == txn_number && in.u32() == no_element && in.u32() == one_element && in.u8() == number;
 }
@@ -128,7 +129,8 @@ bool is_read_of_one_key(BytesView bytes) {
       encode(RevisionQuery(Txn{.then = std::vector<Operation>(1), .otherwise = {}})).size();
   Decoder in(bytes);
   if (in.u8() != query_tag || !begins_lone_operation(in, range_operation_number)) return false;
-  return bytes.size() == size_without_key + in.bytes().size();  // true only if `end` and `otherwise` are empty
+  // A non-empty range end or `otherwise` branch would make the query longer than this.
+  return bytes.size() == size_without_key + in.bytes().size();
 }
 
 bool is_configure(BytesView bytes) {

@@ -47,8 +47,8 @@ struct Revision {
   friend constexpr Revision operator-(Revision revision, std::int64_t steps) { return revision.value - steps; }
   friend auto& operator<<(auto& stream, Revision revision) { return stream << revision.value; }
 };
-// Convert between a Revision and the unsigned number that the store and the native messages (messages.h) use for it.
-// The native messages call that number a version.
+// These two functions convert between a Revision and the same number as an unsigned integer. The store uses the
+// unsigned form, and so does zraft's own client protocol (messages.h), which calls it a version.
 constexpr Revision revision_of_number(std::uint64_t number) { return static_cast<std::int64_t>(number); }
 constexpr std::uint64_t number_of(Revision revision) { return static_cast<std::uint64_t>(revision.value); }
 
@@ -62,7 +62,7 @@ struct MvccKeyValue {
   Revision create_revision = 0;  // the revision that created the key
   Revision mod_revision = 0;     // the revision of the key's last write
   std::int64_t writes = 0;       // number of writes since the key was created
-  std::uint64_t owner = 0;       // the lease (owner_of_lease) or session that owns it; 0: none
+  std::uint64_t owner = 0;       // the owner number (see below) of the key's lease or session; 0: none
   static void list(auto& self, auto& fields) {
     fields(self.key, self.value, self.create_revision, self.mod_revision, self.writes, self.owner);
   }
@@ -79,8 +79,9 @@ struct MvccKeyValue {
 // number of the positive id that differs from it only in the sign bit.
 constexpr std::uint64_t lease_bit = std::uint64_t{1} << 63;
 constexpr std::uint64_t sessions_end = std::uint64_t{1} << 53;
-// The owner number of a negative lease id is the id XOR this mask. For the ids 0xda40... to 0xda5f..., the result would
-// be the number of a session, so they get no number of their own. People are unlikely to choose those ids.
+// A lease with a negative id has the owner number `id ^ negative_lease_mask`. The ids 0xda40... to 0xda5f... are an
+// exception, because the result would be the number of a session. The mask puts this exception on ids that people are
+// unlikely to choose.
 constexpr std::uint64_t negative_lease_mask = 0xda40'0000'0000'0000;
 
 constexpr bool has_own_number(std::int64_t lease) {
@@ -107,7 +108,8 @@ struct RangeOperation {
   std::int64_t limit = 0;  // maximum number of items; 0 or less: no limit
   SortedBy sorted_by = SortedBy::key;
   bool is_descending = false;
-  bool has_limit_first = false;  // the limit applies to the first keys, before they are sorted
+  // If true, `limit` selects items in key order, and only those items are then sorted.
+  bool has_limit_first = false;
   bool without_values = false;
   bool only_count = false;
   bool without_count = false;
@@ -116,7 +118,8 @@ struct RangeOperation {
   Revision max_mod_revision = 0;
   Revision min_create_revision = 0;
   Revision max_create_revision = 0;
-  std::uint32_t page_bytes = 0;  // page size, 0: unlimited. A full page ends the result early and sets `is_cut`
+  // The size at which the result ends early and sets RangeResult::is_cut. 0: no size limit.
+  std::uint32_t page_bytes = 0;
   static void list(auto& self, auto& fields) {
     fields(self.keys, self.revision, self.limit, self.sorted_by, self.is_descending, self.has_limit_first,
            self.without_values, self.only_count, self.without_count, self.min_mod_revision, self.max_mod_revision,
@@ -131,8 +134,9 @@ struct RangeOperation {
 struct PutOperation {
   Bytes key = {};
   Bytes value = {};
-  std::int64_t lease = 0;    // the lease that will own the key; 0: none
-  bool keeps_value = false;  // keeps the current value. This flag and `keeps_owner` require that the key exists
+  std::int64_t lease = 0;  // the lease that will own the key; 0: none
+  // If true, the key keeps its current value. The key must exist if this flag or `keeps_owner` is set.
+  bool keeps_value = false;
   bool keeps_owner = false;
   bool wants_previous = false;
   static void list(auto& self, auto& fields) { list(self, self.value, fields); }
@@ -148,7 +152,8 @@ struct DeleteOperation {
   friend bool operator==(const DeleteOperation&, const DeleteOperation&) = default;
 };
 
-// A comparison must hold for each key of the range. A missing key has 0 in all its numbers, and has no value.
+// A condition of a Txn, which holds if it is true for each key of the range. For a missing key, the revisions, the
+// write count and the lease compare as 0, and a comparison of the value fails.
 struct Comparison {
   enum class Of : std::uint8_t { writes, create_revision, mod_revision, value, lease, last = lease };
   enum class Is : std::uint8_t { equal, greater, less, not_equal, last = not_equal };
@@ -182,11 +187,13 @@ struct Operation {
 [[nodiscard]] bool is_read_only(const Txn& operations);
 
 struct RangeResult {
-  Revision revision = 0;  // the store's revision when the operation ran, as in the other results
+  // The store's revision when the operation ran. The field has the same meaning in the result types below.
+  Revision revision = 0;
   std::vector<MvccKeyValue> items = {};
   std::int64_t count = 0;  // number of keys in the whole range
   bool has_more = false;   // the limit left out some items
-  bool is_cut = false;     // the page is full: continue after the last key, at the same revision
+  // True if the result stopped at RangeOperation::page_bytes. Read on after its last key, at the same revision.
+  bool is_cut = false;
   static void list(auto& self, auto& fields) {
     fields(self.revision, self.items, self.count, self.has_more, self.is_cut);
   }
@@ -223,7 +230,7 @@ struct OperationResult {
 
 // A lease owns keys, which are deleted when the lease ends. A lease expires unless renewed within its time to live.
 struct GrantLease {
-  std::int64_t lease = 0;  // 0: the store chooses
+  std::int64_t lease = 0;  // the id of the new lease; with 0, the store chooses an id
   std::int64_t seconds = 0;
   static void list(auto& self, auto& fields) { fields(self.lease, self.seconds); }
   friend bool operator==(const GrantLease&, const GrantLease&) = default;
@@ -254,9 +261,9 @@ struct EndLeases {
   static void list(auto& self, auto& fields) { fields(self.leases); }
   friend bool operator==(const EndLeases&, const EndLeases&) = default;
 };
-// Records how much of its time to live each lease has used, unless the lease was renewed after `renewed`. A later
-// leader grants the lease only the remaining time. The next renewal of the lease must then be sent as a command, not as
-// a query. Available since group version 13.
+// Records how much of its time to live each lease has used, so that a later leader gives it only the remaining time.
+// Skips a lease that was renewed after the log index `renewed`. After a checkpoint, the lease's next renewal must be a
+// command, not a query. Available since group version 13.
 struct CheckpointLeases {
   struct Running {
     std::int64_t lease = 0;
@@ -275,18 +282,20 @@ struct Compact {
   static void list(auto& self, auto& fields) { fields(self.revision); }
   friend bool operator==(const Compact&, const Compact&) = default;
 };
-// Starts the history if the store has none. Otherwise the command only drops history that is too old.
+// Makes the store keep a history of its changes from now on. If the store already has a history, the command only gives
+// it the chance to drop history that is too old.
 struct KeepHistory {
   static void list(auto&, auto&) {}
   friend bool operator==(const KeepHistory&, const KeepHistory&) = default;
 };
 
-// Changes the settings whose fields have a value. This command does not start the history.
+// Changes each setting whose field has a value. Unlike the other commands of this file, Configure does not make the
+// store begin to keep a history.
 struct Configure {
   std::optional<std::uint64_t> chosen_quota = {};
   std::optional<std::uint64_t> default_quota = {};
   std::optional<Retention> retention = {};
-  bool is_of_etcd = false;  // `chosen_quota` and `retention` follow etcd's rules (EtcdRules)
+  bool is_of_etcd = false;  // if true, `chosen_quota` and `retention` mean the same as etcd's flags (EtcdRules)
   static void list(auto& self, auto& fields) {
     fields(self.chosen_quota, self.default_quota, self.retention);
     fields.ending(self.is_of_etcd, [](bool is_set) { return is_set; });
@@ -334,8 +343,8 @@ struct Granted {
 };
 // The result of RenewLeases: the time to live of each lease in seconds, or 0 if the lease does not exist.
 struct Renewed {
-  // A value in `seconds`: repeat the renewal as a command, because the log may hold an entry that ends or checkpoints
-  // the lease.
+  // This value in `seconds` means that a renewal sent as a query must be repeated as a command. The log may hold an
+  // entry that ends or checkpoints the lease.
   static constexpr std::int64_t needs_command = -1;
   Revision revision = 0;
   std::vector<std::int64_t> seconds = {};
@@ -353,7 +362,7 @@ struct Denied {
   static void list(auto& self, auto& fields) { fields(self.revision, self.why); }
   friend bool operator==(const Denied&, const Denied&) = default;
 };
-// Answers ChangeAccounts, LogIn and Needs.
+// The reply to a successful ChangeAccounts, LogIn or Needs.
 struct Admitted {
   Revision revision = 0;
   Bytes user = {};
@@ -375,9 +384,9 @@ struct ReadChanges {
   KeyRange keys = {};
   bool wants_previous = false;
   std::uint32_t page_bytes = 0;
-  // `passed` continues a read inside a revision. If it is set, the answer skips that number of changes of the revision
-  // `from`, and may end inside a revision. If it is unset, an answer never splits a revision, so a large revision may
-  // not fit. Builds before group version 10 refuse a query that sets `passed`.
+  // The number of changes of the revision `from` that the reader has already seen, and that the answer skips. If this
+  // field is set, the answer may end in the middle of a revision. Otherwise the answer has only whole revisions, so a
+  // large revision may not fit. Builds before group version 10 refuse a query that sets this field.
   std::optional<std::uint64_t> passed = {};
   // If `among` is not empty, only keys in its ranges are reported. The ranges ascend and do not overlap. Requires:
   // `passed` is set. Builds before group version 10 refuse `among`.
@@ -399,11 +408,11 @@ struct ReadLease {
   static void list(auto& self, auto& fields) { fields(self.lease, self.wants_keys); }
   friend bool operator==(const ReadLease&, const ReadLease&) = default;
 };
-// Lists one page of the leases granted or renewed after the log index `after`, ordered by that index. Repeat with the
-// `renewed` of the last lease until Leases::is_last_page(). A lease renewed meanwhile is listed again, so do not wait
-// for an empty page.
+// Lists one page of the leases granted or renewed after the log index `after`, ordered by that index. For the next
+// page, set `after` to the `renewed` of the last lease. Stop at Leases::is_last_page(). An empty page may never come,
+// because each renewal lists its lease again.
 struct ReadLeases {
-  // A page grows beyond this size to include all leases that were renewed by the same entry as its last lease.
+  // The number of leases in a full page. A page can be longer, because it never splits the leases of one log entry.
   static constexpr std::size_t page_size = 10'000;
   Renewal after = 0;
   static void list(auto& self, auto& fields) { fields(self.after); }
@@ -427,18 +436,20 @@ struct ReadAlarms {
   static void list(auto&, auto&) {}
   friend bool operator==(const ReadAlarms&, const ReadAlarms&) = default;
 };
-// One step of a long read, for which the queried member holds a fixed state of the store
-// (machines/rules/held_states.h). A hold is not part of the replicated state, so it requires no group version. Builds
-// before group version 11 refuse this query.
+// One step of a long read that takes several queries. For such a read, the queried member keeps a fixed copy of the
+// store, called a hold (machines/rules/held_states.h). A hold is local to that member, so it works at any group
+// version. Builds older than group version 11 refuse this query.
 struct Hold {
   enum class Step : std::uint8_t {
-    keep,     // for some seconds, the member frees no revision that is readable now. Answer: Overview
-    freeze,   // holds the current state, and all revisions that are not freed. Answer: Overview, of the held state
+    // For some seconds, the member keeps all revisions that are readable now in memory. Answer: Overview.
+    keep,
+    // The member makes its copy, which includes compacted revisions still in memory. Answer: Overview of the copy.
+    freeze,
     read,     // runs `operations` on the held state. Answer: TxnResult, or Refusal
-    release,  // Answer: Overview
+    release,  // ends the hold. Answer: Overview
     last = release,
   };
-  std::uint64_t id = 0;  // chosen by the reader
+  std::uint64_t id = 0;  // identifies the hold; the reader chooses the id
   Step step = Step::keep;
   Txn operations = {};
   static void list(auto& self, auto& fields) { fields(self.id, self.step, self.operations); }
@@ -459,7 +470,8 @@ struct Changes {
   Revision revision = 0;  // the store's current revision
   Revision next = 0;      // all changes before this revision have been reported
   std::vector<ChangeOfKey> changes = {};
-  // The value for the next ReadChanges::passed: how many changes of revision `next` were read, for any key.
+  // How many changes of the revision `next` this answer and earlier ones have covered, including changes of keys that
+  // were not asked for. Pass it as ReadChanges::passed to continue.
   std::uint64_t passed = 0;
   std::uint64_t account_changes = 0;  // the current Accounts::changes, or 0 if authentication is off
   static void list(auto& self, auto& fields) {
@@ -472,7 +484,8 @@ struct LeaseState {
   std::int64_t lease = 0;
   std::int64_t seconds = 0;
   Renewal renewed = 0;
-  Duration used = {};  // time to live used up at the last checkpoint; stored in snapshots, never sent in messages
+  // How much of its time to live the lease had used at its last checkpoint. Only snapshots encode this field.
+  Duration used = {};
   static void list(auto& self, auto& fields) { fields(self.lease, self.seconds, self.renewed); }
   friend bool operator==(const LeaseState&, const LeaseState&) = default;
 };
@@ -539,8 +552,8 @@ using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overvie
 [[nodiscard]] Bytes encode(const RevisionQuery& query);
 [[nodiscard]] Bytes encode(const RevisionAnswer& answer);
 
-// Each function returns true if the tags at the start of the bytes are those of the named kind of message from this
-// file.
+// Each of these functions tells whether `bytes` is the kind of message in its name. It looks only at the leading tag
+// bytes, and does not validate the rest.
 [[nodiscard]] bool is_revision_command(BytesView bytes);
 [[nodiscard]] bool is_revision_query(BytesView bytes);
 [[nodiscard]] bool is_configure(BytesView bytes);

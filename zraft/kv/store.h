@@ -17,7 +17,7 @@ namespace zraft::kv {
 enum class Limit : std::uint8_t {
   none,
   alarm,
-  quota,   // the quota that an operator has chosen
+  quota,   // the quota that an operator has set (StoreSettings::chosen_quota)
   memory,  // the default quota, which is derived from the memory of the nodes
 };
 
@@ -28,13 +28,13 @@ struct StoreUsage {
   std::uint64_t memory_bytes = 0;    // the part of the data and the history that is always in memory
   std::uint64_t held_bytes = 0;      // the memory in use at this member, including history not freed yet
   std::uint64_t deletion_bytes = 0;  // how much a deletion of all keys would add to `held_bytes`
-  // True if an operator has set a quota that does not follow etcd's rules, and the store keeps values on disk. The data
-  // may then take twice the default quota in memory.
+  // True if an operator's quota lets the data take up to twice the default quota in memory. That requires a store that
+  // keeps large values on disk, and a quota that was not set with etcd's meaning (EtcdRules::quota).
   bool has_chosen_quota = false;
-  std::uint64_t counted_bytes = 0;   // the bytes that the quota limits
-  std::uint64_t quota_bytes = 0;     // 0 if there is no quota
-  std::uint64_t chosen_quota = 0;    // the limit of `counted_bytes` for Limit::quota; 0: none
-  std::uint64_t counted_memory = 0;  // the bytes that count for Limit::memory
+  std::uint64_t counted_bytes = 0;   // the size of the store, as the quota counts it
+  std::uint64_t quota_bytes = 0;     // the `counted_bytes` at which the store refuses writes; 0: no limit
+  std::uint64_t chosen_quota = 0;    // the limit that an operator has set on `counted_bytes`; 0: none
+  std::uint64_t counted_memory = 0;  // the memory of the store, as `memory_limit` counts it
   std::uint64_t memory_limit = 0;    // the limit of `counted_memory`; 0: none
   Limit reached = Limit::none;       // the limit that a small write would exceed now
   // The next three fields describe the last refused write. They are not part of the replicated state. An accepted write
@@ -43,13 +43,16 @@ struct StoreUsage {
   std::uint64_t refused_bytes = 0;
   std::uint64_t refused_index = 0;             // the log index of the refused write
   std::optional<std::uint64_t> default_quota;  // nullopt before group version 10, which added this setting
-  std::optional<std::uint64_t> revision;       // set if the store counts revisions instead of using log indexes
-  std::optional<ClusterTime> upkeep_at;        // from this time on, applying a command would free memory
-  std::optional<ClusterTime> lease_due;        // before this time, no lease is overdue or needs a checkpoint
+  // The current revision if the store numbers its revisions as etcd does. Nullopt if it uses log indexes as revisions.
+  std::optional<std::uint64_t> revision;
+  // The time from which the store has memory to free. The store does that work only when it applies a command.
+  std::optional<ClusterTime> upkeep_at;
+  std::optional<ClusterTime> lease_due;  // before this time, no lease is overdue or needs a checkpoint
   std::uint64_t keys = 0;
   std::uint64_t puts = 0;  // keys put since this process started or restored the state
   std::uint64_t deletions = 0;
-  bool has_revisions = false;  // the state understands revisions.h, and signed messages (accounts.h)
+  // True if the store accepts the messages of revisions.h, and messages that name their caller (accounts.h).
+  bool has_revisions = false;
   bool has_history = false;
   bool has_alarm = false;
   std::uint64_t account_changes = 0;  // Accounts::changes, or 0 if authentication is off
@@ -62,14 +65,13 @@ class Store {
   [[nodiscard]] virtual StoreUsage usage() const = 0;
   // Returns the etcd users who have the role `root`, or an empty list if authentication is off.
   [[nodiscard]] virtual std::vector<Bytes> root_users() const { return {}; }
-  // Called when the leader, at the time `now`, answers the entries from index `first` on, or the next queries. The
-  // leases that these requests grant or renew count their time to live from `now`, because clients count it from the
-  // answer.
+  // Called when the leader is about to answer the log entries from index `first` on, or to answer queries. A lease that
+  // these requests grant or renew starts its time to live at `now`, because a client counts that time from the answer.
   virtual void on_answered(std::uint64_t first, ClusterTime now) = 0;
-  // Returns commands that end some of the leases that are overdue at `now`. `since` is the start of the leader's term,
-  // when every time to live restarts. Each command ends one lease, unless that lease is renewed first. One more command
-  // may carry checkpoints of other leases. The call may postpone StoreUsage::lease_due. Requires: `since` never
-  // decreases.
+  // Returns commands for the leader to propose. Each command ends one lease that is overdue at `now`, unless that lease
+  // is renewed first. The last command may instead be a CheckpointLeases for other leases. A call may leave out some
+  // overdue leases, and may move StoreUsage::lease_due to a later time. `since` is the start of the leader's term, at
+  // which every time to live restarts. Requires: `since` never decreases.
   [[nodiscard]] virtual std::vector<Bytes> ends_of_leases(ClusterTime now, ClusterTime since) = 0;
 };
 

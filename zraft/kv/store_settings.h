@@ -39,13 +39,14 @@ struct StoreSettings {
   friend bool operator==(const StoreSettings&, const StoreSettings&) = default;
 };
 
-// Marks the settings that have the same meaning as the corresponding flags of etcd. Available since group version 11.
+// Records which settings of a store have the same meaning as etcd's flags, instead of zraft's own meaning. Available
+// since group version 11.
 struct EtcdRules {
-  // If true, `chosen_quota` works like etcd's quota: it limits the size that an etcd database would need at least for
-  // the same data and history (0: no limit). The store's memory is then limited separately, by `default_quota`.
+  // If true, StoreSettings::chosen_quota works like etcd's quota (0: no limit). It limits the smallest size that an
+  // etcd database with the same data and history could have. `default_quota` then limits the store's memory separately.
   bool quota = false;
-  // If true, a retention by age or by revisions keeps a revision until the latest time at which etcd would drop it.
-  // With the retention `off` and a `chosen_quota` of 0, the store then still compacts when its memory is full.
+  // If true, a retention by age or by revisions keeps each revision as long as etcd might keep it. The flag also
+  // changes the retention `off` if `chosen_quota` is 0: the store then compacts when its memory is full.
   bool retention = false;
   static void list(auto& self, auto& fields) { fields(self.quota, self.retention); }
   friend bool operator==(const EtcdRules&, const EtcdRules&) = default;

@@ -11,11 +11,12 @@
 
 namespace zraft::monitoring {
 
-// Sorts by group. A host can have several members of one group, such as a removed one and a new one. Within a group,
-// members that were not removed come first, then leaders, then members with a higher term.
+// Sorts the members by group, and puts the most relevant member of each group first. A host can have several members of
+// one group, such as a removed one and a new one. Members that were not removed rank first, then leaders, then members
+// with a higher term.
 [[nodiscard]] std::vector<net::PeerStatus> best_first(std::vector<net::PeerStatus> peers);
 
-// Adds the samples of one member for each group: the first in the order of best_first().
+// Adds the metrics of the members. If a group has several, reports only the one that best_first() puts first.
 void add_members(Metrics& metrics, const std::vector<net::PeerStatus>& members);
 void add_load(Metrics& metrics, const Load& load);
 void add_memory(Metrics& metrics, const node::MemoryAccount& account);

@@ -13,7 +13,8 @@
 namespace zraft::monitoring {
 
 struct MemberLoad {
-  // Counts Raft messages. `sent_bytes` and `dropped` include the other groups that use the same connection.
+  // The Raft traffic between this member and one other member. `sent_bytes` and `dropped` also count the other groups
+  // that use the same connection.
   struct Traffic {
     std::uint64_t sent_bytes = 0;
     std::uint64_t dropped = 0;
@@ -22,7 +23,8 @@ struct MemberLoad {
 
   std::uint64_t leaders_seen = 0;
   kv::StoreUsage store = {};
-  node::Histogram::Reading log_syncs = {};  // sync durations of the shard's log
+  // The durations of the disk syncs of the log. All members on the same shard of the host share that log.
+  node::Histogram::Reading log_syncs = {};
   std::map<raft::NodeId, Traffic> others = {};
 };
 

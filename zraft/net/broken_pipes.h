@@ -15,8 +15,8 @@
 
 namespace zraft::net {
 
-// Calls `write` while SIGPIPE is blocked. `write` returns false after a short or failed write; a pending SIGPIPE is
-// then discarded. Afterwards, errno is as `write` has left it.
+// Calls `write` with SIGPIPE blocked. `write` must return false after a short or failed write, so that this function
+// discards the SIGPIPE that may be pending. Afterwards, errno is as `write` has left it.
 template <class Write>
 void without_sigpipe(Write write) {
   sigset_t broken_pipe;
@@ -32,8 +32,9 @@ void without_sigpipe(Write write) {
   errno = cause;
 }
 
-// Writes the text to stderr, or drops the text if the program has closed stderr. In that case a socket or a file of
-// zraft may have become descriptor 2. All descriptors of zraft have FD_CLOEXEC, and a real stderr normally has not.
+// Writes the text to stderr, unless the program has closed stderr. A socket or file of zraft may then have become
+// descriptor 2, and must not get the text. FD_CLOEXEC reveals that case: zraft sets it on all its descriptors, and a
+// real stderr normally lacks it.
 inline void write_to_stderr(std::string_view text) {
   if (::fcntl(STDERR_FILENO, F_GETFD) != 0) return;
   without_sigpipe([text]() mutable {

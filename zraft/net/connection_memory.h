@@ -8,8 +8,9 @@
 namespace zraft::net {
 
 constexpr std::size_t connection_bytes = std::size_t{6} << 10;
-constexpr std::size_t tls_connection_bytes = std::size_t{24} << 10;    // in addition to connection_bytes
-constexpr std::size_t http2_connection_bytes = std::size_t{24} << 10;  // in addition to connection_bytes
+// The extra memory of an idle connection that uses TLS or HTTP/2, in addition to connection_bytes.
+constexpr std::size_t tls_connection_bytes = std::size_t{24} << 10;
+constexpr std::size_t http2_connection_bytes = std::size_t{24} << 10;
 
 // The error text for a connection or a watch that is ended because the node's key-value stores have grown and need its
 // memory (node::Allowance::surplus).

@@ -28,8 +28,8 @@ void Forwarder::close(const std::string& why) {
   end(0, UINT64_MAX, why);
 }
 
-// Returns the link for this request. A host before version 12 derives the rights of a client from its hello, so each
-// kind of client needs its own link.
+// Returns the link on which to send this request. Before protocol version 12, the other host grants rights per link,
+// based on the link's hello message. Requests of clients and the node's own requests then need separate links.
 node::Link& Forwarder::link_for(const Request& request, Lane lane) {
   if (version_ >= versions::v12) return lane == Lane::control ? *control_ : *entries_;
   AsClient& client = request.is_from_client ? as_front_end_ : as_node_;
@@ -70,8 +70,9 @@ void Forwarder::send(Sender sender, Lane lane, Request&& request, Answer answer,
   release();
 }
 
-// True if requests must be held back. The link must have a long queue, and many bytes of forwarded requests must be
-// unanswered: the entries of other groups alone do not delay a request.
+// True if new requests must wait here instead of being queued on the link. That needs both a long send queue on the
+// link and many bytes of unanswered forwarded requests. So a queue that holds only the log entries of other groups does
+// not hold a request back.
 bool Forwarder::is_behind(const node::Link& link) const {
   return sent_bytes_ > backlog_max && link.queued_bytes() > backlog_max;
 }
@@ -98,7 +99,8 @@ void Forwarder::release() {
   }
 }
 
-// The callback may send or end other requests, so its request is taken out of `sent_` while it runs.
+// Passes a reply to its request's Answer callback. The request is removed from `sent_` during the callback, because the
+// callback may send or end other requests, which changes `sent_`.
 Result<> Forwarder::take(const SharedBytes& body) {
   auto reply = decode_reply(*body, version_);
   if (!reply) return fail(reply.error().code, address_ + " sent an invalid " + reply.error().text);

@@ -29,12 +29,15 @@ class Forwarder {
  public:
   // Gets the final reply, and before it any partial results of a batch (Reply::is_early()).
   using Answer = MoveOnlyFunction<void(Reply)>;
-  // Checks whether a request that was held back by a backlog may still be sent. A null function allows it.
+  // Called just before a request that has waited for a congested link is sent. An error cancels the request. If the
+  // function is null, the request is sent without a check.
   using Confirm = MoveOnlyFunction<Result<>()>;
-  using Sender = std::uint32_t;                         // identifies the local member that forwards a request
-  enum class Lane : std::uint8_t { entries, control };  // control: only for small requests that must not wait
+  using Sender = std::uint32_t;  // identifies the local member that forwards a request
+  // Selects one of the two links to the other host. Use `control` only for small requests that must not wait.
+  enum class Lane : std::uint8_t { entries, control };
 
-  static constexpr std::size_t backlog_max = std::size_t{512} << 10;  // a link with more queued bytes has a backlog
+  // A link counts as congested if more than this many bytes wait in its send queue.
+  static constexpr std::size_t backlog_max = std::size_t{512} << 10;
 
   // Requires: the loop and the network outlive this object.
   Forwarder(node::Loop& loop, node::Network& network, std::string address, std::size_t queue_bytes_max)
@@ -43,16 +46,19 @@ class Forwarder {
   Forwarder(const Forwarder&) = delete;
   Forwarder& operator=(const Forwarder&) = delete;
 
-  // Sets the two links to the other host, which must stay valid until close(). Both hosts use `version`.
+  // Sets the two links to the other host, which must stay valid until close(). `version` is the protocol version that
+  // both hosts use.
   void open(node::Link& entries, node::Link& control, std::uint16_t version);
   void close(const std::string& why);  // ends all requests
 
-  // Errors, besides those of the other host: busy, too_large, timeout, timeout_unknown_outcome. Requires: open().
+  // Forwards the request, and passes the reply to `answer`. Errors, besides those of the other host: busy, too_large,
+  // timeout, timeout_unknown_outcome. Requires: open() was called.
   void send(Sender sender, Lane lane, Request&& request, Answer answer, Confirm confirm = nullptr);
   // Call with the replies that arrive on the link. Errors: corrupt.
   [[nodiscard]] Result<> take(const SharedBytes& body);
-  void release();  // sends the requests that a backlog has held back; call it when a link has sent some bytes
-  // Ends the requests of this member with timeout_unknown_outcome, in a later task.
+  // Sends the requests that were waiting for a congested link. Call it whenever a link has sent some bytes.
+  void release();
+  // Ends all requests of `sender`. Their callbacks get timeout_unknown_outcome, in a later task of the event loop.
   void give_up(Sender sender, const std::string& why);
 
  private:
@@ -98,7 +104,7 @@ class Forwarder {
   std::map<std::uint64_t, Sent> sent_;  // by request id, whose upper 32 bits are the Sender
   FairQueue<Held> held_;
   std::size_t sent_bytes_ = 0;
-  node::TimerId timer_;  // fires at the deadline of the first held request
+  node::TimerId timer_;  // fires at the deadline of the first request in `held_`
   std::uint32_t last_number_ = 0;
 };
 

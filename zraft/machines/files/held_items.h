@@ -23,8 +23,9 @@ class HeldItems {
     while (const CowMap::Item* item = take_next()) CowMap::Item::drop(item);
   }
 
-  void add(const CowMap::Item* item) { items_.push_back(item); }  // takes over a reference
-  // Passes the oldest reference to the caller. Returns null if no reference is left.
+  // Takes over one reference to `item` from the caller.
+  void add(const CowMap::Item* item) { items_.push_back(item); }
+  // Returns the next item in the order of add(), and gives its reference to the caller. Returns null at the end.
   [[nodiscard]] const CowMap::Item* take_next() { return next_ < items_.size() ? items_[next_++] : nullptr; }
   [[nodiscard]] std::span<const CowMap::Item* const> all() const { return std::span(items_).subspan(next_); }
 

@@ -137,8 +137,8 @@ class RecordReader {
     return false;
   }
 
-  // True if the item is valid as part of the state before the first change. Such an item must be older than all
-  // changes. Together with the order that begin_change() checks, this keeps the revisions of each key sorted.
+  // True if the item is valid as part of the state on which the file's changes are replayed. Such an item must be older
+  // than all changes. Since begin_change() also checks the order of the changes, each key's revisions stay sorted.
   [[nodiscard]] bool may_precede_changes(const CowMap::NewItem& item) const {
     const bool is_possible = item.create_revision != 0 && item.create_revision <= item.revision && item.writes != 0;
     return is_possible && std::cmp_less(item.revision, numbers_.compacted.value);
@@ -229,7 +229,7 @@ Result<> write_history_file(const VersionedMap& values, std::span<const kv::Leas
 Result<kv::Revision> revision_in_history_file(BytesView start) {
   Decoder from(start);
   const bool is_history = from.raw(history_header_size).starts_with(history_file_magic);
-  from.u32();  // the length of the block
+  from.u32();  // skips the length of the first block
   const auto kind = static_cast<Kind>(from.u8());
   const std::int64_t revision = from.i64();
   if (!is_history || from.failed() || kind != Kind::numbers) return fail(Code::corrupt, "the file history is invalid");

@@ -32,7 +32,7 @@ constexpr BytesView history_file_magic = "zraft-kh";
 constexpr std::uint16_t history_file_version = 1;
 constexpr std::uint16_t history_file_version_with_checkpoints = 2;
 
-// Says where a snapshot keeps the items and changes: in this file, or in the files of part_files.h.
+// Says where a snapshot stores the keys and their changes: in the file `history`, or in the files of part_files.h.
 enum class HistoryKeys : std::uint8_t { here, in_parts };
 
 // Requires: the map has a history, and `leases` is LeaseTable::all(). Errors: those of the writer.

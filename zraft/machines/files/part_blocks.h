@@ -51,13 +51,14 @@ class BlockWriter {
     return state_;
   }
 
-  // Writes bytes outside the blocks.
+  // Writes bytes directly to the file, without adding them to the current block of records.
   void append(BytesView bytes) {
     if (state_) state_ = writer_.append(bytes);
     if (parity_) parity_->add(size_, bytes);
     size_ += bytes.size();
   }
-  // Call before the large values are appended. Returns the first file offset that the parity covers.
+  // Call before appending the large values, so that the file's parity (parity.h) covers them. Returns the file offset
+  // at which the range covered by the parity begins.
   std::uint64_t begin_values() {
     if (parity_) return 0;
     parity_.emplace();
@@ -87,9 +88,9 @@ class BlockWriter {
   std::optional<Parity> parity_;
 };
 
-// Reads one file in the format of part_files.h. If the SnapshotReader reports damage in a part, this class reads the
-// file directly instead, and relies on the checksums of the blocks. If such a checksum is wrong, it searches for the
-// damaged 4 KiB block, which the parity can correct.
+// Reads one file in the format of part_files.h, and repairs damage if it can. If the SnapshotReader reports that the
+// file is damaged, this class bypasses that reader and relies on the file's own checksums. If one of them is wrong, it
+// searches for the damaged 4 KiB of the file, and corrects them with the parity (parity.h).
 class BlockReader {
  public:
   BlockReader(node::SnapshotReader& reader, std::string file) : reader_(reader), file_(std::move(file)) {}
@@ -111,7 +112,8 @@ class BlockReader {
   [[nodiscard]] bool has_full_parity() const { return version_ == part_file_version_with_parity; }
   [[nodiscard]] bool has_damage() const { return unverified_ != nullptr; }
 
-  // Excludes `bytes` more bytes at the end of the file from the blocks. Returns the offset at which the blocks now end.
+  // Declares that `bytes` more bytes at the end of the file are not blocks of records, but values or parity. Returns
+  // the offset at which the blocks now end.
   std::uint64_t end_before(std::uint64_t bytes) {
     if (bytes > size_ - offset_) in_.fail();
     return size_ -= failed() ? 0 : bytes;
@@ -205,9 +207,9 @@ class BlockReader {
     return false;
   }
 
-  // Tries to correct the damaged block of records that starts at the offset `begin`. The parity can correct one range
-  // of 4 KiB, so this function tries each such range that the failed read has covered. That read covered the whole
-  // block, unless the damage is in the block's head, which holds its length.
+  // Tries to correct the damaged block of records that starts at the offset `begin`. The parity can correct any one
+  // 4 KiB range of the file, but does not show which range is damaged. So this function tries each range that the
+  // failed read has touched. Those ranges cover the whole block, unless the block's length field is damaged.
   bool correct_block(std::uint64_t begin) {
     const std::uint64_t end = std::max(offset_, begin + block_head_size);
     parity_ = Parity::of(*unverified_, {0, file_size_});
@@ -248,7 +250,7 @@ class BlockReader {
   std::uint64_t size_ = 0;
   std::uint64_t offset_ = 0;
   Bytes block_;
-  Decoder in_{{}};  // the rest of block_
+  Decoder in_{{}};  // decodes the unread rest of `block_`
   std::uint32_t checksum_ = 0;
 };
 

@@ -59,13 +59,14 @@ constexpr std::uint16_t part_file_version_with_parity = 3;
 // Returns the lowest revision whose changes belong to the history, or nullopt if the store has no history.
 [[nodiscard]] std::optional<std::uint64_t> first_change_of(const VersionedMap& values);
 
-// Writes the table, and then the parts in the order of their names. Destroys `values` before it writes the parts, so
-// that the running store can free the items that it replaces meanwhile. Errors: those of the writer; io (a value cannot
-// be read).
+// Writes the file `table`, which lists the parts, and then the parts in the order of their names. `values` is a copy of
+// the store's map. It is destroyed before the parts are written, so that it does not keep alive the items that the
+// running store replaces meanwhile. Errors: those of the writer; io (a value cannot be read).
 [[nodiscard]] Result<> write_part_files(VersionedMap values, const PartRules& rules, node::SnapshotWriter& writer);
 struct ReadParts {
   VersionedMap values;
-  std::uint16_t group_version = 0;  // the lowest group version that writes the table in this format
+  // The group version that introduced the format of the snapshot's file `table`.
+  std::uint16_t group_version = 0;
 };
 
 // Reads the keys and changes into `values`. Requires: `values` has no keys or changes. Errors: corrupt; unsupported

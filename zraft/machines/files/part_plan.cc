@@ -24,9 +24,10 @@ constexpr std::uint64_t wasted_share_of_free_disk = 8;
 
 struct Run {
   PartRecords records;
-  std::uint64_t bytes = 0;              // the size of the records in a new part
-  std::optional<PartName> shared = {};  // the earlier part to share; nullopt if the records are written anew
-  std::uint64_t waste = 0;              // bytes of obsolete records in the shared part
+  std::uint64_t bytes = 0;  // the size that `records` would have if they were written to a new part
+  // The part of the previous snapshot that holds these records and is reused. Nullopt if they are written anew.
+  std::optional<PartName> shared = {};
+  std::uint64_t waste = 0;  // the bytes of obsolete records in the reused part
 };
 
 std::string digits_of(std::uint64_t number) {
@@ -45,8 +46,9 @@ Run written_run(PartRecords records) {
   return run;
 }
 
-// Returns the Run for the records of an earlier part that the store still has. `size` is the size of that part, without
-// the parity that a new part would have too.
+// Decides whether to reuse the part `name` of the previous snapshot, and returns the decision as a Run. `records` are
+// the part's records that the store still has. `size` is the part's file size, minus any parity block that a rewritten
+// part would also need.
 Run run_of_part(PartRecords records, PartName name, std::uint64_t size) {
   if (records.size() == name.records) return {.records = records, .bytes = size, .shared = name};
   Run run{.records = records};
@@ -55,7 +57,8 @@ Run run_of_part(PartRecords records, PartName name, std::uint64_t size) {
     run.bytes += bytes_of(record);
     listing += listing_overhead + record.item->key().size();
   }
-  if (listing * 2 > run.bytes) return run;  // rule 1 of part_plan.h: listing the records costs too much
+  // Rule 1 of part_plan.h: rewrites the part if listing its live records in the file `table` takes too much space.
+  if (listing * 2 > run.bytes) return run;
   run.shared = name;
   run.waste = size - std::min(size, run.bytes);
   return run;
@@ -64,7 +67,7 @@ Run run_of_part(PartRecords records, PartName name, std::uint64_t size) {
 std::vector<Run> runs_of(PartRecords rest, const std::vector<node::SnapshotPart>& earlier, const PartRules& rules) {
   const std::uint64_t overhead = rules.protects_all_parts() ? parity_bytes : 0;
   std::vector<Run> runs;
-  std::optional<std::uint64_t> covered;  // the last revision of the parts so far
+  std::optional<std::uint64_t> covered;  // the last revision of the earlier parts that the loop has accepted so far
   for (const node::SnapshotPart& part : earlier) {
     const std::optional<PartName> name = PartName::parse(part.name);
     if (!name || (covered && name->first <= *covered)) continue;
@@ -80,8 +83,9 @@ std::vector<Run> runs_of(PartRecords rest, const std::vector<node::SnapshotPart>
   return runs;
 }
 
-// Rule 5 of part_plan.h: returns false if the part must be rewritten because the store does not read the run's large
-// values from it. All values of a part move to its file together, so the first value on disk decides.
+// Returns false if the run's part must be rewritten because the store does not read the run's large values from that
+// file (rule 5 of part_plan.h). The large values of a part always move to disk together, so it is enough to check the
+// first one that is on disk.
 bool is_read_by_store(const Run& run, const PartRules& rules) {
   std::uint64_t in_memory = 0;
   for (const PartRecord& record : run.records) {
@@ -95,8 +99,8 @@ bool is_read_by_store(const Run& run, const PartRules& rules) {
   return true;
 }
 
-// Rule 2 of part_plan.h: marks the emptiest parts for rewriting. Returns true if it has marked some parts, and left
-// others to the next snapshot.
+// Limits the disk space of obsolete records (rule 2 of part_plan.h): marks the parts with the smallest share of live
+// records for rewriting. Returns true if it has marked some parts, but the next snapshot must rewrite more.
 bool limit_waste(std::vector<Run>& runs, const PartRules& rules, std::uint64_t free_bytes) {
   std::uint64_t bytes = 0;
   std::uint64_t written = 0;
@@ -126,9 +130,9 @@ bool limit_waste(std::vector<Run>& runs, const PartRules& rules, std::uint64_t f
   return waste > allowed && rewritten != 0;
 }
 
-// Joins neighbouring runs if both are written anyway, or if both are small (rule 3 of part_plan.h). Rule 3 applies only
-// if the earlier run is at most twice as large as the later. Otherwise each snapshot of a store with few writes would
-// rewrite the newest part.
+// Joins neighbouring runs of records if both must be written anyway, or if both are small (rule 3 of part_plan.h).
+// Small runs are joined only if the earlier is at most twice as large as the later. Without that condition, a store
+// with few writes would rewrite its newest part in every snapshot, just to add a few records.
 std::vector<Run> joined(const std::vector<Run>& runs, std::uint64_t small_bytes) {
   std::vector<Run> result;
   for (Run run : runs) {
@@ -143,9 +147,9 @@ std::vector<Run> joined(const std::vector<Run>& runs, std::uint64_t small_bytes)
   return result;
 }
 
-// Cuts a run into parts of about the same size. The records of one revision stay together. Since group version 11, the
-// cuts in a long run do not depend on where the run ends, so members that import logs of different lengths write the
-// same first parts.
+// Cuts a run of records into parts of about the same size, without splitting a revision. Since group version 11, a long
+// run is cut after every `part_bytes`, whatever its total length. Members that import the same data with logs of
+// different lengths then write identical first parts.
 void cut_run(const Run& run, const PartRules& rules, std::vector<PlannedPart>& parts) {
   const std::uint64_t part_bytes = std::max<std::size_t>(rules.part_bytes, 1);
   const bool is_long = rules.disk != nullptr && run.bytes >= 2 * part_bytes;
@@ -208,13 +212,13 @@ PartPlan plan_parts(PartRecords records, const PartRules& rules, bool has_large_
   }
   const std::uint64_t free_bytes = rules.disk == nullptr ? UINT64_MAX : writer.free_disk_space();
   const bool leaves_waste = limit_waste(runs, rules, free_bytes);
-  // With large values, a snapshot is taken every few MiB. The threshold for joining small parts is then lower, so that
-  // most parts are written only once.
+  // A store with large values takes a snapshot every few MiB. Such a store joins only very small parts, because joining
+  // rewrites them, and most parts should be written only once.
   const bool is_frequent = rules.disk != nullptr && has_large_values;
   const std::uint64_t small_bytes = rules.part_bytes / small_parts_in_one / (is_frequent ? small_parts_in_one : 1);
   runs = joined(runs, std::min(small_bytes, free_bytes / small_parts_in_one));
   for (Run& run : runs) {
-    // Rule 4 of part_plan.h: a part that the writer cannot share is written again.
+    // If the writer cannot reuse the previous snapshot's file, its records are written again (rule 4 of part_plan.h).
     if (run.shared && !writer.share(run.shared->text())) run = written_run(run.records);
   }
   std::vector<PlannedPart> parts;

@@ -34,29 +34,32 @@ namespace zraft::machines {
 
 struct PartRules {
   std::size_t part_bytes = 0;
-  std::shared_ptr<ValueDisk> disk = {};  // null before group version 11, when all values stay in memory
-  // If true, the snapshot frees as much disk space as possible: rule 2 above uses the factor 1.05, and rewrites as much
-  // as fits on the disk.
+  // Manages the files of large values. Null before group version 11, because all values then stay in memory.
+  std::shared_ptr<ValueDisk> disk = {};
+  // If true, the snapshot frees as much disk space as possible. It rewrites parts until it is at most 1.05 times as
+  // large as its live records (rule 2 above), as far as the free disk space allows.
   bool is_tidy = false;
-  bool may_protect_keys = false;  // true since group version 12, where the parity also covers the keys
+  // True if the parity block of a part may cover its keys as well as its large values (since group version 12).
+  bool may_protect_keys = false;
 
-  // True if parts without large values also get a parity block. False for tiny parts, where the block would be too much
-  // overhead.
+  // True if every part gets a parity block for error correction, even a part without large values. False if
+  // `part_bytes` is so small that the block would add too much overhead.
   [[nodiscard]] bool protects_all_parts() const { return may_protect_keys && part_bytes >= 16 * parity_bytes; }
 
-  // The minimum total size of large values that a part must have for them to move to disk. Each such part stays open,
-  // and a host with many small groups would otherwise need too many open files.
+  // The large values of a part move from memory to disk only if they total at least this many bytes. The store keeps
+  // the file of each such part open, so without a minimum, a host with many small groups would need too many open
+  // files.
   [[nodiscard]] std::uint64_t values_worth_a_file() const { return part_bytes / 1024 + 1; }
 };
 
-// An item of the state before the history, or a change of the history.
+// One record of a snapshot part: either a change from the history, or a key as it was before the first such change.
 struct PartRecord {
   std::uint64_t revision = 0;
   const CowMap::Item* item = nullptr;
 };
 
-// The name of a part. A finished range of revisions can lose records but never gain any, so the range and the number of
-// records determine the contents of the part.
+// The name of a part file: its range of revisions and its number of records. The name determines the contents, because
+// a past range of revisions can lose records but never gain any.
 struct PartName {
   std::uint64_t first = 0;  // the first revision of the range
   std::uint64_t last = 0;
@@ -80,8 +83,8 @@ struct PartPlan {
 // Returns all records, sorted by revision. Within a revision, items are sorted by key, and changes keep their order.
 [[nodiscard]] std::vector<PartRecord> records_of(const VersionedMap& values, const PartRules& rules);
 
-// Decides which parts the snapshot shares and which it writes. Ensures: `writer` has already shared each part that has
-// `is_shared`.
+// Decides which parts of the previous snapshot are reused (`is_shared`), and which parts must be written. Ensures:
+// SnapshotWriter::share() has succeeded for each reused part.
 [[nodiscard]] PartPlan plan_parts(std::span<const PartRecord> records, const PartRules& rules, bool has_large_values,
                                   node::SnapshotWriter& writer);
 

@@ -18,7 +18,7 @@
 namespace zraft::machines {
 namespace {
 
-// What all parts of one restore have in common.
+// The context that is needed to read each part of the snapshot being restored.
 struct Restoring {
   std::shared_ptr<ValueDisk> disk;
   bool has_values_on_disk = false;
@@ -30,7 +30,7 @@ struct ListedPart {
 
   PartName name;
   bool has_list = false;
-  std::vector<Listed> list = {};  // sorted
+  std::vector<Listed> list = {};  // the part's live records, as the file `table` lists them; sorted
 };
 struct PartTable {
   std::uint16_t version = 0;
@@ -78,7 +78,7 @@ Result<PartTable> read_part_table(node::SnapshotReader& reader) {
   return table;
 }
 
-// The large values at the end of a part.
+// Locates the large values of a part file, which are stored after all its records.
 class PartValues {
  public:
   // Reads the total size of the values from the first block of the part, and opens the part for later reads.
@@ -97,8 +97,9 @@ class PartValues {
     return opened || opened.error().code == Code::unsupported ? Result<>() : fail(opened);
   }
 
-  // Reads the two checksums of a large value from its record, and points `item` to the value's place in the file. That
-  // place is valid until the next call. Returns false if the file has no such value.
+  // Reads the two checksums that a record holds in place of its large value, and sets `item.place` to the value's
+  // position in the file. `item.place` is valid until the next call. Returns false if `size` is impossible for this
+  // file.
   bool take(BlockReader& in, std::uint64_t size, CowMap::NewItem& item) {
     item.head = in.checksum();
     place_.checksum = in.checksum();
@@ -153,8 +154,8 @@ bool has_possible_past(const CowMap::NewItem& item) {
   return item.create_revision != 0 && item.create_revision <= item.revision && item.writes != 0;
 }
 
-// Passes the live records of a part to `take`, which returns false for an invalid record. A transaction can write a key
-// twice, and then `take` gets both records.
+// Passes each record of a part that is not obsolete to `take`, which returns false if the record is invalid. If a
+// transaction wrote a key twice, `take` gets both records.
 Result<> read_part(node::SnapshotReader& reader, ListedPart part, const Restoring& restoring,
                    const std::function<bool(const CowMap::NewItem&)>& take) {
   const std::string name = part.name.text();
@@ -197,8 +198,9 @@ struct SortedItem {
   friend auto operator<=>(const SortedItem&, const SortedItem&) = default;
 };
 
-// Sorts by eight bytes of the keys at a time, which costs one cache miss per item and round. Items whose keys share
-// more than `sorted_bytes_max` bytes stay unsorted, which only makes their insertion slower.
+// Sorts `rest` by key. Each round of the recursion compares the eight key bytes from `skip` on, so it costs one cache
+// miss per item. Items whose keys share more than `sorted_bytes_max` bytes stay unsorted, which only makes their
+// insertion slower.
 // NOLINTNEXTLINE(misc-no-recursion): `sorted_bytes_max` limits it
 void sort_by_key(std::span<SortedItem> rest, std::span<const CowMap::Item* const> items, std::size_t skip) {
   constexpr std::size_t sorted_bytes_max = 128;
@@ -256,9 +258,10 @@ Result<> read_first_state(std::span<ListedPart> parts, const Restoring& restorin
   return {};
 }
 
-// Reads the parts that hold changes of the history. Since group version 11, a snapshot may omit the items that the
-// compacted revision has replaced. The changes of that revision therefore take `create_revision` and `writes` from
-// their own records. Requires: `values` has a history.
+// Reads the parts that hold changes of the history, and replays the changes on `values`. A change normally derives
+// `create_revision` and `writes` from the item that it replaces. The changes at the compacted revision read both from
+// their own records instead, because since group version 11 a snapshot may omit the items that they replaced. Requires:
+// `values` has a history.
 Result<> read_changes(std::span<ListedPart> parts, const Restoring& restoring, VersionedMap& values,
                       node::SnapshotReader& reader) {
   const VersionedMap::Numbers numbers = values.numbers();
@@ -283,7 +286,8 @@ Result<> read_changes(std::span<ListedPart> parts, const Restoring& restoring, V
   for (ListedPart& part : parts) {
     if (Result<> read = read_part(reader, std::move(part), restoring, take); !read) return read;
   }
-  // Resets the history's totals: they already included the changes, and the replay above has added them again.
+  // Restores the history's totals from before the replay. They already included the changes, so the replay has counted
+  // each change twice.
   values.set_numbers(numbers, std::move(values.moments()));
   return {};
 }

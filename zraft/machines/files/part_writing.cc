@@ -14,7 +14,7 @@
 namespace zraft::machines {
 namespace {
 
-constexpr std::uint64_t copied_at_once = 1 << 20;  // bytes of values
+constexpr std::uint64_t copied_at_once = 1 << 20;  // large values are copied to a part in batches of this many bytes
 
 struct NewPart {
   PartName name;
@@ -112,7 +112,7 @@ void move_value(const CowMap::Item& item, ValuePlace place) {
   item.large()->move_to(std::move(place));
 }
 
-// Returns the size of the large values, or 0 if they stay in memory.
+// Returns the total size of the large values in `items` if they are to be kept on disk, or 0 if they stay in memory.
 std::uint64_t bytes_to_move(const HeldItems& items, const PartRules& rules) {
   if (rules.disk == nullptr) return 0;
   std::uint64_t bytes = 0;

@@ -22,7 +22,7 @@ constexpr std::uint16_t settings_file_version_of_etcd = 2;
 constexpr std::size_t settings_file_bytes_max = 1024;
 constexpr std::uint64_t small_waste_bytes = std::uint64_t{64} << 10;
 constexpr std::uint16_t accounts_file_version = 1;
-// more than the largest allowed accounts and tokens need
+// The size limit of the file `accounts`. It exceeds the size of the largest allowed set of users, roles and tokens.
 constexpr std::size_t accounts_file_bytes_max = std::size_t{256} << 20;
 
 Result<> write_unless_empty(node::SnapshotWriter& writer, const char* file, BytesView bytes) {
@@ -31,8 +31,8 @@ Result<> write_unless_empty(node::SnapshotWriter& writer, const char* file, Byte
   return begun ? writer.append(bytes) : begun;
 }
 
-// Reads the keys and leases of a snapshot. `files` lists its files without the settings, the accounts, the table and
-// the parts. If the snapshot has parts, sets `version` to the group version that their format implies.
+// Reads the keys and leases of a snapshot. `files` names the snapshot's files, except `settings`, `accounts`, `table`
+// and the part files. If the snapshot has part files, sets `version` to the group version that introduced their format.
 Result<Contents> read_contents(const std::vector<std::string>& files, bool has_parts, const MemoryStore& store,
                                node::SnapshotReader& reader, std::uint16_t& version) {
   Result<Contents> contents;
@@ -80,8 +80,9 @@ Result<> read_accounts_file(MemoryStore& store, node::SnapshotReader& reader) {
   return {};
 }
 
-// True if the parts are much larger than the data. Freeing disk space can take several snapshots (part_plan.h), and the
-// process may have stopped between two of them. A false positive is harmless: the next snapshot corrects it.
+// True if the snapshot's part files are much larger than the store's data, so they probably hold many obsolete records.
+// Removing those can take several snapshots (part_plan.h), and the process may have stopped before the last one. A
+// false positive is harmless: the next snapshot corrects it.
 bool may_have_waste(const MemoryStore& store, node::SnapshotReader& reader) {
   std::uint64_t bytes = 0;
   for (const std::string& file : reader.files()) {

@@ -22,8 +22,8 @@ using AccountsPart = kv::ReadAccounts::Part;
 
 constexpr Duration token_lifetime_max = Duration::seconds(std::int64_t{50} * 365 * 24 * 3600);
 
-// True if all keys of the lease are allowed. `end_of(key)` returns the end of the allowed range that contains the key,
-// or nullopt if the key is not allowed. Takes one step per allowed range, however many keys are in it.
+// True if the caller may access all keys of the lease. `end_of(key)` returns the end of the permitted key range that
+// contains `key`, or nullopt if there is none. The check takes one step per permitted range, not one per key.
 bool covers_lease(const MemoryStore& store, std::int64_t lease, const auto& end_of) {
   for (const std::uint64_t owner : store.owners_of(lease, versions::v10)) {
     for (auto key = store.first_owned(owner, {}); key;) {

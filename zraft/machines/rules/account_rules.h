@@ -18,7 +18,8 @@ using Admission = std::expected<BytesView, kv::Denial>;
 [[nodiscard]] Admission check_command(const MemoryStore& store, const kv::Signed& command);
 [[nodiscard]] Admission check_query(const MemoryStore& store, const kv::Signed& query);
 
-// Return the answer to a denied command or query, in the protocol of the message (kv/revisions.h or kv/messages.h).
+// These two functions build the reply to a denied command or query. The reply uses the same protocol as the request:
+// kv/revisions.h or kv/messages.h.
 [[nodiscard]] node::Applied denied_command(const MemoryStore& store, BytesView command, kv::Denial why);
 [[nodiscard]] Result<node::Queried> denied_query(const MemoryStore& store, BytesView query, kv::Denial why);
 

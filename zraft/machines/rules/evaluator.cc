@@ -16,7 +16,7 @@ namespace {
 
 using kv::Comparison;
 
-// A range deletion collects keys in batches of this size.
+// A range deletion collects about this many bytes of keys, deletes those keys, and then collects the next batch.
 constexpr std::size_t erased_bytes_at_once = std::size_t{64} << 10;
 
 const std::vector<kv::Operation>& branch_of(const kv::Txn& operations, bool has_held) {
@@ -37,7 +37,8 @@ bool is_true(const Value& left, Comparison::Is is, const Value& right) {
 Growth quota_bytes_of(const KvItem& item) { return growth_of(item.key.size(), item.value_size(), item.owner != 0); }
 
 // Searches `rest` for the bytes of `value`. If they are found, points `value` to them, advances `rest` past them, and
-// returns true. Tries only the first match of the first 16 bytes, so that no value can make the search slow.
+// returns true. To stay fast for any input, the search tries only the first position at which the first 16 bytes of
+// `value` occur.
 bool take_equal(BytesView& rest, BytesView& value) {
   constexpr std::size_t sought = 16;
   const std::size_t at = rest.find(value.substr(0, sought));
@@ -66,7 +67,8 @@ void Evaluator::visit(Keys keys, Visit visit) {
   if (state_) state_ = visited;
 }
 
-// Requires a store with revisions, because only such a store keeps the views of an item valid after visit().
+// Requires: the store supports revisions. In other stores, the key and value of the returned item would dangle once
+// visit() has returned.
 std::optional<KvItem> Evaluator::find(BytesView key) {
   std::optional<KvItem> found;
   visit(Keys(key), [&found](const KvItem& item) { return (found = item).has_value(); });
@@ -84,8 +86,8 @@ Evaluator::Ran Evaluator::check_and_run(const kv::Txn& operations, Piece command
   plan_.bytes_max = std::min(store_limit.value_or(SIZE_MAX), result_bytes_max);
   choose(operations);
   if (const auto why = check(operations)) return std::unexpected(*why);
-  // Each range may also return what earlier operations write, so the written bytes count once per range. Before group
-  // version 12, this includes the ranges that only count keys.
+  // Estimates the size of the result. Each range read may also return what this transaction writes, so the written
+  // bytes count once per range. Since group version 12, ranges that only count keys are left out.
   if (plan_.bytes_read + plan_.bytes_written * (store_limit ? plan_.large_ranges : plan_.ranges) > plan_.bytes_max) {
     return std::unexpected(Why::result_too_large);
   }
@@ -137,7 +139,7 @@ bool Evaluator::holds_for(const Comparison& comparison, const KvItem& item) {
 }
 
 bool Evaluator::holds(const Comparison& comparison) {
-  // The initial value is the result for a range with no keys.
+  // An empty range is compared as one missing key. If the range has keys, visit() overwrites this result.
   bool has_held = comparison.of != Comparison::Of::value && holds_for(comparison, {});
   visit(comparison.keys, [&](const KvItem& item) { return has_held = holds_for(comparison, item); });
   return has_held;
@@ -200,7 +202,8 @@ void Evaluator::add_size(const kv::RangeOperation& range) {
   plan_.bytes_read += take(result_size(store_, range, plan_.bytes_max - plan_.bytes_read));
 }
 
-// Subtracts the replaced and deleted items only if the store is nearly full, because finding them takes time.
+// True if the puts stay within the store's limits. Finding the items that the transaction replaces or deletes takes
+// time, so their size is subtracted only if the puts would not fit otherwise.
 bool Evaluator::has_room(std::span<const KvItem> puts) {
   Demand demand;
   for (const KvItem& item : puts) {
@@ -220,7 +223,7 @@ void Evaluator::subtract_freed(std::span<const KvItem> puts, Growth& growth) {
   for (const KvItem& item : puts) {
     if (const std::optional<KvItem> before = find(item.key)) growth -= quota_bytes_of(*before);
   }
-  std::set<BytesView> counted;  // deletions may overlap
+  std::set<BytesView> counted;  // avoids counting a key twice if deleted ranges overlap
   for (const Keys keys : erased_) {
     visit(keys, [&](const KvItem& item) {
       if (counted.insert(item.key).second) growth -= quota_bytes_of(item);
@@ -266,8 +269,9 @@ kv::PutResult Evaluator::carry_out(const kv::PutOperation& put) {
   return result;
 }
 
-// Deletes the range in batches, so each visit() must see the deletions of the earlier batches. A store without
-// revisions may delay deletions until the end of the entry, but such a store is only asked to delete single keys.
+// Deletes the range in batches, and relies on visit() no longer seeing the keys of earlier batches. A store without
+// revisions may delay deletions until the end of the entry. That is safe, because such a store only gets deletions of
+// single keys, which need one batch.
 kv::DeleteResult Evaluator::carry_out(const kv::DeleteOperation& erase) {
   kv::DeleteResult result;
   for (bool has_more = true; std::exchange(has_more, false);) {
@@ -298,7 +302,8 @@ KvItem Evaluator::item_of(const kv::PutOperation& put, const std::optional<KvIte
   return item;
 }
 
-// The event is encoded before the put, because `item.value` may point into the item that the put replaces.
+// Encodes the event for watches before it calls put(), because `item.value` may point into the item that put()
+// replaces.
 void Evaluator::write(KvItem item, std::shared_ptr<const void> buffer) {
   item.revision = revision_;
   if (count_change(item.key.size() + item.value_size())) {

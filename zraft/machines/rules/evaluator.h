@@ -23,9 +23,10 @@
 
 namespace zraft::machines {
 
-constexpr std::size_t result_bytes_max = std::size_t{32} << 20;  // KvStore::result_limit() may set a lower limit
-// The changes of one log entry are copied into events for watches, up to about this total size. If they are larger and
-// the store has a history, the store lists them from its history on demand instead.
+// The size limit of a transaction's result. KvStore::result_limit() may set a lower limit.
+constexpr std::size_t result_bytes_max = std::size_t{32} << 20;
+// The evaluator copies the changes of a log entry into events for watches, up to about this total size. Above it, a
+// store that keeps a history makes the events from that history instead, when they are needed.
 constexpr std::size_t copied_changes_bytes_max = std::size_t{4} << 20;
 
 // An Evaluator runs one log entry or one query.
@@ -41,14 +42,15 @@ class Evaluator {
   Evaluator(KvStore& store, ValueReader& values, raft::Index entry, std::uint64_t owner = 0)
       : store_(store), values_(values), writable_(&store), entry_(entry), owner_(owner) {}
 
-  // run(), put() and erase_keys_of() each make at most one revision. Pass the encoded operations as `command` if the
-  // store may refer to these bytes instead of copying the values. Errors: like finish().
+  // Runs a transaction. Each call of run(), put() or erase_keys_of() creates at most one revision. `command` is
+  // optional, and holds the encoded form of `operations`. The store may then point into these bytes instead of copying
+  // the values. Errors: like finish().
   [[nodiscard]] Result<Ran> run(const kv::Txn& operations, Piece command = {});
-  // Fast path for a single put, which avoids copying the value. `buffer` is null, or keeps the value valid
-  // (node::Command).
+  // Fast path for a single put. `buffer` is null, or owns the bytes of the value (node::Command), so that the store
+  // need not copy them.
   [[nodiscard]] std::expected<void, Why> put(kv::PutView put, const std::shared_ptr<const void>& buffer);
-  // Fast path for a single range at the current revision, which needs no checks. `overhead` is the number of bytes that
-  // each item adds to the page, besides its key and value.
+  // Fast path for reading a single range at the current revision, which skips the checks of run(). Each item counts
+  // towards `range.page_bytes` with its key, its value and `overhead` more bytes.
   [[nodiscard]] Result<kv::RangeResult> read_now(const kv::RangeOperation& range, std::size_t overhead) const;
   // Deletes the keys of sessions or leases that have ended.
   void erase_keys_of(std::span<const std::uint64_t> owners);
@@ -61,7 +63,8 @@ class Evaluator {
   [[nodiscard]] kv::Limit limit() const { return limit_; }
   // Whether a key that was put or deleted existed before.
   [[nodiscard]] bool has_replaced() const { return has_replaced_; }
-  // Returns the result with a kv::Event for each change. Errors: the first error of the store or of reading a value.
+  // Ends the log entry. Returns `result` together with a kv::Event for each change, for watches. Errors: the first
+  // error of the store or of reading a value.
   [[nodiscard]] Result<node::Applied> finish(Bytes&& result);
 
  private:
@@ -75,8 +78,8 @@ class Evaluator {
     std::size_t ranges = 0;
     std::size_t large_ranges = 0;  // the number of ranges that return items, not only a count
     bool has_written = false;
-    // Results of the ranges that have a limit and precede the first write. The check of the result size reads these
-    // ranges before the transaction runs.
+    // The results of range reads that were already run to check the size of the transaction's result. These are the
+    // ranges that have a limit and come before the first write.
     std::vector<kv::RangeResult> read_early = {};
     std::size_t next_read = 0;
   };
@@ -99,8 +102,8 @@ class Evaluator {
   [[nodiscard]] KvItem item_of(const kv::PutOperation& put, const std::optional<KvItem>& before) const;
   void write(KvItem item, std::shared_ptr<const void> buffer = {});
   void erase_key(Bytes key);
-  // Adds a change of this size to the entry's total. Returns false if the change need not be copied, because the store
-  // will list all changes of the entry.
+  // Adds `bytes` to the total size of the entry's changes. Returns true if the caller must copy the change into an
+  // event for watches. Returns false once the total is so large that the store will make the events from its history.
   [[nodiscard]] bool count_change(std::size_t bytes);
 
   template <class Visit>
@@ -118,14 +121,15 @@ class Evaluator {
   const std::uint64_t owner_ = 0;
   std::uint64_t revision_ = 0;  // the revision that the changes get
   Plan plan_;
-  Piece command_;             // the rest of the encoded command, after the last value that was found in it
+  // The part of the encoded command that has not been searched yet for the values of puts (take_equal()).
+  Piece command_;
   std::vector<KvItem> puts_;  // the puts that the plan will make
   std::vector<Keys> erased_;
   std::vector<node::Change> changes_;
   std::size_t changes_bytes_ = 0;
   std::uint64_t first_revision_ = 0;  // the revision of the entry's first change
   bool are_changes_long_ = false;
-  bool have_expired_ = false;  // the keys are deleted because their session or lease has ended
+  bool have_expired_ = false;  // true if the keys are being deleted because their session or lease has ended
   std::size_t failed_comparison_ = 0;
   bool has_replaced_ = false;
   kv::Limit limit_ = kv::Limit::none;

@@ -11,8 +11,8 @@
 namespace zraft::machines {
 namespace {
 
-// The estimated memory that one change costs while a frozen copy shares the store's tree: the first change below a
-// shared node copies that node.
+// The estimated extra memory of one write while a held copy of the store shares the store's B-tree. The write must copy
+// the shared tree nodes on its path.
 constexpr std::uint64_t copied_bytes_of_change = 4096;
 constexpr std::uint64_t tree_bytes_of_key = 32;
 
@@ -91,7 +91,8 @@ std::uint64_t HeldStates::store_memory() const {
   return store_.contents().data_memory() + store_.values().history_memory();
 }
 
-// An item that several held states share is counted once, for the newest of these states.
+// True if the held copies of the store together take too much memory. An item that several copies share is counted
+// once, for the newest of them.
 bool HeldStates::costs_too_much() {
   const std::uint64_t quota = store_.quota().memory_quota();
   std::uint64_t limit = quota == 0 ? history_bytes_max : quota;
@@ -124,9 +125,9 @@ void HeldStates::on_command(ClusterTime time) {
       return time.ns - held.used.ns >= (held.state == nullptr ? keeping_time : idle_timeout).ns;
     });
     while (costs_too_much()) holds_.pop_front();
-    // A hold that has no frozen copy yet (kv::Hold::Step::keep) stops the store from freeing its history. Ends such
-    // holds if too much history is in memory. The kept changes cost extra memory only once they are compacted. The
-    // limit is generous, because the request that uses the hold may delete the whole store.
+    // A hold that has no copy of the store yet (kv::Hold::Step::keep) stops the store from freeing compacted history.
+    // So such holds end here if too much history is in memory. The limit is generous for two reasons: history costs
+    // extra memory only once it is compacted, and the hold's request may delete all keys.
     const std::uint64_t unfreed = store_.values().unfreed_bytes();
     std::erase_if(holds_, [unfreed, allowed = store_bytes() + history_bytes_max](const Held& held) {
       return held.state == nullptr && unfreed > allowed + 2 * held.bytes;

@@ -38,7 +38,8 @@ class HeldStates {
   explicit HeldStates(MemoryStore& store, const node::Allowance& memory = {}) : store_(store), memory_(memory) {}
 
   [[nodiscard]] Result<kv::RevisionAnswer> answer(const kv::Hold& query, ValueReader& values);
-  // Ends the holds that are over a limit. Call on_command() before the store frees anything for a command.
+  // Ends the holds that have timed out or take too much memory. Call it for each command, before the store frees any
+  // history.
   void on_command(ClusterTime time);
   // Call after the store was restored from a snapshot.
   void on_restored();
@@ -49,25 +50,28 @@ class HeldStates {
   [[nodiscard]] const MemoryStore* find(std::uint64_t id) const;
   // Ends the hold and returns its state. The thread that drops the last reference frees the memory.
   std::shared_ptr<const MemoryStore> release(std::uint64_t id);
-  // Estimates how many items a release of the hold would free: at most the number of changes since the freeze, or all
-  // items of the state if the store was restored since.
+  // Estimates how many items release() would free for this hold. That is at most the number of changes since the hold's
+  // copy was made. If the store was restored from a snapshot since then, it is all items of the copy.
   [[nodiscard]] std::uint64_t changes_since(std::uint64_t id) const;
 
  private:
   // The store's running totals, from which the memory cost of a hold is estimated.
   struct Progress {
-    std::uint64_t freed_bytes = 0;  // bytes of memory, without values on disk
+    std::uint64_t freed_bytes = 0;  // the memory of all history freed so far, without values on disk
     std::uint64_t changed_keys = 0;
   };
   struct Held {
     std::uint64_t id = 0;
-    std::shared_ptr<const MemoryStore> state = {};  // null: not frozen yet
-    kv::Revision kept = INT64_MAX;                  // until the freeze, the store frees no change from this revision on
-    std::uint64_t bytes = 0;                        // the size of the store when the hold began
-    std::uint64_t memory = 0;                       // the memory of the store when the hold began
+    // The held copy of the store. Null if the reader has only sent Step::keep so far.
+    std::shared_ptr<const MemoryStore> state = {};
+    // While `state` is null, the store must not free the changes from this revision on.
+    kv::Revision kept = INT64_MAX;
+    std::uint64_t bytes = 0;   // the size of the store when the hold began
+    std::uint64_t memory = 0;  // the memory of the store when the hold began
     Progress began = {};
-    bool is_replaced = false;  // the store was restored, so it shares no memory with this state
-    bool was_used = true;      // the hold was created or read since the last command
+    // True if the store was since restored from a snapshot, and so no longer shares memory with `state`.
+    bool is_replaced = false;
+    bool was_used = true;  // the hold was created or read since the last command
     ClusterTime used = {};
   };
 

@@ -18,7 +18,8 @@ using namespace kv;  // NOLINT: this file implements these messages
 
 namespace {
 
-// Smaller than a log record (64 MiB), to leave room for the rest of the command.
+// The highest allowed setting for the size limit of a key, a value or a page. It is well below the size limit of a log
+// record (64 MiB), to leave room for the rest of the command.
 constexpr std::size_t limit_max = std::size_t{32} << 20;
 constexpr std::size_t etcd_value_bytes_max = std::size_t{1536} << 10;
 
@@ -67,8 +68,8 @@ Refused refusal_at(kv::Limit limit) {
            "quota or shorten the history"}};
 }
 
-// Runs a native command. The evaluator can refuse its operations only because a limit is reached, so each refusal is
-// reported as no_space.
+// Runs a command of zraft's own protocol (kv/messages.h). The evaluator can refuse such a command only because the
+// store has reached a limit, so each refusal is reported as no_space.
 Result<Outcome> outcome_of(Evaluator& evaluator, const KvStore& store, const node::Command& command) {
   const auto done = [&] { return Done{store.revision_after(command.index), evaluator.has_replaced()}; };
   const auto refused = [&] { return refusal_at(store.names_limits() ? evaluator.limit() : kv::Limit::quota); };
@@ -102,8 +103,8 @@ Result<> check_sizes(BytesView key, BytesView value, const KvLimits& limits) {
   return check_size("value", value, limits.value_bytes_max);
 }
 
-// Checks the sizes of keys and values. For a native command, the limits apply to all operations. For clients of etcd
-// they apply only to puts, so these clients may compare and delete keys of any size.
+// Checks the sizes of keys and values. For a command of zraft's own protocol (`is_native`), the limits apply to all
+// operations. For clients of etcd they apply only to puts, so these clients may compare and delete keys of any size.
 Result<> check_sizes(const Txn& operations, const KvLimits& limits, bool is_native) {
   Result<> ok;
   for (const Comparison& one : operations.comparisons) {
@@ -121,8 +122,8 @@ Result<> check_sizes(const Txn& operations, const KvLimits& limits, bool is_nati
   return ok;
 }
 
-// Clients of etcd expect that a request may have 1.5 MiB. So the value limit is raised to that size for them, unless it
-// was configured below its default.
+// Returns the limits for clients of etcd, which expect that a request may have 1.5 MiB. Raises the value limit to that
+// size, unless the operator has set the limit below its default.
 KvLimits limits_for_etcd(KvLimits limits) {
   if (limits.value_bytes_max < KvLimits().value_bytes_max) return limits;
   limits.value_bytes_max = std::max(limits.value_bytes_max, etcd_value_bytes_max);

@@ -39,8 +39,8 @@ std::uint64_t steps_of(const MemoryStore& store, const kv::RangeOperation& range
   return detours + keys;
 }
 
-// Runs a read on a worker. A first, trial run finds the values that are on disk, so that the disk can load them all at
-// once before the second run.
+// Runs `read` on a worker thread, at most twice. The first run does not touch the disk, and only finds out which values
+// are missing from memory. If some are, the disk is asked to load them all at once, and `read` runs again.
 template <class Read>
 Result<node::Queried> with_announced_values(Read read) {
   ValueReader values;
@@ -56,7 +56,8 @@ Result<node::Queried> with_announced_values(Read read) {
 
 std::uint64_t LongWork::keys_of(std::int64_t lease) const { return store_.count_owned_by(kv::owner_of_lease(lease)); }
 
-// In a transaction that may write, a range costs all its keys despite a limit, because result_size() visits them all.
+// If the transaction may write, a range read is charged for all keys in the range, even if the read has a limit. The
+// reason is that result_size() visits all these keys.
 void LongWork::add_steps(const MemoryStore& store, const kv::Txn& operations, std::uint64_t& steps) const {
   for (const kv::Comparison& one : operations.comparisons) {
     if (steps <= steps_max_) steps += steps_of_change + keys_in(store, one.keys);
@@ -75,8 +76,8 @@ void LongWork::add_steps(const MemoryStore& store, const kv::Txn& operations, st
   }
 }
 
-// True if the command would block the event loop for too long. Each encoded byte of a condition or a write costs less
-// than two steps. So a command of at most `steps_max_ / 2` bytes is within the limit, and need not be decoded.
+// True if a command of kv/messages.h would block the event loop for too long, that is, cost more than `steps_max_`. A
+// command costs less than two steps per encoded byte, so one of at most `steps_max_ / 2` bytes need not be decoded.
 bool LongWork::is_long_native(BytesView command) const {
   if (command.size() <= steps_max_ / 2) return false;
   const auto decoded = kv::decode_command(command);
@@ -94,8 +95,8 @@ bool LongWork::is_long_command(BytesView command) const {
   return values_.end_trial() != nullptr;
 }
 
-// A native command needs only the values of its conditions: it compares them, and returns the value of a condition that
-// fails.
+// A command of kv/messages.h reads only the values of the keys in its conditions. It compares these values, and returns
+// the value if a condition fails.
 void LongWork::touch_values(BytesView command) const {
   if (kv::is_revision_command(command)) {
     const auto& decoded = store_.command_in(command);
@@ -105,8 +106,9 @@ void LongWork::touch_values(BytesView command) const {
   }
 }
 
-// Only the branches that will run are read; they are known because all comparisons see the state before the command.
-// The limit of a range is ignored, because earlier operations may delete keys and so change which keys fall within it.
+// Reads the values for only the branches that will run. These branches are known in advance, because all comparisons
+// see the state before the command. A range is read without its limit, because an earlier deletion in the transaction
+// can move other keys within the limit.
 void LongWork::touch_values(const kv::Txn& operations) const {  // NOLINT(misc-no-recursion): the decoder limits it
   Evaluator evaluator(store_, values_);
   const bool holds = std::ranges::all_of(operations.comparisons, [&](const auto& one) { return evaluator.holds(one); });
@@ -130,7 +132,8 @@ void LongWork::touch_values(Keys keys, kv::Revision revision) const {
   });
 }
 
-// Does not use the store's cache of the last decoded command, because a worker thread may be using the store meanwhile.
+// Decodes the command itself instead of calling store_.command_in(). That call updates a cache in the store, which a
+// worker thread may be using meanwhile.
 bool LongWork::adds_data(BytesView command) const {
   command = kv::split_signed(command).message;
   if (kv::view_put(command)) return true;
@@ -200,8 +203,8 @@ std::vector<Bytes> LongWork::ends_of_leases(ClusterTime now, ClusterTime since) 
   return commands;
 }
 
-// Each returned task drops its reference to the held copy of the store on the worker. The event loop then need not free
-// the memory that only this copy holds.
+// Returns a task that runs the `read` or `release` step of a hold on a worker thread, or null for other steps. The task
+// drops its reference to the held copy of the store there, so the event loop never has to free that copy's memory.
 node::FrozenQuery LongWork::freeze_hold(const kv::Hold& hold) {
   if (hold.step == kv::Hold::Step::release) {
     return [state = holds_.release(hold.id)]() mutable -> Result<node::Queried> {
@@ -217,7 +220,8 @@ node::FrozenQuery LongWork::freeze_hold(const kv::Hold& hold) {
   };
 }
 
-// The frozen copy has no accounts, so the caller's rights are checked here.
+// Returns a task that runs the query on a copy of the store. The copy has no users or roles, so the caller's rights are
+// checked here, before the copy is made.
 node::FrozenQuery LongWork::freeze(BytesView query) {
   const kv::Signed parts = kv::split_signed(query);
   if (!check_query(store_, parts)) return nullptr;

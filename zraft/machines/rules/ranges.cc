@@ -14,7 +14,9 @@ namespace {
 
 using SortedBy = kv::RangeOperation::SortedBy;
 
-constexpr std::ptrdiff_t sorted_at_least = 100;  // minimum number of items for each intermediate sort
+// A sorted read with a limit prunes its list of items by sorting it. It collects at least this many items for each
+// sort.
+constexpr std::ptrdiff_t sorted_at_least = 100;
 
 // The reason why a read returned only some items of the range.
 struct Rest {
@@ -39,7 +41,8 @@ bool is_wanted(const kv::RangeOperation& range, const KvItem& item) {
          (range.min_create_revision == 0 || create_revision >= range.min_create_revision);
 }
 
-// Values are read for each comparison, because all of them together may not fit into the memory.
+// Compares two items by the field `by`. Values are read again for each comparison instead of being kept, because all
+// values of a range together may not fit into memory.
 Result<std::strong_ordering> compare(const KvItem& a, const KvItem& b, SortedBy by, ValueReader& values) {
   switch (by) {
     case SortedBy::key: return a.key <=> b.key;
@@ -63,7 +66,8 @@ kv::MvccKeyValue without_value(const KvItem& item) {
           .owner = item.owner};
 }
 
-// Calls `take` for the first `limit` wanted items in the order of their keys, until the page is full.
+// Calls `take` for the items that pass the range's revision filters, in key order. Stops after `limit` items, or when
+// the items would exceed `range.page_bytes`.
 template <class Take>
 Result<Rest> take_in_key_order(const KvStore& store, const kv::RangeOperation& range, std::size_t limit,
                                std::size_t overhead, Take take) {
@@ -89,8 +93,8 @@ Result<Rest> take_sorted(const KvStore& store, const kv::RangeOperation& range, 
                          IsBefore is_before, Take take) {
   std::vector<KvItem> items;
   const auto keep_first = [&](std::size_t count) {
-    // Values use heap sort. A value that cannot be read makes the comparison inconsistent, and sort() might then access
-    // memory outside the vector.
+    // Sorting by value uses heap sort, which is safe with an inconsistent comparison. The comparison becomes
+    // inconsistent if a value cannot be read, and sort() might then access memory outside the vector.
     if (range.sorted_by == SortedBy::value) {
       std::ranges::make_heap(items, is_before);
       std::ranges::sort_heap(items, is_before);
@@ -102,7 +106,8 @@ Result<Rest> take_sorted(const KvStore& store, const kv::RangeOperation& range, 
   const std::size_t limit = limit_of(range);
   Result<Rest> rest = take_in_key_order(store, range, SIZE_MAX, item_overhead, [&](const KvItem& item) {
     items.push_back(item);
-    // Prunes the list to save memory when the limit is small. One item more than the limit shows that more exist.
+    // Saves memory: once the list is more than twice as long as the limit, drops the items that cannot be in the
+    // result. One extra item stays, so that `has_more` can be set below.
     if (range.limit > 0 && (std::ssize(items) - sorted_at_least) / 2 > range.limit) keep_first(limit + 1);
     return !has_limit_first || items.size() <= limit;
   });
@@ -119,7 +124,8 @@ template <class Take>
 Result<Rest> take_chosen(const KvStore& store, ValueReader& values, const kv::RangeOperation& range,
                          std::size_t overhead, Take take) {
   if (is_in_key_order(range)) return take_in_key_order(store, range, limit_of(range), overhead, take);
-  Result<std::strong_ordering> order = std::strong_ordering::equal;  // keeps the first error
+  // The result of the last comparison. After an error it keeps that error, and no more values are compared.
+  Result<std::strong_ordering> order = std::strong_ordering::equal;
   const auto is_before = [&](const KvItem& a, const KvItem& b) {
     if (order) order = compare(a, b, range.sorted_by, values);
     return !order || std::is_eq(*order) ? a.key < b.key : std::is_lt(*order) != range.is_descending;
@@ -132,14 +138,14 @@ std::size_t size_in(const kv::RangeOperation& range, const KvItem& item) {
   return size_of(item) - (range.without_values ? item.value_size() : 0);
 }
 
-// Reads the range, and copies its items as long as `fits` returns true. If the range is a single key that was found,
-// the count is 1 without a second search.
+// Reads the range, and copies its items into the result as long as `fits` returns true. Also counts the keys of the
+// range, which takes a second search unless the range is a single key that was found.
 template <class Fits>
 Result<kv::RangeResult> read_while(const KvStore& store, ValueReader& values, const kv::RangeOperation& range,
                                    std::size_t overhead, Fits fits) {
   kv::RangeResult result{.revision = store.revision()};
   if (!range.only_count) {
-    Result<Piece> value;  // keeps the first error
+    Result<Piece> value;  // the last value read; an error here ends the read
     const Result<Rest> rest = take_chosen(store, values, range, overhead, [&](const KvItem& item) {
       if (!value || !fits(item)) return false;
       if (!range.without_values) value = values.read(item, range.keys.end.empty());

@@ -16,16 +16,17 @@ constexpr std::size_t item_overhead = 64;  // size counted for each item of a re
 [[nodiscard]] Result<kv::MvccKeyValue> stored_of(const KvItem& item, ValueReader& values);
 [[nodiscard]] std::size_t size_of(const KvItem& item);
 
-// The next three functions require that the store has the range's revision. `overhead`: extra bytes per item in a page.
+// Reads a range. Each item counts towards `range.page_bytes` with its key, its value and `overhead` more bytes.
+// Requires, here and in the next two functions: the store can still read `range.revision`.
 [[nodiscard]] Result<kv::RangeResult> read(const KvStore& store, ValueReader& values, const kv::RangeOperation& range,
                                            std::size_t overhead = item_overhead);
 // Like read(), and adds the size of the items to `bytes`. The result is incomplete if `bytes` exceeds `bytes_max`.
 [[nodiscard]] Result<kv::RangeResult> read_within(const KvStore& store, ValueReader& values,
                                                   const kv::RangeOperation& range, std::size_t bytes_max,
                                                   std::size_t& bytes);
-// Returns an upper bound for the size of the items of read(), or stops early and returns a number above `enough`. For a
-// range with a limit, the bound counts the largest items, because writes and deletions before the read can change which
-// items the limit selects.
+// Returns an upper bound for the size of the items that read() would return. Stops counting once the size exceeds
+// `enough`. If the range has a limit, counts its largest items, because earlier operations of the transaction can
+// change which items the limit selects.
 [[nodiscard]] Result<std::size_t> result_size(const KvStore& store, const kv::RangeOperation& range,
                                               std::size_t enough);
 

@@ -23,10 +23,11 @@ using namespace kv;  // NOLINT: this file implements these messages
 
 namespace {
 
-constexpr std::size_t freed_at_once = 100'000;  // old items freed by one command; takes some 5 ms
-constexpr std::size_t changes_read = 20'000;    // limit for the changes that one query reads
-// The key list of a lease may be this many times the size limit of a result, because only one member builds such a
-// list, and only one at a time.
+// One command frees at most this many compacted changes, which takes about 5 ms.
+constexpr std::size_t freed_at_once = 100'000;
+constexpr std::size_t changes_read = 20'000;  // limit for the changes that one query reads
+// The list of a lease's keys (ReadLease) may be this many times as large as the store's result_limit(). That is
+// affordable because only the queried member builds the list, and builds only one at a time.
 constexpr std::size_t results_in_key_list = 3;
 constexpr std::uint32_t page_bytes_usual = 1U << 20;
 
@@ -36,14 +37,15 @@ Refusal refusal_of(Refusal::Why why, const VersionedMap& values) {
 
 // --- commands ---
 
-// The execution of one log entry.
+// The context in which one log entry is applied.
 struct Entry {
   MemoryStore& store;
   const node::Command& command;
   Evaluator evaluator;
 
   [[nodiscard]] Renewal renewal() const { return static_cast<Renewal>(command.index.value); }
-  // As in etcd, an alarm refuses every request with a put before any other check, whichever branch would run.
+  // True if the alarm NOSPACE is raised. As in etcd, a request with a put in any branch is then refused before any
+  // other check.
   [[nodiscard]] bool is_capped() const {
     return !store.quota().alarms().empty() && store.entry().version >= versions::v11;
   }
@@ -55,7 +57,7 @@ RevisionOutcome carry_out(Entry& entry, const Txn& operations) {
   // anyway until the next snapshot, which moves the values to disk.
   const bool may_share = entry.command.buffer != nullptr && entry.store.quota().has_values_on_disk();
   auto result = entry.evaluator.run(operations, may_share ? Piece{entry.command.buffer, entry.command.data} : Piece());
-  if (!result) return {};  // Evaluator::finish() returns the error instead
+  if (!result) return {};  // the caller discards this empty outcome, because Evaluator::finish() returns the error
   if (!*result) return refusal_of(result->error(), entry.store.values());
   return std::move(**result);
 }
@@ -79,8 +81,8 @@ RevisionOutcome carry_out(Entry& entry, const GrantLease& grant) {
   return Granted{.revision = values.revision(), .lease = lease, .seconds = seconds};
 }
 
-// Ends the lease and deletes its keys. Returns false if there is no such lease. A store that counts revisions as etcd
-// does uses one revision per lease.
+// Ends the lease and deletes its keys. Returns false if there is no such lease. If the store numbers its revisions as
+// etcd does, the keys of each ended lease are deleted in a separate revision.
 bool end(Entry& entry, std::int64_t lease) {
   if (!entry.store.leases().end(lease)) return false;
   entry.evaluator.erase_keys_of(entry.store.owners_of(lease, entry.store.entry().version));
@@ -119,8 +121,8 @@ RevisionOutcome carry_out(Entry& entry, const Compact& compact) {
   if (compact.revision <= values.compacted()) return refusal_of(Refusal::Why::compacted, values);
   if (compact.revision > values.revision()) return refusal_of(Refusal::Why::future_revision, values);
   values.compact(compact.revision);
-  // forget() also records a sample of the history's size. Before group version 10 (!has_begun()), members record
-  // samples only at the start of a command, so the call is skipped.
+  // Skips forget() before group version 10 (!has_begun()). The call also records a sample of the history's size, and
+  // members of those versions record samples only at the start of a command.
   if (entry.store.quota().has_begun()) entry.store.forget(entry.command.time, 0);
   entry.store.free_compacted(freed_at_once);
   return kv::Applied{values.revision()};
@@ -164,7 +166,7 @@ Bytes encode_outcome(const MemoryStore& store, RevisionOutcome outcome) {
   return encode(outcome);
 }
 
-// Returns the encoded outcome.
+// Applies the entry's command, and returns its encoded RevisionOutcome.
 Bytes carry_out(Entry& entry) {
   const MemoryStore& store = entry.store;
   if (const auto put = view_put(entry.command.data)) {
@@ -301,7 +303,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadAlarms&) {
 
 RevisionAnswer answer(const MemoryStore& store, const ReadAccounts& query) { return read_accounts(store, query); }
 
-// Refuses a Hold, because only HeldStates can answer this query.
+// A Hold query must go to HeldStates::answer(). If one arrives here, it is refused.
 RevisionAnswer answer(const MemoryStore& store, const Hold&) {
   return refusal_of(Refusal::Why::no_revisions, store.values());
 }

@@ -19,7 +19,8 @@
 namespace zraft::machines {
 namespace {
 
-constexpr std::size_t imported_item_bytes_max = std::size_t{64} << 20;  // fits into a block of a snapshot
+// An imported key and its value together must be smaller than this, so that they fit into one block of a snapshot file.
+constexpr std::size_t imported_item_bytes_max = std::size_t{64} << 20;
 constexpr std::uint64_t quota_of_import = std::uint64_t{1} << 60;
 
 bool is_possible(const kv::ChangeOfKey& change) {
@@ -30,8 +31,9 @@ bool is_possible(const kv::ChangeOfKey& change) {
                                 item.writes > 0 && item.writes <= StoreImport::revision_max);
 }
 
-// Makes the operations return no data, because nobody reads the results and the store refuses large ones. A range at an
-// explicit revision is kept as a count, because it can make the transaction fail.
+// Strips a transaction of everything that returns data: the import ignores results, and the store would refuse a large
+// one. A read at an explicit revision becomes a count instead of being removed, because it can make the transaction
+// fail.
 void drop_results(kv::Txn& operations) {  // NOLINT(misc-no-recursion): as deep as the evaluator goes
   for (std::vector<kv::Operation>* branch : {&operations.then, &operations.otherwise}) {
     std::erase_if(*branch, [](const kv::Operation& one) {
@@ -65,8 +67,8 @@ class StoreImport::SourceFile final : public node::OpenPart {
     return bytes;
   }
 
-  // Returns an error that names the source. It replaces the store's own error for an unreadable value, which would
-  // wrongly speak of a member's snapshot.
+  // Explains why a value could not be read from the file being imported. Use it instead of the store's own error, which
+  // would wrongly blame a member's snapshot.
   [[nodiscard]] std::unexpected<Error> why_unread() const {
     if (error_) return std::unexpected(*error_);
     return fail(Code::corrupt, "a value in " + source_.name + " has changed between two reads");
@@ -127,8 +129,9 @@ void StoreImport::set_first(const kv::ChangeOfKey& change, const Located& value)
   first_.exchange(item);
 }
 
-// `change` is the first change of its key in the compacted revision, so the item that it replaced is gone. Adds a
-// placeholder for that item to `first_`, from which the store derives the key's create revision and write count.
+// Adds to `first_` a made-up item without a value, which stands for the item that `change` replaced. The real item is
+// gone, because `change` is its key's first change at the compacted revision. The store needs a previous item to derive
+// the key's create revision and write count.
 void StoreImport::prepare_first(const kv::ChangeOfKey& change) {
   kv::MvccKeyValue before{.key = change.now.key,
                           .create_revision = compacted_ - 1,
@@ -159,8 +162,8 @@ bool StoreImport::end_history() {
 
 bool StoreImport::record(const kv::ChangeOfKey& change, const Located& value) {
   const kv::MvccKeyValue& item = change.now;
-  // Calls forget() before each new revision, so that it can record a sample of the history's size
-  // (VersionedMap::Moment). The history is measured and compacted only at these samples.
+  // Before each new revision, forget() gets the chance to record a sample of the history's size (VersionedMap::Moment).
+  // The store can later measure and compact the history only at these samples.
   if (item.mod_revision > store_->revision()) store_->forget({}, 0);
   store_->values().begin_change(kv::number_of(item.mod_revision));
   if (change.is_deletion) return store_->erase(item.key).value();
@@ -214,7 +217,8 @@ StoreImport::Finished StoreImport::finish(std::uint64_t quota) && {
     summary += ", " + std::to_string(accounts.users.size()) + " users and " + std::to_string(accounts.roles.size()) +
                " roles, with authentication " + (accounts.is_on ? "on" : "off");
   }
-  // Sets the quota now: until the leader's command sets it, the store would keep only history_bytes_max of history.
+  // Puts the default quota into the snapshot, although the leader will set it too. Until then, a store without a quota
+  // would cut its history to `history_bytes_max`.
   kv::Configure settings{.chosen_quota = 0, .default_quota = quota};
   const std::uint64_t wanted = history + history / 4;
   if (wanted > (quota == 0 ? history_bytes_max : quota / kv::history_share)) {

@@ -27,8 +27,8 @@ class StoreImport {
   static constexpr kv::Revision revision_max = std::int64_t{1} << 55;
   static constexpr std::int64_t lease_seconds_max = 9'000'000'000;
 
-  // The other system's file, which holds the values of the history. It is read until the tasks of finish() have run, by
-  // one thread at a time.
+  // The file being imported, which holds the values of the history. It must stay readable until the tasks returned by
+  // finish() have run. Only one thread reads it at a time.
   struct Source {
     std::string name = {};  // used in error messages
     std::function<Result<Bytes>(std::uint64_t offset, std::size_t length)> read = nullptr;
@@ -37,14 +37,15 @@ class StoreImport {
   // Requires: compacted <= revision_max.
   StoreImport(kv::Revision compacted, Source source);
 
-  // Call add() in the order of the changes. Changes before the compacted revision only build the first state, and may
-  // have gaps. add() and end_history() return false for an inconsistent change, and the import cannot continue then.
-  // `value_offset` is the position of the value in the source; with nullopt, the store keeps a copy of the value.
+  // Adds one change. Call it in the order of the revisions. Changes before the compacted revision may have gaps,
+  // because they only build the state at which the history starts. `value_offset` is the position of the value in the
+  // source file; with nullopt, the store keeps a copy of the value. add() and end_history() return false if a change is
+  // inconsistent, and the import cannot continue then.
   [[nodiscard]] bool add(const kv::ChangeOfKey& change, std::optional<std::uint64_t> value_offset);
   [[nodiscard]] bool end_history();
   void set_accounts(kv::AccountTable accounts) { store_->accounts() = std::move(accounts); }
-  // Runs the command without a quota. A refusal that etcd would also give is not an error. Errors: unsupported,
-  // and why_unread().
+  // Applies a command to the imported store, ignoring the quota. Succeeds even if the store refuses the command,
+  // provided that etcd would refuse it too. Errors: unsupported, and that of why_unread().
   [[nodiscard]] Result<> apply(kv::RevisionCommand command, const kv::Caller& caller = {kv::Caller::Kind::node});
 
   [[nodiscard]] const MemoryStore& store() const { return *store_; }
@@ -53,14 +54,15 @@ class StoreImport {
 
   struct Finished {
     raft::Index index;  // index of the snapshot, whose cluster time is 0
-    // Both tasks write the same files. The store's memory is freed when both have run. Errors: why_unread().
+    // `write` and `write_again` each write the same snapshot files. The store's memory is freed when both tasks have
+    // run. Errors: that of why_unread().
     node::SnapshotTask write;
     node::SnapshotTask write_again;
     std::string summary;  // describes the import for users
   };
   // Ends the import, and returns the tasks that write the snapshot. `quota` is the default quota that the group will
-  // have, or 0 for none. If the default retention would drop imported history under that quota, the store gets a
-  // retention by size.
+  // have, or 0 for none. If the imported history is too large for the default retention under that quota, sets a
+  // larger retention by size.
   [[nodiscard]] Finished finish(std::uint64_t quota) &&;
 
  private:
@@ -85,7 +87,7 @@ class StoreImport {
   bool is_first_complete_ = false;
   std::unique_ptr<MemoryStore> store_;
   std::shared_ptr<const SourceFile> source_;
-  std::shared_ptr<const ValueFile> file_;  // reads `source_`
+  std::shared_ptr<const ValueFile> file_;  // the ValueFile through which the store reads large values from `source_`
   raft::Index index_;
 };
 

@@ -71,8 +71,8 @@ void ChangeLog::add(const Change& change) {
 
 void ChangeLog::pop_front() {
   Chunk* chunk = chunks_.front();
-  // If a copy of the log shares the chunk, the replaced item is freed later, with the chunk. The acquire load ensures
-  // that a thread which has dropped its copy has also finished reading.
+  // Frees the replaced item now only if no copy of the log shares the chunk. Otherwise the item is freed later, with
+  // the chunk. The acquire load ensures that a thread which has dropped its copy has also finished reading.
   if (chunk->holders.load(std::memory_order_acquire) == 1) {
     const CowMap::Item* before = std::exchange(chunk->changes[first_].before, nullptr);
     if (before != nullptr) CowMap::Item::drop(before);
@@ -85,7 +85,8 @@ void ChangeLog::pop_front() {
   if (chunks_.empty()) is_shared_ = false;
 }
 
-// A replaced item that was written in the same revision is not dropped, because it is the `now` of an earlier change.
+// If one revision writes a key twice, the item that the second write replaced is not dropped. The first change still
+// points to that item as its `now`.
 std::optional<std::size_t> ChangeLog::drop_replaced(std::size_t passed, std::size_t count,
                                                     const std::function<void(const CowMap::Item&)>& dropping) {
   const std::uint64_t revision = front().revision;

@@ -25,8 +25,8 @@ class ChangeLog {
  public:
   // The space that changes occupy until a compaction: the items that they replaced, and the deletion records.
   struct Sizes {
-    std::uint64_t database = 0;  // the bytes that they would take in etcd's database
-    std::uint64_t memory = 0;    // the bytes that they take in memory, without large values
+    std::uint64_t database = 0;  // the size of these items and records in etcd's database
+    std::uint64_t memory = 0;    // their size in memory, without large values
 
     friend Sizes operator+(Sizes a, Sizes b) { return {a.database + b.database, a.memory + b.memory}; }
     friend Sizes operator-(Sizes a, Sizes b) { return {a.database - b.database, a.memory - b.memory}; }
@@ -34,7 +34,8 @@ class ChangeLog {
 
   struct Change {
     std::uint64_t revision = 0;
-    // The new item; a map or a later change's `before` owns it, and it is valid as long as this change.
+    // The item that the change wrote. It stays valid as long as this change. A map owns it, or the `before` of a later
+    // change.
     const CowMap::Item* now = nullptr;
     // The replaced item, which the log owns; null if the key is new, or after drop_replaced().
     const CowMap::Item* before = nullptr;
@@ -47,9 +48,10 @@ class ChangeLog {
   };
 
   ChangeLog() = default;
-  ChangeLog(ChangeLog& other);  // shares the chunks; each log adds later changes to new chunks
-  // Selects the constructor that makes an empty log which only keeps the items of `of` alive. The new log shares the
-  // chunks of `of` but never reads them, so `of` may go on adding changes to its last chunk.
+  // The copy shares the chunks that hold the existing changes. Each of the two logs adds later changes to new chunks.
+  ChangeLog(ChangeLog& other);
+  // A constructor argument. The new log is empty, but keeps the replaced items of the log `of` alive by sharing its
+  // chunks. It never reads these chunks, so `of` may go on adding changes to its last one.
   struct OnlyItems {
     const ChangeLog& of;
   };
@@ -62,9 +64,10 @@ class ChangeLog {
   // Requires: size() is not 0.
   [[nodiscard]] const Change& front() const { return chunks_.front()->changes[first_]; }
   void pop_front();
-  // Drops the older items that the changes of the log's first revision replaced, and calls `dropping` before it drops
-  // each. Skips the first `passed` changes, and handles at most `count` more. Stops at changes that a copy of the log
-  // shares. Returns the `passed` for the next call, or nullopt if the revision is done. Requires: size() is not 0.
+  // Drops the `before` items of the changes in the log's oldest revision, and calls `dropping` just before each drop.
+  // Works in batches: a call skips the first `passed` changes, and handles at most `count` more. It stops early at
+  // changes that a copy of the log shares. Returns the `passed` for the next call, or nullopt if the revision is done.
+  // Requires: size() is not 0.
   [[nodiscard]] std::optional<std::size_t> drop_replaced(std::size_t passed, std::size_t count,
                                                          const std::function<void(const CowMap::Item&)>& dropping);
   // Calls `visit` for the changes from `revision` on, until it returns false. Leaves out the first `passed` changes of
@@ -85,7 +88,7 @@ class ChangeLog {
   struct Chunk {
     std::atomic<std::uint32_t> holders = 1;
     std::uint32_t count = 0;
-    Sizes sizes;  // running total of all changes ever added, up to the last change of this chunk
+    Sizes sizes;  // the sum of Change::sizes() over this chunk and all earlier ones, including removed chunks
     Change changes[chunk_changes];
   };
   static void drop(Chunk* chunk);

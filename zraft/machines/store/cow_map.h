@@ -44,17 +44,19 @@ class CowMap {
     BytesView value;
     std::uint64_t owner = 0;
     bool keeps_past = false;
-    bool is_deletion = false;           // a tombstone, for the map of deleted keys; requires `keeps_past`
-    std::uint64_t create_revision = 0;  // 0: derive it from the replaced item
+    // If true, the item is a tombstone, which records the deletion of the key. Requires `keeps_past`.
+    bool is_deletion = false;
+    std::uint64_t create_revision = 0;  // if 0, the map derives this number from the replaced item
     std::uint64_t writes = 0;
     // If not null, `buffer` keeps `value` valid and unchanged, and a large value refers to `buffer` instead of being
     // copied.
     std::shared_ptr<const void> buffer = {};
-    // If not null, the value is large and is on disk at this place, and `value` is unused. `head` is then the value's
-    // LargeValue::head().
+    // If not null, the value is already on disk at this place, and `value` is unused. `head` must then hold the
+    // checksum that LargeValue::head() will return.
     const ValuePlace* place = nullptr;
     std::uint32_t head = 0;
-    const Item* made = nullptr;  // if not null, the map takes over this item instead of making one; `key` is its key
+    // If not null, an existing item that the map takes over instead of allocating one. `key` must be that item's key.
+    const Item* made = nullptr;
   };
 
   // A key with its value at one revision. An item is a single allocation that holds, in this order: a LargeValue if the
@@ -71,11 +73,12 @@ class CowMap {
     [[nodiscard]] bool is_deletion() const { return is_deletion_; }
     // The revision in which the key was created or, if this item is a deletion, deleted.
     [[nodiscard]] std::uint64_t entered() const { return is_deletion_ ? revision_ : create_revision(); }
-    // Returns the item of the same key that was valid at `revision`, or null if the key did not exist. Skips up to 64
-    // items at a time. Requires: no item after that revision was dropped.
+    // Follows the chain of older items from `item`, and returns the one that was current at `revision`. Returns null if
+    // the key did not exist then. Shortcuts skip up to 64 items at a time. Requires: no item after that revision was
+    // dropped.
     [[nodiscard]] static const Item* at(const Item* item, std::uint64_t revision);
-    // Replaces each of `items` with the result of at(). Follows the chains in an interleaved order, so that the
-    // processor loads their items in parallel.
+    // Replaces each of `items` with the result of at(). It advances all items in turn, one step each, so that the
+    // processor can overlap their cache misses.
     static void each_at(std::span<const Item*> items, std::uint64_t revision);
     [[nodiscard]] BytesView key() const { return {shares_key() ? shared_key()->bytes() : text(), key_size_}; }
     [[nodiscard]] std::size_t value_size() const { return value_size_; }
@@ -101,8 +104,8 @@ class CowMap {
     static void hold(const Item* item);
     static void drop(const Item* item);
 
-    // All revisions of a key longer than this share one copy of the key. Sharing a shorter key would save little memory
-    // and cost a cache miss.
+    // An item stores a key of up to this size itself. The items of a longer key share one copy of that key. Sharing a
+    // short key would save little memory and cost a cache miss.
     static constexpr std::size_t own_key_size_max = 64;
 
    private:
@@ -112,7 +115,7 @@ class CowMap {
       const Item* previous = nullptr;
       const Item* mark = nullptr;  // a shortcut for at(): the newest older item whose `depth` is a multiple of 64
       std::uint64_t mark_revision : 56 = 0;
-      std::uint64_t depth : 8 = 0;  // number of previous items, modulo 256
+      std::uint64_t depth : 8 = 0;  // the number of older items of the same key, modulo 256
     };
 
     // The reference count of a key that several items share. The bytes of the key follow this struct in memory.
@@ -161,7 +164,8 @@ class CowMap {
   ~CowMap();
 
   [[nodiscard]] std::size_t size() const { return size_; }
-  [[nodiscard]] Growth quota_bytes() const { return quota_bytes_; }  // the sum over all items
+  // The total size of all items, as the quota counts it.
+  [[nodiscard]] Growth quota_bytes() const { return quota_bytes_; }
   [[nodiscard]] std::uint64_t database_bytes() const { return database_bytes_; }
   // The sum of the digests of all items, so the order of insertion does not matter.
   [[nodiscard]] std::uint64_t digest() const { return digest_; }
@@ -175,14 +179,14 @@ class CowMap {
                                    std::shared_ptr<const void> buffer = {});
   std::optional<std::uint64_t> erase(BytesView key);
 
-  // The result of exchange(). A store with a history calls exchange() instead of put(). The caller owns `before`, and
-  // drops it when no reader needs it.
+  // The result of exchange(), which a store with a history calls instead of put(). `before` is the replaced item. The
+  // caller owns it, and drops it when no reader needs it.
   struct Exchanged {
     const Item* now;
     const Item* before;  // null: the key is new
   };
-  // Inserts or replaces an item. If the key is not in this map, the new item is chained to `below`, the key's last item
-  // in another map. `below` may be null.
+  // Inserts or replaces an item. If the key is not in this map, `below` becomes the new item's predecessor. `below` is
+  // null, or the key's last item in another map, such as its tombstone in the map of deleted keys.
   Exchanged exchange(const NewItem& fresh, const Item* below = nullptr);
   const Item* take(BytesView key);  // removes and returns the item; null if there is none
   void clear();
@@ -190,8 +194,8 @@ class CowMap {
  private:
   struct Node;
   struct Placed;
-  // Every node, except at the right edge, has at least a quarter of its slots filled. So 12 levels are enough for
-  // any memory.
+  // The maximum height of the B-tree. Every node, except at the right edge, is at least a quarter full, so a higher
+  // tree would not fit into any memory.
   static constexpr std::size_t height_max = 12;
 
  public:
@@ -213,7 +217,7 @@ class CowMap {
     void leave_full_nodes();
 
     std::array<Step, height_max> steps_;
-    std::size_t depth_ = 0;  // 0: at the end
+    std::size_t depth_ = 0;  // the number of `steps_` in use; 0 if the cursor is at the end
   };
   [[nodiscard]] Cursor begin() const { return lower_bound({}); }
   // Returns the position before the first item whose key is not less than `key`.
@@ -223,14 +227,15 @@ class CowMap {
 
   // The number of keys that are less than `key`. Reads one path of the tree.
   [[nodiscard]] std::uint64_t count_before(BytesView key) const;
-  // Calls `visit` for the items of a range whose entered() is greater than `revision`. Skips the subtrees without any.
+  // Calls `visit` for the items in `keys` that were created after `revision`, or for tombstones, deleted after it
+  // (Item::entered()). Skips the subtrees that have no such item.
   void visit_entered_after(std::uint64_t revision, Keys keys, const std::function<void(const Item&)>& visit) const;
 
  private:
   static Placed place(Node*& slot, const NewItem& fresh, const Item* below, bool is_last);
   static const Item* remove(Node*& slot, BytesView key);
 
-  Node* root_ = nullptr;  // null: empty
+  Node* root_ = nullptr;  // null if the map is empty
   std::size_t size_ = 0;
   std::uint64_t digest_ = 0;
   Growth quota_bytes_;

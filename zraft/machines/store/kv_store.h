@@ -19,11 +19,11 @@
 
 namespace zraft::machines {
 
-// A kv::MvccKeyValue without copies. The views are valid during the call that passes the item. In a store with
-// revisions, they are valid until the store changes.
+// A kv::MvccKeyValue whose key and value are views into the store. In a store with revisions, the views are valid until
+// the store changes. In other stores, they are valid only during the callback that receives the item.
 struct KvItem {
   BytesView key;
-  BytesView value;  // empty if `large` is set; a ValueReader reads both kinds of value
+  BytesView value;  // empty if the value is in `large`; ValueReader::read() handles both cases
   std::uint64_t revision = 0;
   std::uint64_t owner = 0;  // the session or lease that owns the key; 0: none
   std::uint64_t create_revision = 0;
@@ -48,7 +48,8 @@ struct Keys {
   }
 };
 
-// The bytes that a key counts for the quota. The constants cover the item, its tree slot, and the owner index.
+// Returns the size that the quota counts for a key with its value. The 112 bytes cover the item's header and its slot
+// in the tree. A key with an owner also has an entry in the index of owners: 96 bytes and a second copy of the key.
 [[nodiscard]] constexpr std::int64_t quota_bytes(std::size_t key, std::size_t value, bool has_owner) {
   return static_cast<std::int64_t>(112 + key + value + (has_owner ? 96 + key : 0));
 }
@@ -72,13 +73,13 @@ struct Growth {
   return {quota_bytes(key, value, has_owner), quota_bytes(key, memory_of_value(value), has_owner)};
 }
 
-// The minimum size of an item or a deletion in etcd's database: the element of a leaf page (16 bytes), the revision as
-// its key (17 bytes), and the fields of the record.
+// The minimum size of an item or a deletion in etcd's database. The 36 bytes are bbolt's leaf element header (16), the
+// revision that etcd uses as the bbolt key (17), and the other fields of the record.
 [[nodiscard]] constexpr std::uint64_t database_bytes(std::size_t key, std::size_t value) { return 36 + key + value; }
 
 // The space that a write needs.
 struct Demand {
-  Growth growth = {};          // may be negative
+  Growth growth = {};          // how much the write changes the size of the data; may be negative
   std::uint64_t database = 0;  // the database_bytes() of the written items, for kv::EtcdRules::quota
 };
 
@@ -96,25 +97,28 @@ class KvStore {
   // Returns the first key of a session or lease, or nullopt if it has none or the store cannot find one quickly.
   [[nodiscard]] virtual std::optional<BytesView> first_owned(std::uint64_t /*owner*/) const { return std::nullopt; }
 
-  // put() and erase() return whether the key existed. Only commands of kv/revisions.h read their own writes, so a store
-  // without revisions may delay the change until the end of the entry. `buffer` may be null; otherwise it keeps the
-  // value valid and holds little else. If `item.large` is set, the key keeps its current value. The store sets
-  // `create_revision` and `writes`.
+  // put() and erase() return whether the key existed. A store without revisions may delay the change until the end of
+  // the log entry, because only the commands of kv/revisions.h read their own writes.
+  //
+  // For put(), `buffer` is null, or owns the bytes of the value and little else, so the store may keep it instead of a
+  // copy. If `item.large` is set, the key keeps its current value. The store sets `create_revision` and `writes`.
   virtual Result<bool> put(const KvItem& item, std::shared_ptr<const void> buffer) = 0;
   virtual Result<bool> erase(BytesView key) = 0;
 
-  // True if the store can list the changes of this entry itself (node::LongChanges).
+  // True if the store can make the watch events of the current log entry from its history, so that the caller need not
+  // copy the changes (node::LongChanges).
   [[nodiscard]] virtual bool can_list_changes() const { return false; }
-  // Asks the store to list the changes of the current entry itself. Call it when the entry is complete. `first` is the
-  // first revision of the entry.
+  // Asks the store to make the watch events of the current log entry from its history. Call it after the entry's last
+  // change. `first` is the first revision of the entry.
   virtual void list_changes(std::uint64_t /*first*/, bool /*have_expired*/) {}
 
   // Starts a revision. Returns the revision that the following changes get.
   virtual std::uint64_t begin_change(raft::Index entry) { return entry.value; }
-  // Returns the revision to report in the answer to a native command.
+  // Returns the revision to report in the reply to the command of kv/messages.h at the log index `entry`.
   [[nodiscard]] virtual std::uint64_t revision_after(raft::Index entry) const { return entry.value; }
-  [[nodiscard]] virtual kv::Revision revision() const { return 1; }    // the revision of the last change
-  [[nodiscard]] virtual kv::Revision compacted() const { return -1; }  // the oldest readable revision; -1: all
+  [[nodiscard]] virtual kv::Revision revision() const { return 1; }  // the revision of the last change
+  // The oldest readable revision; -1: never compacted.
+  [[nodiscard]] virtual kv::Revision compacted() const { return -1; }
 
   // Returns the number that the lease's keys get as KvItem::owner, or nullopt if the lease does not exist.
   [[nodiscard]] virtual std::optional<std::uint64_t> owner_of(std::int64_t /*lease*/) const { return std::nullopt; }

@@ -53,7 +53,8 @@ std::variant<Piece, ValuePlace> LargeValue::find() const {
 }
 
 void LargeValue::move_to(ValuePlace place) const {
-  std::shared_ptr<const void> other = std::move(place.file);  // frees the previous holder after the unlock
+  // Declared before the lock, so that the old buffer or file, which the swap puts here, is freed after the unlock.
+  std::shared_ptr<const void> other = std::move(place.file);
   const Locked locked(*this);
   holder_.swap(other);
   offset_ = place.offset;

@@ -38,8 +38,8 @@ class LargeValue {
   LargeValue(const ValuePlace& place, std::uint32_t head);
 
   [[nodiscard]] std::uint32_t size() const { return size_; }
-  // The checksum_of_some() of the key and the value. It is stored so that replacing an item can update the map's digest
-  // without reading the value from disk.
+  // A checksum of the first bytes of the key and the value (checksum_of_some()). It is kept in memory, so that the map
+  // can update its digest without reading the value from disk when the item is replaced.
   [[nodiscard]] std::uint32_t head() const { return head_; }
   // True if this value replaced a recent write of the same key. A hot value is added to the ValueCache when it moves to
   // disk.
@@ -65,7 +65,8 @@ class LargeValue {
   mutable std::uint32_t checksum_ = 0;
   const bool is_hot_ = false;
   mutable bool is_on_disk_ = false;
-  mutable std::atomic_flag is_locked_;  // guards the mutable members. A mutex would double the size
+  // A lock for the mutable members. A mutex would double the size of this object.
+  mutable std::atomic_flag is_locked_;
 };
 
 }  // namespace zraft::machines

@@ -12,7 +12,8 @@ namespace {
 
 constexpr std::size_t overdue_max = 500;
 constexpr std::size_t postponed_max = 5'000;
-constexpr std::int64_t seconds_counted_max = std::int64_t{100} * 365 * 24 * 3600;  // so that no sum overflows
+// A longer time to live is treated as this long (100 years), so that computing the expiry time cannot overflow.
+constexpr std::int64_t seconds_counted_max = std::int64_t{100} * 365 * 24 * 3600;
 
 Duration time_to_live_of(std::int64_t seconds) {
   return Duration::seconds(std::clamp<std::int64_t>(seconds, 0, seconds_counted_max));

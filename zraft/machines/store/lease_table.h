@@ -26,7 +26,7 @@ namespace zraft::machines {
 // This limit must be equal at all members, or their answers would differ.
 constexpr std::size_t leases_max = 1'000'000;
 constexpr std::int64_t lease_bytes = 128;  // the size of one lease, as the quota counts it
-// A lease's minimum size in etcd's database: the element of a leaf page, the id as its key, and the record.
+// The minimum size of a lease in etcd's database: bbolt's leaf element header, the lease id as the key, and the record.
 constexpr std::uint64_t lease_database_bytes = 26;
 constexpr Duration checkpoint_interval = Duration::seconds(300);  // as in etcd
 
@@ -34,23 +34,23 @@ class LeaseTable {
  public:
   [[nodiscard]] std::size_t size() const { return leases_.size(); }
   [[nodiscard]] std::optional<kv::LeaseState> find(std::int64_t lease) const;
-  // Returns when the lease's time to live started, for a leader whose term began at `since`. That is the later of
-  // `since` and the last renewal or checkpoint, minus the used time that the checkpoint recorded. Requires: the lease
-  // exists.
+  // Returns when the lease's time to live started, for a leader whose term began at `since`. The time to live restarts
+  // at `since` or at the last renewal or checkpoint, whichever is later. If a checkpoint has recorded time as already
+  // used, the result is earlier by that much. Requires: the lease exists.
   [[nodiscard]] ClusterTime start_of(std::int64_t lease, ClusterTime since) const {
     return of_cluster(leases_.at(lease).start(own(since)));
   }
   void grant(const kv::LeaseState& lease, ClusterTime time = {});  // requires: the lease does not exist
   // Renews the lease. Returns its time to live in seconds, or 0 if there is no such lease.
   std::int64_t renew(std::int64_t lease, kv::Renewal index, ClusterTime time = {});
-  // Like renew(), but changes no replicated state: the time to live starts at the latest time passed to count_from().
-  // Returns kv::Renewed::needs_command if the renewal must go through the log. That is so if the lease has a
-  // checkpoint, or if due() has returned the lease since its last renew().
+  // Renews a lease without a log entry, so it changes no replicated state. The time to live restarts at the latest time
+  // passed to count_from(). Returns the same as renew(), or kv::Renewed::needs_command if the renewal must go through
+  // the log. The log is needed if the lease has a checkpoint, or if due() has returned it since its last renew().
   [[nodiscard]] std::int64_t restart(std::int64_t lease) const;
   void checkpoint(const kv::CheckpointLeases::Running& running, ClusterTime time);
   bool end(std::int64_t lease);  // removes the lease; returns false if there is no such lease
-  // Returns about `count` of the leases that were renewed after `index`, ordered by renewal. The list never splits the
-  // leases of one renewal, so the next call can continue after the last index.
+  // Returns about `count` of the leases whose last renewal is after the log index `index`, ordered by that index.
+  // Leases that one entry renewed are never split between calls, so the next call can pass the last lease's index.
   [[nodiscard]] std::vector<kv::LeaseState> after(kv::Renewal index, std::size_t count) const;
   [[nodiscard]] std::vector<kv::LeaseState> all() const { return after(INT64_MIN, SIZE_MAX); }
   [[nodiscard]] std::uint64_t digest() const { return digest_; }
@@ -91,8 +91,8 @@ class LeaseTable {
 
   std::map<std::int64_t, Lease> leases_;
   std::set<std::pair<kv::Renewal, std::int64_t>> by_renewal_;
-  // The leases, ordered by when due() must check them. A renewal or a new leader can only extend a lease, so its
-  // position is not updated until due() reaches it.
+  // The leases, ordered by when due() must check them. A renewal or a new leader does not update this order. Both can
+  // only extend a lease, so due() at worst checks the lease too early, and moves it then.
   std::set<std::pair<ClusterTime, std::int64_t>> by_due_;
   ClusterTime now_;  // the latest time passed to count_from(), on the table's clock
   // The table keeps its own clock, which never goes backwards. It is this far ahead of the cluster time.

@@ -21,25 +21,28 @@ namespace {
 constexpr std::size_t leases_copied_quickly = 10'000;
 constexpr std::size_t account_bytes_copied_quickly = std::size_t{1} << 20;
 constexpr Duration free_interval = Duration::seconds(1);
-// The estimated cost of a snapshot includes the history's size divided by this number. The history is cheaper than the
-// keys: a snapshot sorts and lists all keys, but only counts the changes that earlier snapshots have written.
+// The estimated cost of a snapshot is the size of the keys, plus the size of the history divided by this number. The
+// history is cheaper because a snapshot sorts and lists every key, but only counts the changes that are already on
+// disk.
 constexpr std::uint64_t history_work_divisor = 32;
-// How long compacted changes are kept for lagging watches ("spared", see quota.h). The time is limited because these
-// changes keep the files of their values open, and a deletion at the compacted revision keeps all deleted items.
+// After a compaction, the newest compacted changes stay in memory this long, so that lagging watches can still read
+// them (see `spared_bytes_max`). The time is limited because these changes can be costly: they keep the files of their
+// values open, and a deletion at the compacted revision keeps all deleted items alive.
 constexpr Duration sparing_time = Duration::seconds(10);
-// With more compacted history than this to free, the store frees some every `backlog_interval`, even while other
-// commands arrive.
+// If more compacted history than this waits to be freed, the store asks for an extra command every `backlog_interval`
+// to free a batch of it, even while other commands arrive.
 constexpr std::uint64_t long_backlog_bytes = std::uint64_t{64} << 20;
 constexpr Duration backlog_interval = Duration::milliseconds(200);
 constexpr std::size_t many_changes = 50'000;
 
-// These constants set how many bytes of new large values trigger a snapshot. A snapshot visits all keys and parts, so
-// the threshold grows with the store's memory and data size. The snapshot work per written byte then stays constant.
+// These three constants set how many bytes of new large values trigger a snapshot, which moves them to disk. The
+// threshold is a share of the store's memory plus a share of its data, but at least `unsaved_bytes_min`. It grows with
+// the store because the cost of a snapshot does, so the snapshot work per written byte stays constant.
 constexpr std::uint64_t unsaved_bytes_min = std::uint64_t{8} << 20;
 constexpr std::uint64_t unsaved_share_of_memory = 4;
 constexpr std::uint64_t unsaved_share_of_data = 128;
-// Without a history, snapshots are less frequent, because a later snapshot need not write the values that were replaced
-// meanwhile.
+// Replaces `unsaved_bytes_min` in a store without a history. Waiting longer pays off there, because a value that is
+// overwritten before the snapshot is never written to it.
 constexpr std::uint64_t unsaved_bytes_min_without_history = std::uint64_t{64} << 20;
 constexpr std::uint64_t much_unsaved_bytes_min = std::uint64_t{128} << 20;
 
@@ -54,8 +57,9 @@ MemoryStore::MemoryStore(bool is_counted, std::shared_ptr<ValueDisk> disk)
 
 // --- revisions ---
 
-// A group that is restored from a backup skips many log indexes. Clients may have seen changes of the old group that
-// are not in the backup. The store therefore skips as many revisions, and the earlier revisions can no longer be read.
+// Detects a restore from a backup by the large gap that it leaves in the log indexes. The store then skips as many
+// revisions, and makes all earlier revisions unreadable. Clients may have seen revisions of the old group that the
+// backup lacks, so those numbers must not be used again.
 void MemoryStore::begin_entry(const node::LogEntry& entry) {
   const node::LogEntry before = std::exchange(entry_, entry);
   const std::uint64_t step = entry.index.value - std::min(entry.index, before.index).value;
@@ -65,7 +69,8 @@ void MemoryStore::begin_entry(const node::LogEntry& entry) {
   }
   if (entry.version >= versions::v11 && !quota_.has_values_on_disk()) {
     quota_.begin_values_on_disk();
-    disk_->set_waste(values().has_had_large_values());  // requests a snapshot to move large values
+    // If large values are in memory, requests a snapshot, which will move them to disk.
+    disk_->set_waste(values().has_had_large_values());
   }
   if (!quota_.has_begun()) {
     if (entry.version < versions::v10) return;
@@ -76,17 +81,17 @@ void MemoryStore::begin_entry(const node::LogEntry& entry) {
   }
 }
 
-// Compacts the history up to `entry` if the group was restored from a backup. Used when the index of the previous entry
-// is unknown, so the gap is measured from the oldest readable revision. A restore skips more indexes than the ten
-// minutes of history (history_age) can span.
+// Compacts the history up to the log index `entry` if the group was restored from a backup. A restore leaves a large
+// gap in the log indexes. The index of the previous entry is unknown here, so the gap is measured from the oldest
+// readable revision. That is safe, because ten minutes of history (history_age) span fewer indexes than such a gap.
 void MemoryStore::compact_if_restored(std::uint64_t entry) {
   const std::uint64_t oldest = kv::number_of(std::max<kv::Revision>(compacted(), 0));
   const bool is_restored = values().has_history() && entry >= oldest + raft::indexes_skipped_min;
   if (is_restored) values().skip_to(kv::revision_of_number(entry));
 }
 
-// The earlier changes of existing keys are unknown. So if the store has keys, revisions before this entry cannot be
-// read.
+// If the store already has keys, their earlier changes are unknown. The revisions before `entry` are then marked as
+// compacted.
 void MemoryStore::begin_history(raft::Index entry) {
   if (values().has_history()) return;
   values().begin_history();
@@ -106,8 +111,8 @@ std::uint64_t MemoryStore::revision_after(raft::Index entry) const {
 
 std::uint64_t MemoryStore::spared_bytes() const { return entry_.version < versions::v10 ? 0 : quota_.spared_bytes(); }
 
-// Has no effect before group version 10. In such a group, the counted size of the history depends on which changes a
-// member has freed (VersionedMap::begin_change), so all members must free the same changes.
+// Has no effect before group version 10, where all members must free the same changes at the same entry. In those
+// versions, the replicated size of the history depends on what a member has freed (VersionedMap::begin_change).
 void MemoryStore::keep_changes_from(kv::Revision revision) {
   kept_ = entry_.version < versions::v10 ? kv::Revision(INT64_MAX) : revision;
 }
@@ -156,14 +161,15 @@ std::optional<ClusterTime> MemoryStore::next_freeing() const {
     const bool is_long = values().unfreed_bytes() > quota_.history_bytes(values()) + long_backlog_bytes;
     return is_long ? ClusterTime{last_freed_.ns + backlog_interval.ns} : soon;
   }
-  // Disk space waits for a snapshot to free it, and a new snapshot needs a new log entry.
+  // Only a snapshot frees the disk space of obsolete records, and a new snapshot needs a new log entry. So ask for one.
   if (disk_->has_waste()) return soon;
   if (!spares_too_much() || (!values().can_free_compacted(0) && !values().can_free_replaced())) return std::nullopt;
   return std::max(soon, ClusterTime{spared_since_.ns + sparing_time.ns});
 }
 
-// Returns the log size that should trigger a snapshot to move large values to disk, or nullopt if too few values would
-// move. The result is a power of two, so that members mostly agree on it and write the same parts.
+// Returns the log size at which a snapshot should move the large values from memory to disk, or nullopt if too few
+// values would move. The result is rounded down to a power of two. Members then mostly take their snapshots at the same
+// entries, and so write identical files.
 std::optional<std::uint64_t> MemoryStore::snapshot_after(std::uint64_t memory) const {
   const bool has_history = values().has_history();
   const std::uint64_t work = memory / unsaved_share_of_memory + contents_.database_bytes() / unsaved_share_of_data;
@@ -308,7 +314,8 @@ Result<bool> MemoryStore::erase(BytesView key) {
   return owner_before.has_value();
 }
 
-// The callback reads a copy of the map, so the items stay valid even if later entries compact the history.
+// The callback in `long_changes_` runs later. It reads a copy of the map, so its items stay valid even if later entries
+// compact the history.
 void MemoryStore::list_changes(std::uint64_t first, bool have_expired) {
   long_changes_ = [then = std::make_shared<const VersionedMap>(values().copy()), first,
                    have_expired](const node::ShowChange& show) {
@@ -366,9 +373,10 @@ std::optional<BytesView> MemoryStore::first_owned(std::uint64_t owner, BytesView
   return key == keys->second.end() ? std::nullopt : std::optional<BytesView>(*key);
 }
 
-// A key refers to its lease by an owner number (kv::owner_of_lease()). Before group version 10, a negative lease id
-// shared that number with the positive id that differs only in the sign bit. Keys attached at that time still have the
-// shared number. If a lease with the positive id exists, these keys belong to that lease.
+// A key refers to its lease by an owner number (kv::owner_of_lease()). Before group version 10, a negative lease id had
+// the same number as the positive id that differs only in the sign bit. Keys attached back then still have that old
+// number, so a negative lease has two numbers. The old number is left out if the positive lease exists, because the
+// keys then belong to that lease.
 std::vector<std::uint64_t> MemoryStore::owners_of(std::int64_t lease, std::uint16_t version) const {
   const std::uint64_t own = kv::owner_of_lease(lease, version);
   const std::uint64_t earlier = kv::owner_of_lease(lease, versions::v5);
@@ -396,8 +404,9 @@ MemoryStore MemoryStore::frozen_with_unfreed() {
   return copy;
 }
 
-// A result is limited to a fraction of the default quota. Every member builds the result of a command, also when it
-// replays its log at startup, and a result is copied several times on its way to the client.
+// Limits a result to a fraction of the default quota, which reflects the members' memory. A result can take much
+// memory: every member builds it, also when it replays its log, and it is copied several times on its way to the
+// client.
 std::optional<std::size_t> MemoryStore::result_limit() const {
   constexpr std::uint64_t share_of_quota = 16;
   constexpr std::uint64_t least = std::uint64_t{4} << 20;

@@ -23,8 +23,8 @@
 
 namespace zraft::machines {
 
-// The owner number that marks a placeholder for an item that was missing from an import (store_import.h). It is the
-// number of lease 0, which never exists.
+// An import makes up items without a value for those that etcd has compacted away (store_import.h). This owner number
+// marks such an item. It is the number of lease 0, which never exists.
 constexpr std::uint64_t owner_of_stand_in = kv::lease_bit;
 
 class MemoryStore final : public KvStore {
@@ -56,8 +56,9 @@ class MemoryStore final : public KvStore {
 
   // Called at the start of every log entry, to note its index, time and group version.
   void begin_entry(const node::LogEntry& entry);
-  // Between these two calls, the store may list the changes of a large entry itself. end_changes() returns that list,
-  // or null (node::LargeState).
+  // Call begin_changes() before a log entry is applied, and end_changes() after it. If the entry's changes were too
+  // large to copy into watch events, end_changes() returns a function that lists them from the history. Otherwise it
+  // returns null (node::LargeState).
   void begin_changes() { may_list_changes_ = true; }
   [[nodiscard]] node::LongChanges end_changes();
   // Removes expired tokens, compacts the history according to the retention, and calls free_compacted(changes_max).
@@ -66,13 +67,14 @@ class MemoryStore final : public KvStore {
   // Frees all compacted history now, and makes the next snapshot free as much disk space as possible
   // (node::LargeState::tidy()).
   void tidy();
-  // Call at the start of each snapshot. Returns true if the snapshot should free as much disk space as possible: it is
-  // the first after tidy(), or the previous such snapshot has left work to do.
+  // Call at the start of each snapshot. Returns true if the snapshot should free as much disk space as possible. That
+  // holds for the first snapshot after tidy(), and for the following ones until one leaves no more space to free.
   [[nodiscard]] bool begin_snapshot();
   [[nodiscard]] const std::shared_ptr<ValueDisk>& disk() const { return disk_; }
   // Until the next call, no change from this revision on is freed.
   void keep_changes_from(kv::Revision revision);
-  [[nodiscard]] std::uint64_t changed_keys() const { return puts_ + deletions_; }  // since the start or restore
+  // The number of puts and deletions since the store was created or restored.
+  [[nodiscard]] std::uint64_t changed_keys() const { return puts_ + deletions_; }
   void begin_history(raft::Index entry);  // does nothing if the store already has a history
   [[nodiscard]] const node::LogEntry& entry() const { return entry_; }
   // The cluster time at which the current term began, or 0 if it began before the restored snapshot.
@@ -109,8 +111,8 @@ class MemoryStore final : public KvStore {
   [[nodiscard]] MemoryStore frozen();
   [[nodiscard]] MemoryStore frozen_with_unfreed();  // like frozen(), but also reads compacted revisions not freed yet
   [[nodiscard]] std::uint16_t version() const;      // the group version, which decides the format of a snapshot
-  // Sets the fields that a restored store takes from its snapshot, besides contents, quota and accounts. `last` is the
-  // index of the snapshot's last entry.
+  // Completes a restore with three values from the snapshot: whether revisions are numbered as in etcd, the index of
+  // its last entry, and the group version that its format implies.
   void set_origin(bool is_counted, raft::Index last, std::uint16_t version);
 
   // Both functions return the decoded message, which is cached and valid until the next call.
@@ -132,24 +134,31 @@ class MemoryStore final : public KvStore {
   kv::AccountTable accounts_;
   TokenTable tokens_;
   bool is_counted_;
-  std::uint16_t restored_version_ = 0;  // the group version that the restored snapshot implies; a lower bound
-  std::optional<std::size_t> frozen_result_limit_;  // the result limit of a frozen copy, which has no settings
+  // The group is at least at this version, judging by the format of the restored snapshot.
+  std::uint16_t restored_version_ = 0;
+  // In a copy made by frozen(), the result_limit() of the original. The copy has no quota from which to compute it.
+  std::optional<std::size_t> frozen_result_limit_;
   node::LogEntry entry_;
   ClusterTime term_began_;
   ClusterTime last_command_;
   kv::Revision kept_ = INT64_MAX;
-  ClusterTime last_freed_;    // the time of the last command that freed many changes
-  kv::Revision spared_ = -1;  // the revision of a compaction whose changes are still kept for lagging watches
+  ClusterTime last_freed_;  // the time of the last command that freed a large batch of compacted changes
+  // The compacted revision for which `sparing_time` has been running since `spared_since_`. During that time, the
+  // changes that this compaction dropped stay in memory for lagging watches.
+  kv::Revision spared_ = -1;
   ClusterTime spared_since_;
-  kv::Revision unspared_ = -1;        // the revision of the newest compaction whose changes may all be freed
-  std::uint64_t unsaved_bytes_ = 0;   // size of the large values put since the last snapshot began
-  std::uint64_t unlogged_bytes_ = 0;  // the part of `unsaved_bytes_` from puts with `keeps_value`, so not in the log
-  std::uint64_t copied_bytes_ = 0;    // the part of `unsaved_bytes_` that was copied instead of sharing a buffer
+  // The newest compacted revision whose `sparing_time` is over, so that the changes before it may all be freed.
+  kv::Revision unspared_ = -1;
+  std::uint64_t unsaved_bytes_ = 0;  // size of the large values put since the last snapshot began
+  // The part of `unsaved_bytes_` from puts with `keeps_value`. The log entries of such puts do not contain the value.
+  std::uint64_t unlogged_bytes_ = 0;
+  // The part of `unsaved_bytes_` that the store copied, instead of pointing into the buffer of a log entry.
+  std::uint64_t copied_bytes_ = 0;
   bool is_tidied_ = false;
-  bool was_tidied_ = false;  // the result of the last begin_snapshot()
+  bool was_tidied_ = false;  // true if the latest snapshot was told to free as much disk space as possible
   bool may_list_changes_ = false;
   node::LongChanges long_changes_;
-  std::uint64_t puts_ = 0;  // for metrics; not part of the state
+  std::uint64_t puts_ = 0;  // the number of puts, for metrics; not part of the replicated state
   std::uint64_t deletions_ = 0;
   std::optional<Demand> refused_;  // the last refused write, for usage()
   raft::Index refused_index_;

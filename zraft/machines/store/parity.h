@@ -28,8 +28,8 @@ struct Covered {
   std::uint64_t end = 0;
 };
 
-// Reads a range of the file, and fills one unreadable block with zeros. Returns nullopt at a second unreadable block,
-// because each failed read may take the disk a long time.
+// Reads a range of the file. If one 4 KiB block is unreadable, returns zeros in its place. Gives up and returns nullopt
+// at a second unreadable block, because each failed read may take the disk a long time.
 [[nodiscard]] std::optional<Bytes> read_around_bad_block(const node::OpenPart& file, std::uint64_t offset,
                                                          std::size_t size);
 
@@ -41,11 +41,12 @@ class Parity {
   void add(std::uint64_t offset, BytesView bytes);
   // Returns the parity block to write at `offset`. Requires: add() was called for all other covered bytes.
   [[nodiscard]] Bytes last_block(std::uint64_t offset) const;
-  // Corrects the part of `bytes` that lies in the block number `block`. `offset` is the position of `bytes` in the
-  // file. Requires: this object comes from of().
+  // Corrects `bytes`, assuming that the file's 4 KiB block number `block` is the damaged one. `offset` is the position
+  // of `bytes` in the file. Requires: this object comes from of().
   void correct(std::uint64_t block, std::uint64_t offset, Bytes& bytes) const;
-  // Reads a value, and tries to correct each of its blocks until its CRC32C equals `checksum`. Returns nullopt if no
-  // correction matches. Requires: this object comes from of().
+  // Reads a damaged value and returns it corrected. Assumes each of the value's 4 KiB blocks in turn to be the damaged
+  // one, until the result has the CRC32C `checksum`. Returns nullopt if none does. Requires: this object comes from
+  // of().
   [[nodiscard]] std::optional<Bytes> corrected(const node::OpenPart& file, std::uint64_t offset, std::size_t size,
                                                std::uint32_t checksum) const;
 

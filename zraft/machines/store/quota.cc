@@ -14,17 +14,19 @@ using Moment = VersionedMap::Moment;
 
 constexpr std::uint64_t moments_in_limit = 64;
 constexpr std::uint64_t etcd_default_quota = std::uint64_t{2} << 30;
-// If an operator has set a quota, the store's memory limit is this multiple of the default quota. The extra memory is
-// what the default leaves for other uses.
+// A store's memory limit is normally the default quota. If an operator has set a quota, the limit is this many times as
+// high. The store then takes memory that the default quota leaves to the rest of the node.
 constexpr std::uint64_t chosen_memory_factor = 2;
-constexpr std::size_t alarms_max = 64;  // so that the alarms fit into the file `settings`
+// At most this many members can have an alarm, so that the list fits into the snapshot file `settings`.
+constexpr std::size_t alarms_max = 64;
 constexpr Duration moment_interval = Duration::seconds(1);
 constexpr Duration minute = Duration::seconds(60);
-// etcd applies a retention by revisions every 5 minutes. It applies a retention by age at intervals of that age, but at
-// least hourly.
+// etcd's auto-compaction runs every 5 minutes if it retains a number of revisions. If it retains a period of time, it
+// runs once per period, but at least hourly.
 constexpr Duration etcd_revisions_interval = Duration::seconds(300);
 constexpr Duration etcd_age_interval_max = Duration::seconds(3600);
-// etcd samples its revision this often per interval, so it keeps history for up to a tenth of an interval longer.
+// etcd notes its current revision this many times per compaction interval, and compacts only to a noted revision. So it
+// may keep history for an extra tenth of an interval.
 constexpr std::int64_t etcd_samples_in_interval = 10;
 // Larger settings are clamped to these values, so that no sum overflows.
 constexpr std::uint64_t amount_max = std::uint64_t{1} << 60;
@@ -41,9 +43,10 @@ void add_moment(VersionedMap& values, ClusterTime time, std::uint64_t limit) {
   if (is_new && is_due) moments.push_back({.time = time, .revision = numbers.revision, .bytes = numbers.bytes});
 }
 
-// True if a write that adds `growth` bytes keeps `counted` within `limit` (0: no limit). `counted` is the size `data`,
-// plus some history if the retention is off. A write that does not grow the data is always allowed, unless `counted`
-// includes history: such a write still grows the history, which is then never compacted automatically.
+// True if the store may accept a write that grows its data by `growth` bytes. `data` is the current size of the data.
+// `counted` is the size that `limit` applies to (0: no limit): the data, plus some history if the retention is off. A
+// write that does not grow the data is normally allowed even above the limit. That exception ends once `counted`
+// includes history, because every write grows the history, and nothing compacts it automatically.
 bool is_within(std::uint64_t limit, std::uint64_t counted, std::uint64_t data, std::int64_t growth) {
   const bool adds = growth > 0 || counted > data;
   return limit == 0 || !adds || counted + static_cast<std::uint64_t>(std::max<std::int64_t>(growth, 0)) <= limit;
@@ -110,8 +113,8 @@ kv::Limit Quota::limit_for(const Contents& contents, const Demand& demand) const
   return fits ? kv::Limit::none : kv::Limit::memory;
 }
 
-// Before group version 11, the store has only one limit. With kv::EtcdRules::quota, that limit is the default quota, so
-// no limit of the operator is reported.
+// Returns 0 for a quota with etcd's meaning (kv::EtcdRules::quota) before group version 11. Such a store has only one
+// limit, and enforces the default quota instead of the operator's.
 std::uint64_t Quota::chosen_limit() const {
   return !has_values_on_disk_ && etcd_rules_.quota ? 0 : settings_.chosen_quota;
 }
@@ -121,8 +124,8 @@ Quota::Level Quota::memory_level(const Contents& contents) const {
   return {.used = counted_bytes(contents), .limit = chosen_limit() == 0 ? memory_quota() : 0};
 }
 
-// To express the memory limit in the unit of `used`, the free memory is scaled by the store's current ratio of size to
-// memory.
+// `used` includes values on disk, but the memory limit does not. To compare the two, this function estimates how much
+// more data fits: the free memory, times the store's current ratio of total size to memory.
 Quota::Level Quota::level(const Contents& contents) const {
   if (!has_values_on_disk_) return {.used = counted_bytes(contents), .limit = memory_quota()};
   const std::uint64_t used = etcd_rules_.quota ? contents.database_bytes() : counted_bytes(contents);
@@ -180,8 +183,8 @@ std::uint64_t Quota::history_limit(std::uint64_t data, std::uint64_t peak) const
   return is_only_in_memory && (retention.by == By::age || retention.by == By::revisions) ? UINT64_MAX : allowed;
 }
 
-// A quota that an operator has set raises the memory limit (chosen_memory_factor). With the default retention, only the
-// data may use that extra memory: nobody has asked for a long history, so the history must not take the memory of the
+// A quota that an operator has set raises the memory limit (chosen_memory_factor). With the default retention, the
+// history may not use that extra memory. Nobody has asked for a long history then, so it must not take memory from the
 // node's other groups.
 bool Quota::is_history_too_large(const Contents& contents, std::uint64_t peak) const {
   const std::uint64_t data = contents.data_bytes();
@@ -194,8 +197,8 @@ bool Quota::is_history_too_large(const Contents& contents, std::uint64_t peak) c
   return contents.values.history_memory() > allowed;
 }
 
-// The times at which etcd compacts depend on when it was started. Under etcd's rules, the store therefore keeps a
-// revision until the latest time at which etcd might drop it.
+// The times at which etcd compacts depend on when it was started, so the store cannot match them. If the retention has
+// etcd's meaning (kv::EtcdRules), the store keeps a revision until the latest time at which etcd might drop it.
 std::optional<Duration> Quota::age_limit() const {
   if (!has_begun_) return history_age;
   if (settings_.retention.by == By::revisions && etcd_rules_.retention) return etcd_revisions_interval;
@@ -220,8 +223,9 @@ void Quota::note_data(std::uint64_t bytes, ClusterTime time) {
   minute_began_ = time;
 }
 
-// The changes of the compacted revision itself are kept. Before group version 11, the items that they replaced are kept
-// too, and so is the sample of the history (Moment) that counts their size.
+// Compacts the history to `revision`, and drops the older samples of its size (Moment). The changes of the compacted
+// revision itself stay. Before group version 11, the items that these changes replaced stay too, so the sample that
+// counts those items is not dropped.
 void Quota::compact(VersionedMap& values, kv::Revision revision) {
   if (revision > values.compacted()) values.compact(revision);
   std::deque<Moment>& moments = values.moments();
@@ -245,8 +249,8 @@ void Quota::forget(Contents& contents, ClusterTime time) {
   const std::deque<Moment>& moments = values.moments();
   if (const std::optional<Duration> age = age_limit()) {
     const auto is_old = [&](const Moment& moment) { return age_of(moment.time, time) >= *age; };
-    // A retention by revisions keeps samples beyond the age limit, so a linear search for the first younger sample
-    // could be slow.
+    // Finds the first sample that is younger than the age limit. A retention by revisions can keep many older samples,
+    // so it needs a binary search.
     const auto young = retention.by == By::revisions ? std::ranges::partition_point(moments, is_old)
                                                      : std::ranges::find_if_not(moments, is_old);
     const kv::Revision oldest = young == moments.begin() ? 0 : std::prev(young)->revision - revisions_beyond_age();
@@ -254,14 +258,15 @@ void Quota::forget(Contents& contents, ClusterTime time) {
   }
   const std::uint64_t peak = std::max(data_peak_, data_peak_before_);
   while (is_history_too_large(contents, peak) && !moments.empty() && moments.front().revision < values.revision()) {
-    // With the retention off, only the history that a client's compaction has left behind may be dropped.
+    // With the retention off, the store may drop only what a client's compaction kept for watches (compacted_bytes()),
+    // and only if that exceeds share().
     if (counts_history() && compacted_bytes(values) <= share()) return;
     compact(values, moments.front().revision + 1);
   }
 }
 
-// A busy store receives a command, and so calls forget(), before the returned time. An idle store is sent at most one
-// command a minute for this purpose, until no history is left to drop.
+// The result is at least a minute after `last`. So a busy store needs no extra command, because each command calls
+// forget(). An idle store gets at most one extra command a minute, until it has no history left to drop.
 std::optional<ClusterTime> Quota::next_forget(const Contents& contents, ClusterTime last) const {
   const VersionedMap& values = contents.values;
   if (!values.has_history() || values.changes() == 0 || values.compacted() == values.revision()) return std::nullopt;

@@ -32,13 +32,13 @@ namespace zraft::machines {
 // Age and size limits of the history before group version 10. The size limit also applies to a store without a quota.
 constexpr Duration history_age = Duration::seconds(600);
 constexpr std::uint64_t history_bytes_max = std::uint64_t{256} << 20;
-// A member that lags applies writes and their compaction together, before its watches have read the changes. The newest
-// changes therefore stay in memory after a compaction (they are "spared"), up to this size.
+// The newest changes, up to this size, stay in memory even after a compaction (they are "spared"). A lagging member
+// needs them, because it applies writes and their compaction together, before its watches have read the changes.
 constexpr std::uint64_t spared_bytes_max = std::uint64_t{8} << 20;
 
 class Quota {
  public:
-  // Called when the group reaches version 10. The settings apply from then on.
+  // Called when the group reaches version 10. From then on, settings() replaces the fixed limits of the history.
   void begin(const VersionedMap& values);
   [[nodiscard]] bool has_begun() const { return has_begun_; }
   // Called when the group reaches version 11.
@@ -55,18 +55,18 @@ class Quota {
   [[nodiscard]] bool set_alarm(const kv::SetAlarm& wanted);
   [[nodiscard]] const std::vector<std::uint64_t>& alarms() const { return alarms_; }
 
-  // Returns the limit that the write would exceed, or Limit::none. Only this function decides whether writes are
-  // refused, and whether reports say that they are.
+  // Returns the limit that the write would exceed, or Limit::none. Both the refusal of writes and the status reports
+  // use this function, so the two always agree.
   [[nodiscard]] kv::Limit limit_for(const Contents& contents, const Demand& demand) const;
-  // The usage as operators see it. The store refuses writes when `used` reaches `limit`. level() reports whichever
-  // limit is nearer: the quota that an operator has set, or the memory limit.
+  // How full the store is, for reports to operators. The store refuses writes when `used` reaches `limit`. level()
+  // reports the limit that the store will reach first: the quota that an operator has set, or the memory limit.
   struct Level {
     std::uint64_t used = 0;
     std::uint64_t limit = 0;  // 0: none
   };
   [[nodiscard]] Level level(const Contents& contents) const;
-  // chosen_limit() and memory_level() report the two limits that level() combines: the operator's limit on
-  // level().used, and the memory limit. A limit of 0 means none.
+  // level() combines two limits, which these functions report separately. chosen_limit() is the quota that an operator
+  // has set, and applies to level().used. memory_level() is the memory in use and its limit. A limit of 0 means none.
   [[nodiscard]] std::uint64_t chosen_limit() const;
   [[nodiscard]] Level memory_level(const Contents& contents) const;
   // Returns the size of the history. The size is only sampled (VersionedMap::Moment), so the result may be too high by
@@ -94,27 +94,31 @@ class Quota {
   // The limits of counted_bytes() and counted_memory(). 0: none.
   [[nodiscard]] std::uint64_t size_limit() const;
   [[nodiscard]] std::uint64_t memory_limit() const;
-  // The size and the memory that count towards the limits. The data always counts. If counts_history() is true, so does
-  // the history that exceeds its own allowance (kv::history_share).
+  // Return the size and the memory that count towards the limits. Keys, values and leases always count. The history
+  // counts only if counts_history() is true, and only as far as it exceeds its extra share of the limit
+  // (kv::history_share).
   [[nodiscard]] std::uint64_t counted_bytes(const Contents& contents) const;
   [[nodiscard]] std::uint64_t counted_memory(const Contents& contents) const;
   [[nodiscard]] bool is_history_too_large(const Contents& contents, std::uint64_t peak) const;
-  [[nodiscard]] std::uint64_t share() const;           // the bytes that the history may take in addition to the quota
-  [[nodiscard]] std::uint64_t retained_share() const;  // share(), or the size of the retention if that is less
+  [[nodiscard]] std::uint64_t share() const;  // the bytes that the history may take in addition to the quota
+  // Like share(), but at most the `amount` of a retention by size.
+  [[nodiscard]] std::uint64_t retained_share() const;
   // Returns the size limit of the history. `peak`: the largest size of the data in the last minute.
   [[nodiscard]] std::uint64_t history_limit(std::uint64_t data, std::uint64_t peak) const;
-  // Returns the size of the history that the last compaction kept only because watches may start at the compacted
-  // revision.
+  // A compaction keeps the changes at the compacted revision, because a watch may start there. Returns the size of the
+  // history that remains only for this reason.
   [[nodiscard]] std::uint64_t compacted_bytes(const VersionedMap& values) const;
-  // Returns the age at which history is compacted, or nullopt if age does not matter. Of the revisions that are this
-  // old, the newest revisions_beyond_age() are kept.
+  // Returns the age at which history is compacted, or nullopt if age does not matter. The compaction keeps the newest
+  // revisions_beyond_age() of the revisions that have reached this age.
   [[nodiscard]] std::optional<Duration> age_limit() const;
   [[nodiscard]] std::int64_t revisions_beyond_age() const;
   void note_data(std::uint64_t bytes, ClusterTime time);
   void compact(VersionedMap& values, kv::Revision revision);
 
   bool has_begun_ = false;
-  bool has_values_on_disk_ = false;  // a restore derives this from the format version of the file `table`
+  // True since group version 11, when large values move to disk. A snapshot does not store this flag; a restore derives
+  // it from the format of the file `table`.
+  bool has_values_on_disk_ = false;
   kv::StoreSettings settings_;
   kv::EtcdRules etcd_rules_;
   std::uint64_t forgotten_bytes_ = 0;  // size of all changes that compactions have dropped

@@ -28,8 +28,8 @@ class ValueCache {
     friend auto operator<=>(const Key&, const Key&) = default;
   };
 
-  // `page_cache_bytes` is the assumed size of the operating system's page cache. While all value files fit into it,
-  // reads of many values load the files in large pieces (ValueFile::load_around()).
+  // `page_cache_bytes` is the assumed size of the operating system's page cache. As long as all files with large values
+  // fit into that size, a request for many values reads ahead in these files (ValueFile::load_around()).
   explicit ValueCache(const node::Allowance& bytes_max, std::uint64_t page_cache_bytes = std::uint64_t{1} << 30)
       : bytes_max_(bytes_max), page_cache_bytes_(page_cache_bytes) {}
 
@@ -38,8 +38,8 @@ class ValueCache {
   [[nodiscard]] bool do_files_fit_page_cache() const { return file_bytes_ <= page_cache_bytes_; }
 
   [[nodiscard]] std::uint64_t new_number();  // returns a unique id for a file or a store
-  // Returns the cached value, or nullopt. `slot` is a hash of the store's key (ValueDisk::slot_of()), so several keys
-  // may share a slot.
+  // Returns the value at the file position `key` if it is cached in `slot`, or nullopt. `slot` is a hash of the
+  // client's key (ValueDisk::slot_of()), so several keys may compete for one slot.
   [[nodiscard]] std::optional<Piece> find(std::uint64_t slot, Key key);
   void add(std::uint64_t slot, Key key, BytesView value);  // copies the value
   void shrink();  // evicts values until the cache fits into its current memory allowance
@@ -57,7 +57,7 @@ class ValueCache {
   const std::uint64_t page_cache_bytes_;
   std::atomic<std::uint64_t> file_bytes_ = 0;
   std::mutex mutex_;
-  std::map<std::uint64_t, Entry> entries_;  // by slot
+  std::map<std::uint64_t, Entry> entries_;  // maps a slot (see find()) to the value cached in it
   std::deque<std::uint64_t> order_;
   std::size_t bytes_ = 0;
   node::Allowance::Charge charge_{bytes_max_};

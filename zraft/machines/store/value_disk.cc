@@ -11,7 +11,9 @@
 namespace zraft::machines {
 namespace {
 
-constexpr std::uint64_t read_gap_max = 8 << 10;  // reading across a gap of this size is faster than a second read
+// Two values at most this many bytes apart are fetched in one read, because reading the gap is faster than a second
+// read.
+constexpr std::uint64_t read_gap_max = 8 << 10;
 constexpr std::uint64_t joined_read_max = 256 << 10;
 constexpr std::uint64_t loaded_at_once = 1 << 20;
 
@@ -43,8 +45,8 @@ std::unexpected<Error> lost_value(const ValuePlace& place, const std::string& wh
   return std::unexpected(error);
 }
 
-// Reads one value on its own, and corrects it if necessary. Used after a joined read has failed, because the damage may
-// be in a neighbouring value.
+// Reads one value on its own, and corrects it with the file's parity if necessary. Used after a single read of several
+// values has failed: this value may be intact, and the damage in a neighbour.
 Result<Piece> read_alone(const ValuePlace& place) {
   Result<Bytes> bytes = place.file->part().read(place.offset, place.size);
   if (bytes && bytes->size() == place.size && crc32c(*bytes) == place.checksum) return piece_of(std::move(*bytes));
@@ -109,8 +111,8 @@ ValueFile::~ValueFile() {
   disk_->retire(std::move(part_));
 }
 
-// Waits until the disk has read the range. Otherwise many such reads could queue up and delay the next write of the
-// log.
+// The final one-byte read waits until the disk has loaded the range. Otherwise many read-ahead requests could queue up
+// and delay the next write of the Raft log.
 void ValueFile::load_around(std::uint64_t offset) const {
   if (offset >= covered_.end || !disk_->cache().do_files_fit_page_cache()) return;
   if (needs_[offset / loaded_at_once].fetch_add(1, std::memory_order_relaxed) != 1) return;

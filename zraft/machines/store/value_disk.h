@@ -31,12 +31,13 @@ class ValueDisk {
 
   void note_damage(const Error& why);
   [[nodiscard]] std::optional<Error> damage() const;
-  // Record and collect the names of the files in which a value needed a correction. Each file is reported once.
+  // note_corrected() records the name of a file in which damage was corrected with the parity. take_corrected() returns
+  // the recorded names and forgets them. Each file is reported once.
   void note_corrected(std::string name);
   [[nodiscard]] std::vector<std::string> take_corrected();
 
-  // Queues a file, so that a worker thread closes it (take_retired()). The last value of a file may be dropped on the
-  // event loop, and closing a deleted file blocks while the system frees its space.
+  // Queues a file for a worker thread to close (take_retired()). The event loop may drop the last reference to a file,
+  // but must not close it: closing a deleted file blocks while the system frees its space.
   void retire(std::shared_ptr<const node::OpenPart> part);
   [[nodiscard]] std::vector<std::shared_ptr<const node::OpenPart>> take_retired();
 
@@ -52,7 +53,9 @@ class ValueDisk {
   std::optional<Error> damage_;
   std::vector<std::shared_ptr<const node::OpenPart>> retired_;
   std::vector<std::string> corrected_;
-  std::atomic<bool> has_damage_ = false;  // this flag and the next two let readers skip the mutex
+  // This flag and the next two are true if the matching member above is not empty. Readers check them without the
+  // mutex.
+  std::atomic<bool> has_damage_ = false;
   std::atomic<bool> has_corrected_ = false;
   std::atomic<bool> has_retired_ = false;
   std::atomic<bool> has_waste_ = false;
@@ -75,8 +78,9 @@ class ValueFile {
   // Recovers a damaged or unreadable value with the file's parity. Returns nullopt if that fails. Blocks; the first
   // call reads the whole file.
   [[nodiscard]] std::optional<Bytes> corrected(const ValuePlace& place) const;
-  // Call for each value of a request that reads many values. The second call within one MiB of the file loads that
-  // whole MiB into the page cache, because the request will probably need its other values too. Blocks.
+  // Reads ahead for a request that needs many values; call it with the offset of each value. The second call for the
+  // same MiB of the file loads that whole MiB into the page cache, because the request probably needs more values from
+  // it. Blocks.
   void load_around(std::uint64_t offset) const;
 
  private:
@@ -87,16 +91,16 @@ class ValueFile {
   const Covered covered_;
   mutable std::once_flag summed_;
   mutable std::optional<Parity> parity_;
-  // Counts the calls of load_around() for each MiB. The counters wrap around on purpose, so that a MiB that the page
-  // cache has evicted is eventually loaded again.
+  // For each MiB of the file, counts the calls of load_around(), which loads the MiB at the second call. The counters
+  // wrap around on purpose, so that a MiB that the page cache has evicted is eventually loaded again.
   mutable std::vector<std::atomic<std::uint8_t>> needs_;
 };
 
 [[nodiscard]] inline ValueCache::Key key_of(const ValuePlace& place) { return {place.file->number(), place.offset}; }
 
-// announce_values() and read_values() block, and join neighbouring values into one read. Requires: the places are
-// sorted by key_of().
-// announce_values() issues read-ahead hints, so that the disk can work on all reads at once.
+// Asks the system to read the values ahead, so that the disk can work on all of them at once. This function and
+// read_values() both block, and merge neighbouring values into one read. Both require that `places` is sorted by
+// key_of().
 void announce_values(std::span<const ValuePlace> places);
 // Returns the values in the order of `places`. Errors: io, which is also recorded as ValueDisk::damage().
 [[nodiscard]] Result<Pieces> read_values(std::span<const ValuePlace> places);

@@ -23,8 +23,9 @@ namespace zraft::machines {
 
 class ValueReader {
  public:
-  // Returns the value of the item. A small value is valid as long as the item's views. Set `is_sought` if a client has
-  // asked for this single key; the fetch from end_trial() then also caches the value. Errors: those of read_values().
+  // Returns the value of the item. A small value is not copied, so it is valid only as long as `item.value`. Set
+  // `is_sought` if a client has asked for exactly this key: a value that a trial run misses is then cached once it is
+  // loaded. Errors: those of read_values().
   [[nodiscard]] Result<Piece> read(const KvItem& item, bool is_sought = false) {
     return item.large == nullptr ? Piece{nullptr, item.value} : read_large(item, is_sought);
   }
@@ -32,8 +33,8 @@ class ValueReader {
   // Begins a trial run of a request, in which read() never touches the disk and only notes the values that are not in
   // memory. `fetched` is null, or the result of end_trial() for the same request, after that fetch has run.
   void begin_trial(std::shared_ptr<node::Fetch> fetched = nullptr);
-  // Begins the trial of a command. Until unpin(), the reader keeps the values that it finds, so that the command needs
-  // no disk even if a snapshot moves them to disk before it runs.
+  // Like begin_trial(), but for a command. The reader also keeps each value that it finds in memory, until unpin(). The
+  // command then needs no disk read, even if a snapshot moves these values to disk before the command runs.
   void begin_pinning();
   [[nodiscard]] bool has_missed() const { return missed_.bytes != 0; }
   // Ends the trial. Returns a fetch that loads the missing values, or null if no value was missing.
@@ -47,7 +48,8 @@ class ValueReader {
   struct Missed {
     std::vector<ValuePlace> places;
     std::uint64_t bytes = 0;
-    std::vector<std::pair<std::uint64_t, ValuePlace>> sought;  // the values to cache, with their cache slots
+    // The missed values that were read with `is_sought`, each with the slot that it will get in the ValueCache.
+    std::vector<std::pair<std::uint64_t, ValuePlace>> sought;
   };
 
   [[nodiscard]] Result<Piece> read_large(const KvItem& item, bool is_sought);

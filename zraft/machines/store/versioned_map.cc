@@ -22,8 +22,8 @@ std::uint64_t bytes_of(const ChangeLog::Change& change) {
 constexpr std::uint64_t old_item_bytes = 88;
 constexpr std::uint64_t tombstone_bytes = 104;  // the memory of a tombstone with its slot in the tree, without the key
 
-// Returns the memory of a replaced item. A long key is shared between its items, so its full size is counted only for
-// the key's deletion.
+// Returns the memory that a replaced item takes. The items of a long key share one copy of that key, so the key counts
+// here only up to `own_key_size_max`. Its full size is counted with the key's tombstone.
 std::uint64_t held_by(const CowMap::Item* old) {
   if (old == nullptr || old->is_deletion()) return 0;
   return old_item_bytes + std::min<std::uint64_t>(old->key().size(), CowMap::Item::own_key_size_max) +
@@ -125,8 +125,8 @@ void VersionedMap::add_change(const Item* now, const Item* before) {
   const ChangeLog::Change change{.revision = changing_, .now = now, .before = before};
   history_->log.add(change);
   history_->numbers.revision = kv::revision_of_number(changing_);
-  // If the change replaces a tombstone that is already compacted, the key's size is not counted. Another member may
-  // have freed that tombstone, and all members must count the same bytes.
+  // A change normally counts the key size of the item that it replaces, but not if that item is a compacted tombstone.
+  // Another member may already have freed that tombstone, and all members must count the same bytes.
   const bool may_be_freed =
       before != nullptr && before->is_deletion() && kv::revision_of_number(before->revision()) < compacted();
   history_->numbers.bytes += may_be_freed && !counts_unfreed_ ? change_bytes : bytes_of(change);
@@ -190,7 +190,8 @@ void VersionedMap::free_replaced(std::size_t changes_max) {
       });
 }
 
-// One entry may delete a key and then put it again. The previous item is the one before the entry.
+// One revision may delete a key and then put it again, so `change.before` may be from the same revision. The result is
+// the item from before that revision.
 const CowMap::Item* VersionedMap::previous_of(const ChangeLog::Change& change) const {
   const bool is_creation = change.now->create_revision() == change.revision;
   if (is_creation || kv::revision_of_number(change.revision) <= history_->bare) return nullptr;

@@ -59,10 +59,11 @@ class VersionedMap {
   // Like frozen(), but the copy can read all revisions from first_unfreed() on.
   [[nodiscard]] VersionedMap frozen_with_unfreed();
 
-  // Sets the revision of all changes until the next call. `counts_unfreed` selects how members before group version 10
-  // count Numbers::bytes: a put that replaces a compacted deletion adds the key's size, unless this member has already
-  // freed the deletion. The count then depends on what a member has freed, which breaks the invariant at the top of
-  // this file.
+  // Sets the revision of all changes until the next call.
+  //
+  // Set `counts_unfreed` before group version 10, to compute Numbers::bytes as older builds do. In those builds, a put
+  // over a compacted tombstone counts the key's size only if the member has not freed the tombstone yet. Members can
+  // then disagree on the count, which breaks the invariant at the top of this file.
   void begin_change(std::uint64_t revision, bool counts_unfreed = false) {
     changing_ = revision;
     counts_unfreed_ = counts_unfreed;
@@ -86,20 +87,21 @@ class VersionedMap {
   // The memory that the history really takes at this member, including tombstones and compacted changes that are not
   // freed yet.
   [[nodiscard]] std::uint64_t held_memory() const { return history_ == nullptr ? 0 : history_->held_memory; }
-  // Returns an upper bound for how much a deletion of all keys would add to the sum of held_memory() and the memory of
-  // the keys.
+  // Returns an upper bound for how much the map's total memory would grow if all keys were deleted. The deleted items
+  // would stay in the history, and each would get a tombstone.
   [[nodiscard]] std::uint64_t deletion_memory() const;
 
   // --- revisions; a map without a history is always at revision 1 ---
 
   [[nodiscard]] kv::Revision revision() const;   // the revision of the last change; at least 1
-  [[nodiscard]] kv::Revision compacted() const;  // the oldest readable revision; -1: all
+  [[nodiscard]] kv::Revision compacted() const;  // the oldest readable revision; -1: never compacted
   // Returns the item of the key at `revision`, or null. Requires, here and below: the revision is readable.
   [[nodiscard]] const Item* find(BytesView key, kv::Revision revision) const;
   // Calls `visit` for the items of a range, in order, until it returns false.
   template <class Visit>
   void visit(Keys keys, kv::Revision revision, Visit visit) const;
-  // Counts the keys of the range. The cost grows only with the range's keys created or deleted since the revision.
+  // Counts the keys that the range had at `revision`. The cost does not depend on the size of the range, only on how
+  // many of its keys were created or deleted since then.
   [[nodiscard]] std::int64_t count(Keys keys, kv::Revision revision) const;
   // Calls `visit` for the changes from the revision `from` on, until it returns false. Skips the first `passed` changes
   // of that revision.
@@ -107,7 +109,8 @@ class VersionedMap {
   void visit_changes(kv::Revision from, Visit visit, std::uint64_t passed = 0) const {
     if (history_ != nullptr) history_->log.visit_from(kv::number_of(std::max<kv::Revision>(from, 0)), visit, passed);
   }
-  // The oldest revision whose changes are all in memory. It is not after compacted(), and differs between members.
+  // The oldest revision whose changes are all still in memory. It is at most compacted(), and can differ between
+  // members, because compacted changes are freed gradually.
   [[nodiscard]] kv::Revision first_unfreed() const { return history_ == nullptr ? -1 : history_->first_unfreed; }
   // The number of changes in memory, and how many of them are before compacted().
   [[nodiscard]] std::size_t changes() const { return history_ == nullptr ? 0 : history_->log.size(); }
@@ -117,7 +120,8 @@ class VersionedMap {
   void compact(kv::Revision revision);
   // Jumps to a later revision, which becomes both the current and the oldest readable revision.
   void skip_to(kv::Revision revision);
-  // Returns an upper bound for the items that a read of the range at this revision visits but does not return.
+  // Returns an upper bound for the number of extra items that a read of `keys` at an old revision must step over:
+  // tombstones, and items written after that revision.
   [[nodiscard]] std::uint64_t detours(Keys keys, kv::Revision revision) const;
   // Frees at most `changes_max` compacted changes, but none among the newest `spared_bytes` of the history, and
   // none from the revision `kept` on.
@@ -128,9 +132,9 @@ class VersionedMap {
   // The part of freed_bytes() that was on the disk.
   [[nodiscard]] std::uint64_t freed_on_disk() const { return history_ == nullptr ? 0 : history_->freed_on_disk; }
   [[nodiscard]] bool can_free_compacted(std::uint64_t spared_bytes) const;
-  // Frees the items that the changes of the compacted revision have replaced, for at most `changes_max` changes. Does
-  // nothing until all earlier changes are freed. Watches then get the changes of that revision without their previous
-  // values, as in etcd.
+  // Frees the old items that were overwritten or deleted at the compacted revision. One call handles at most
+  // `changes_max` changes, and does nothing until all earlier changes are freed. Afterwards, watches get the changes of
+  // that revision without their previous values, as in etcd.
   void free_replaced(std::size_t changes_max);
   [[nodiscard]] bool can_free_replaced() const;
   // Returns the item that a watch reports as the previous value of the change, or null if there is none or it is freed.
@@ -146,12 +150,13 @@ class VersionedMap {
   [[nodiscard]] const Numbers& numbers() const { return history_->numbers; }
   [[nodiscard]] const std::deque<Moment>& moments() const { return history_->moments; }
   [[nodiscard]] std::deque<Moment>& moments() { return history_->moments; }
-  // Visits the items as they were before the oldest change that is kept.
+  // Visits all items of the state just before the compacted revision. Replaying the history on it gives the current
+  // state.
   template <class Visit>
   void visit_first_state(Visit visit) const {
     this->visit({{}, kv::no_end}, first_state(), visit);
   }
-  // Like visit_first_state(), but omits the items that the compacted revision has replaced.
+  // Like visit_first_state(), but omits the items that were overwritten or deleted at the compacted revision.
   template <class Visit>
   void visit_lasting_state(Visit visit) const {
     const kv::Revision first = first_state() + 1;
@@ -179,9 +184,12 @@ class VersionedMap {
     std::uint64_t freed_bytes = 0;    // total size of the changes that were removed from `log`
     std::uint64_t freed_on_disk = 0;
     std::uint64_t held_memory = 0;
-    ChangeLog::Sizes sizes = {};                   // the sum over the changes after the compacted revision
-    kv::Revision bare = -1;                        // the revision that free_replaced() last worked on
-    std::optional<std::size_t> bare_changes = {};  // how many changes of `bare` are done; nullopt if all are
+    // The total size of the changes after the compacted revision.
+    ChangeLog::Sizes sizes = {};
+    // The latest compacted revision whose replaced items free_replaced() has begun to free.
+    kv::Revision bare = -1;
+    // How many changes of the revision `bare` free_replaced() has handled. Nullopt once it has handled all of them.
+    std::optional<std::size_t> bare_changes = {};
   };
 
   void add_change(const Item* now, const Item* before);
@@ -189,7 +197,7 @@ class VersionedMap {
 
   CowMap now_;
   std::unique_ptr<History> history_;
-  std::uint64_t changing_ = 0;  // the revision of begin_change()
+  std::uint64_t changing_ = 0;  // the revision that new changes get, as set by begin_change()
   bool counts_unfreed_ = false;
   bool has_had_large_values_ = false;
 };
