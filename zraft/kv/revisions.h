@@ -330,7 +330,7 @@ struct Refusal {
     last = has_alarm,
   };
   Why why = Why::key_not_found;
-  Revision revision = 0;  // the store's current revision
+  Revision revision = 0;  // the store's current revision; with Why::compacted, the revision of the last compaction
   static void list(auto& self, auto& fields) { fields(self.why, self.revision); }
   friend bool operator==(const Refusal&, const Refusal&) = default;
 };
