@@ -73,6 +73,14 @@ groups:
         annotations:
           summary: "the member of {{ $labels.group }} on {{ $labels.instance }} does not run"
           description: "`zraft status` names the problem."
+      # Also finds a member that is no target of Prometheus, such as a pod that cannot start. An idle one is silent too.
+      - alert: ZraftMemberSilent
+        expr: zraft_follower_silence_seconds > 60 and zraft_follower_lag_entries > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "member {{ $labels.member }} of group {{ $labels.group }} does not answer its leader"
+          description: "The group survives one failure less. Start its node, or replace it as `zraft health` says."
       - alert: ZraftMemberLags
         expr: zraft_follower_lag_entries > 10000
         for: 2m

@@ -47,3 +47,14 @@ tests:
       - expr: group by (group) (ALERTS{alertname="ZraftWritesRefused", alertstate="firing"})
         eval_time: 5m
         exp_samples: [{labels: '{group="kv"}', value: 1}]
+  - name: one member is down and no target, and another one is idle
+    interval: 1m
+    input_series:
+      - {series: 'zraft_follower_silence_seconds{job="z", instance="a", group="kv", member="b"}', values: 0+60x5}
+      - {series: 'zraft_follower_lag_entries{job="z", instance="a", group="kv", member="b"}', values: 1x5}
+      - {series: 'zraft_follower_silence_seconds{job="z", instance="a", group="kv", member="c"}', values: 0+60x5}
+      - {series: 'zraft_follower_lag_entries{job="z", instance="a", group="kv", member="c"}', values: 0x5}
+    promql_expr_test:
+      - expr: group by (member) (ALERTS{alertname="ZraftMemberSilent", alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{member="b"}', value: 1}]
