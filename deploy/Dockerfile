@@ -27,7 +27,7 @@ FROM debian:12-slim AS programs
 RUN --mount=type=bind,from=packages,target=/packages \
   apt-get update && \
   apt-get install -y --no-install-recommends systemd-standalone-sysusers systemd-standalone-tmpfiles \
-    /packages/zraft-server_*.deb /packages/zraft_*.deb etcd-client ca-certificates && \
+    /packages/zraft-server_*.deb /packages/zraft_*.deb etcd-client ca-certificates curl && \
   ln -s /usr/bin/zraftd /usr/local/bin/etcd && \
   ln -s /usr/bin/etcdctl /usr/local/bin/etcdctl && \
   rm -rf /var/lib/apt/lists/*

@@ -17,6 +17,35 @@ spec:
     matchLabels: {app: "etcd"}
 ---
 apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: etcd-create
+  labels:
+    app.kubernetes.io/name: zraft
+    app.kubernetes.io/instance: "etcd"
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: etcd-create
+  labels:
+    app.kubernetes.io/name: zraft
+    app.kubernetes.io/instance: "etcd"
+rules:
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [etcd-created], verbs: [get, create, patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: etcd-create
+  labels:
+    app.kubernetes.io/name: zraft
+    app.kubernetes.io/instance: "etcd"
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: etcd-create}
+subjects:
+  - {kind: ServiceAccount, name: etcd-create}
+---
+apiVersion: v1
 kind: Service
 metadata:
   name: etcd
@@ -67,7 +96,6 @@ spec:
         app.kubernetes.io/instance: "etcd"
     spec:
       enableServiceLinks: false
-      automountServiceAccountToken: false
       securityContext:
         fsGroup: 999
         fsGroupChangePolicy: OnRootMismatch
@@ -76,6 +104,7 @@ spec:
         runAsUser: 999
         seccompProfile:
           type: RuntimeDefault
+      automountServiceAccountToken: false
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -107,12 +136,22 @@ spec:
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
             - {name: DATA, value: "/var/lib/zraft/data/member/zraft"}
-          # The file `recover` asks for one recovery from a lost majority, which needs a stopped node.
+          # A recent file `recover` asks for one recovery from a lost majority, which needs a stopped node. All other pods
+          # must answer, because a silent one may have newer writes.
           command:
             - sh
             - -c
             - |
-              if rm /var/lib/zraft/recover 2>/dev/null; then zraft recover kv --data "$DATA" --apply; fi
+              recover() {
+                for peer in $PEERS; do
+                  [ "${peer%@*}" = "$POD" ] || zraft --hosts "${peer#*@}" --timeout 30 groups >/dev/null ||
+                    { echo "no recovery, because $peer does not answer"; return; }
+                done
+                zraft recover kv --data "$DATA" --apply
+              }
+              recent=$(find /var/lib/zraft -maxdepth 1 -name recover -mmin -10)
+              rm -f /var/lib/zraft/recover
+              [ -z "$recent" ] || recover
               exec zraftd "$@"
             - zraftd
           args:
@@ -165,7 +204,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: etcd-create-9e9b70
+  name: etcd-create-cabdc5
   labels:
     app.kubernetes.io/name: zraft
     app.kubernetes.io/instance: "etcd"
@@ -176,7 +215,6 @@ spec:
       labels: {app: etcd-create}
     spec:
       enableServiceLinks: false
-      automountServiceAccountToken: false
       securityContext:
         fsGroup: 999
         fsGroupChangePolicy: OnRootMismatch
@@ -185,6 +223,7 @@ spec:
         runAsUser: 999
         seccompProfile:
           type: RuntimeDefault
+      serviceAccountName: etcd-create
       restartPolicy: OnFailure
       containers:
         - name: zraft
@@ -202,13 +241,30 @@ spec:
               value: etcd-0.etcd.$(NAMESPACE).svc:2380,etcd-1.etcd.$(NAMESPACE).svc:2380,etcd-2.etcd.$(NAMESPACE).svc:2380
             - name: PEERS
               value: etcd-0@etcd-0.etcd.$(NAMESPACE).svc:2380 etcd-1@etcd-1.etcd.$(NAMESPACE).svc:2380 etcd-2@etcd-2.etcd.$(NAMESPACE).svc:2380
+            - {name: MARK, value: etcd-created}
           command:
             - sh
             - -c
             - |
               trap 'exit 1' TERM
+              account=/var/run/secrets/kubernetes.io/serviceaccount
+              url=https://kubernetes.default.svc:$KUBERNETES_SERVICE_PORT/api/v1/namespaces/$NAMESPACE/configmaps/$MARK
+              call() {
+                curl --silent --show-error --max-time 20 --noproxy '*' --output /dev/null --cacert $account/ca.crt \
+                  --oauth2-bearer "$(cat $account/token)" "$@"
+              }
+              is_new() {
+                status=$(call --write-out '%{http_code}' "$url")
+                case $status in
+                  404) ;;
+                  200) echo "kv has existed here: restore it, or begin empty with: kubectl delete configmap $MARK"; return 1 ;;
+                  *) echo "cannot read the ConfigMap $MARK: HTTP status $status"; return 1 ;;
+                esac
+              }
               until zraft members kv; do
-                zraft create kv $PEERS --revisions counted --if-needed || sleep 2
+                is_new && zraft create kv $PEERS --revisions counted --if-needed || sleep 2
               done
+              until call --fail --request PATCH --header 'Content-Type: application/apply-patch+yaml' \
+                --data "{apiVersion: v1, kind: ConfigMap, metadata: {name: $MARK}}" "$url?fieldManager=zraft"; do sleep 2; done
           resources:
             requests: {cpu: 10m, memory: 32Mi}

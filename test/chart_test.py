@@ -6,8 +6,10 @@
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
+import tempfile
 import unittest
 
 import yaml
@@ -62,12 +64,15 @@ class Chart(unittest.TestCase):
             path.write_text(wanted)
         self.assertEqual(path.read_text(), wanted, "change the chart, and run this test with REWRITE=1")
 
-    def test_no_member_founds_a_group_and_only_an_install_creates_one(self):
-        upgrade = ["--is-upgrade"]
-        for flags, values, creates in (((), (), True), (upgrade, (), False), ((), ["createGroup=false"], False),
-                                       (upgrade, ["createGroup=true"], True)):
-            self.assertEqual(settings(*values, flags=flags)["initial_cluster_state"], "existing")
-            self.assertEqual(any(kind == "Job" for kind, _ in rendered(*values, flags=flags)), creates, (flags, values))
+    def test_as_a_subchart_it_leaves_the_name_of_the_release_to_its_parent(self):
+        with tempfile.TemporaryDirectory() as parent:
+            shutil.copytree(CHART, f"{parent}/charts/zraft")
+            pathlib.Path(parent, "Chart.yaml").write_text("{apiVersion: v2, name: parent, version: 1.0.0}")
+            values = "--set=zraft.image.repository=image,zraft.tls.enabled=false"
+            text = subprocess.check_output([HELM, "template", "app", parent, values], text=True)
+        names = {one["metadata"]["name"] for one in yaml.safe_load_all(text) if one}
+        self.assertIn("app-zraft", names)
+        self.assertEqual([name for name in names if not name.startswith("app-zraft")], [])
 
     def test_three_stores_and_the_log_fit_into_the_volume(self):
         for size, mebibytes in (("1G", 953), ("1.5Gi", 1536), ("2000Mi", 2000), ("10Gi", 10240), ("1Ti", 2**20)):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# docs/kubernetes.md shows how to install, scale, upgrade and recover. NAME below is the name of the release.
+# docs/kubernetes.md shows how to install, scale, upgrade and recover. NAME below is the name of the release; as a
+# subchart, followed by -zraft.
 
 image:
   repository: ""  # required: where you have pushed the image of deploy/Dockerfile
@@ -10,13 +11,14 @@ image:
 
 members: 3  # or 5
 
-# The members never form a group by themselves, so lost volumes cannot become a second, empty one. A Job creates the
-# group, and only if all members answer and are empty.
-#   auto   only `helm install` runs the Job
-#   true   each install and upgrade runs it
-#   false  nothing runs it. Choose this to restore a backup. With a tool that only renders the chart, such as Argo CD,
-#          choose it after the first sync, because each rendering counts as an install
-createGroup: auto
+# The members never form a group by themselves. A Job creates it when all members answer and are empty, and then makes
+# the ConfigMap NAME-created. While that exists, or backup.bucket has a backup, no Job creates a group again. So lost
+# volumes cannot become a second, empty group. Choose false to begin with a snapshot instead.
+createGroup: true
+jobTtlSeconds: 0  # deletes the Job this long after its end; 0: never
+
+# An upgrade is refused if the restart of one more pod would stop the group. Its error names the number that allows it.
+allowOutageAtRevision: 0
 
 # One volume for each member. The quota of the store follows from its size: a tenth of the volume stays free, the log
 # gets a fifth but at most 2 GiB, and the store a third of the rest, because snapshots need the other two.
@@ -67,9 +69,6 @@ monitoring:
 
 # These apply to the members.
 podAnnotations: {}
-priorityClassName: ""
-nodeSelector: {}
-tolerations: []
 affinity: {}
 # The members spread over the values of these labels of the machines. With DoNotSchedule, no two share a machine while
 # another machine has none.
@@ -77,7 +76,11 @@ spread:
   topologyKeys: [kubernetes.io/hostname, topology.kubernetes.io/zone]
   whenUnsatisfiable: ScheduleAnyway
 
-# For all pods. OpenShift chooses the ids itself: set the three numbers to null there.
+# These apply to all pods.
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+# OpenShift chooses the ids itself: set the three numbers to null there.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 999

@@ -81,6 +81,22 @@ class Operator:
         self.run("kubectl delete pvc --wait=false " + " ".join(f"data-{self.name}-{number}" for number in numbers),
                  "kubectl delete pod " + " ".join(f"{self.name}-{number}" for number in numbers))
 
+    def uninstall(self):
+        self.run("helm uninstall zraft", f"kubectl wait --for=delete pod --all --timeout={PATIENCE}s")
+
+    def expect_refusal(self, command, words):
+        ran = self.attempt(command.replace("IMAGE", "image"))
+        assert ran.returncode != 0 and words in ran.stderr, f"{command}: {ran.stderr}"
+
+    def await_log(self, pods, words):
+        """Waits until one of these pods has logged the words, and empties their logs."""
+        def logs():
+            return list(self.cluster.network.logs.glob(f"{pods}.log"))
+
+        wait.until(f"{pods} says: {words}", lambda: any(words in log.read_text() for log in logs()), PATIENCE)
+        for log in logs():
+            log.write_text("")
+
     def expect_waiting(self, *numbers):
         """These empty members say that they wait, which they do only after they have asked the others."""
         for number in numbers:
@@ -121,6 +137,9 @@ def check_disruptions(operator):
     operator.kubelet.held.add("zraft-2")
     wait.until("one pod may be evicted", lambda: evict("zraft-2") == 201)
     assert evict("zraft-1") == 429, "a second pod was evicted"
+    operator.kubelet.held = {"zraft-1"}
+    operator.run("kubectl delete pod zraft-1", f"kubectl wait --for=condition=Ready pod/zraft-2 --timeout={PATIENCE}s")
+    operator.expect_refusal(commands_under("Upgrade")[0][0], "would stop the group")
     operator.kubelet.held.clear()
     operator.expect_health()
 
@@ -129,8 +148,7 @@ def check_scaling(operator):
     grow, shrink, enlarge = commands_under("Scale")
     operator.run(*grow)
     operator.expect_health(5)
-    too_early = operator.attempt(shrink[-2])
-    assert too_early.returncode != 0 and "is still a member" in too_early.stderr, too_early.stderr
+    operator.expect_refusal(shrink[-2], "is still a member")
     operator.run(*shrink)
     operator.expect_health()
     operator.run(*enlarge)
@@ -150,9 +168,13 @@ def check_losses(operator):
     operator.kubelet.held.clear()
     operator.run(*commands_under("A majority is lost")[0])
     operator.expect_health()
-    # By mistake, at a member of a healthy group.
-    operator.run(*commands_under("A majority is lost")[0][:2])
-    operator.expect_health()
+    # By mistake: in a healthy group, and while a member is only down.
+    for down, words in ((set(), "Nothing was changed"), ({"zraft-1", "zraft-2"}, "does not answer")):
+        operator.kubelet.held = down
+        operator.run(*(f"kubectl delete pod {pod}" for pod in down), *commands_under("A majority is lost")[0][:2])
+        operator.await_log("zraft-0", words)
+        operator.kubelet.held = set()
+        operator.expect_health()
 
 
 def life(cluster):
@@ -174,12 +196,24 @@ def life(cluster):
     operator.await_backup()
     moment = f"@{time.time()}"
     operator.await_backup()
-    operator.run("kubectl exec zraft-0 -- etcdctl del --prefix key/", *commands_under("Restore")[0], TIME=moment)
+    operator.run("kubectl exec zraft-0 -- etcdctl del --prefix key/")
+    operator.await_backup()
+    operator.run(*commands_under("Restore")[0], TIME=moment)
     operator.expect_health()
 
-    operator.run("helm uninstall zraft --wait --cascade foreground", commands_under("Install")[0][0])
+    install = commands_under("Install")[0][0]
+    operator.uninstall()
+    operator.run(install)
     operator.expect_health()
     assert operator.kubelet.secret("zraft-client")["ca.crt"] == certificate["ca.crt"]
+
+    operator.await_backup()
+    operator.uninstall()
+    operator.run("kubectl delete pvc --selector app=zraft", install.removesuffix(" --wait"))
+    operator.await_log("zraft-create-*", "kv has existed here")
+    operator.expect_waiting(0, 1, 2)
+    operator.run(*commands_under("Restore")[1])
+    operator.expect_health()
 
 
 def site(cluster):
@@ -197,7 +231,7 @@ def site(cluster):
     install = commands_under("Install")[0][0].removesuffix(" --wait")
     install += " --set members=5,tls.peerSecret=peer,tls.serverSecret=server"
     with_bucket = f"{install},backup.bucket=s3://{BUCKET}/site,backup.secret=bucket"
-    lose_all = ["helm uninstall zraft --wait --cascade foreground", "kubectl delete pvc --all"]
+    lose_all = "kubectl delete pvc,configmap --all"
     _, (restore_newest,), (restore_file,) = commands_under("Restore")
     with Bucket(place, 0, host="192.0.2.254") as bucket:
         operator.run(f"kubectl create secret generic bucket --from-literal=AWS_ENDPOINT_URL={bucket.url}"
@@ -205,10 +239,10 @@ def site(cluster):
         operator.run(f"{with_bucket} --wait")
         operator.expect_health(5)
         operator.await_backup()
-        operator.run(*lose_all, with_bucket)
-        logs = cluster.network.logs
-        wait.until("the Job finds the backup", lambda: any(
-            "has a backup of kv" in log.read_text() for log in logs.glob("zraft-create-*.log")), PATIENCE)
+        operator.uninstall()
+        operator.expect_refusal(commands_under("Install")[0][0], "set members=5")
+        operator.run(lose_all, with_bucket)
+        operator.await_log("zraft-create-*", "has a backup of kv")
         operator.expect_waiting(*range(5))
         operator.run(restore_newest)
         operator.expect_health(5)
@@ -217,14 +251,15 @@ def site(cluster):
     operator.run("kubectl exec zraft-0 -- etcdctl snapshot save /var/lib/zraft/snapshot.db")
     saved = place / "snapshot.db"
     next((place / "volumes").glob("*/snapshot.db")).rename(saved)
-    operator.run(*lose_all, f"{install},createGroup=false")
+    operator.uninstall()
+    operator.run(lose_all, f"{install},createGroup=false")
     operator.expect_waiting(*range(5))
     operator.run(restore_file, FILE=saved)
     operator.expect_health(5)
 
 
 def plain(cluster):
-    """deploy/statefulset.yml takes over from that of the last release, and also starts anew."""
+    """deploy/statefulset.yml takes over from that of the last release, and starts anew only when it is told to."""
     operator, apply = Operator(cluster, "etcd"), "kubectl apply -f deploy/statefulset.yml"
     operator.run(f"git show {RELEASED}:deploy/statefulset.yml | kubectl apply -f -",
                  f"kubectl rollout status statefulset/etcd --timeout={PATIENCE}s",
@@ -233,8 +268,12 @@ def plain(cluster):
     for _ in range(2):
         operator.run(apply)
         operator.expect_health()
-    operator.run("kubectl delete -f deploy/statefulset.yml --cascade=foreground --ignore-not-found",
+    operator.run(f"kubectl wait --for=create configmap/etcd-created --timeout={PATIENCE}s",
+                 "kubectl delete -f deploy/statefulset.yml --cascade=foreground --ignore-not-found",
                  "kubectl delete pvc --all", apply)
+    operator.await_log("etcd-create-*", "kv has existed here")
+    operator.expect_waiting(0, 1, 2)
+    operator.run("kubectl delete configmap etcd-created")
     operator.keys = {}
     operator.expect_health()
 

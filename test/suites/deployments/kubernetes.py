@@ -93,7 +93,7 @@ class ApiServer(Client):
             f"--service-account-key-file={key}",
             f"--service-account-signing-key-file={key}",
             "--disable-admission-plugins=ServiceAccount",
-            "--authorization-mode=AlwaysAllow",
+            "--authorization-mode=RBAC",
             f"--token-auth-file={self.place}/tokens",
         ])
 

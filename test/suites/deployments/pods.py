@@ -2,7 +2,8 @@
 #
 # A Kubernetes whose pods are processes. The API server and the controllers are real. Kubelet below stands in for the
 # scheduler, the kubelet, the volumes and DNS: it runs the command of each pod on a Machine, with a read-only root and
-# with the pod's volumes, restarts it, and reports its readiness. It knows no images, users or limits.
+# with the pod's volumes, restarts it, and reports its readiness. It knows no images, users or limits, and reads a
+# Secret only when a pod starts.
 import base64
 import contextlib
 import http.client
@@ -24,6 +25,7 @@ from machines import PATIENCE, Machine, Network, container_of_pod, shell
 NAMESPACE = "default"
 CORE = f"/api/v1/namespaces/{NAMESPACE}"
 CONTROLLERS = "statefulset,job,ttl-after-finished,disruption,garbagecollector,pvc-protection"
+ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
 ROUND = 0.3  # seconds between two looks at all pods
 RESTART = 1  # seconds before a container that has ended starts again
 
@@ -40,31 +42,22 @@ class Pod:
         variables = {}
         for source in wanted.get("envFrom", []):
             variables |= {key: value.decode() for key, value in kubelet.secret(source["secretRef"]["name"]).items()}
-        self.secrets = {volumes[one["name"]]: one["secret"]["secretName"] for one in spec.get("volumes", [])
-                        if "secret" in one}
-        self.update_secrets()
+        mounts = {mount["mountPath"]: volumes[mount["name"]] for mount in wanted.get("volumeMounts", [])}
+        if spec.get("automountServiceAccountToken", True):
+            mounts[ACCOUNT] = kubelet.account_of(pod)
+            variables["KUBERNETES_SERVICE_PORT"] = str(kubelet.api.port)
         self.machine = Machine(kubelet.network, host, "zraft")
         for program in ("zraft", "zraftd"):
             (self.machine.root / "usr/local/bin" / program).unlink(missing_ok=True)
             (self.machine.root / "usr/local/bin" / program).symlink_to(BIN / program)
-        script = ""
-        for mount in wanted.get("volumeMounts", []):
-            path = mount["mountPath"]
-            script += f"mkdir -p {path}; mount --bind {volumes[mount['name']]} {path}\n"
+        script = "mount -t tmpfs none /run\n"
+        script += "".join(f"mkdir -p {path}; mount --bind {source} {path}\n" for path, source in mounts.items())
         shell(script + "for path in / /etc /var/lib; do mount -o remount,bind,ro $path; done", *self.machine.enter)
         self.container = container_of_pod(self.machine, pod, variables)
         self.container.log = kubelet.network.logs / f"{name}.log"
         self.container.start()
         self.started = time.monotonic()
         self.reported: tuple[str, bool] | None = None
-
-    def update_secrets(self) -> None:
-        for directory, name in self.secrets.items():
-            for key, value in self.kubelet.secret(name).items():
-                if not (directory / key).exists() or (directory / key).read_bytes() != value:
-                    (directory / "new").write_bytes(value)
-                    (directory / "new").chmod(0o440)
-                    (directory / "new").rename(directory / key)
 
     def state(self) -> tuple[str, bool]:
         """Returns the phase, and whether the pod is ready. Restarts its container if that is due."""
@@ -93,7 +86,7 @@ class Missing(Exception):
 
 
 class Kubelet(threading.Thread):
-    def __init__(self, api: kubernetes.Client, network: Network):
+    def __init__(self, api: kubernetes.ApiServer, network: Network):
         super().__init__(daemon=True)
         self.api, self.network = api, network
         self.pods: dict[str, Pod] = {}  # by uid
@@ -118,7 +111,18 @@ class Kubelet(threading.Thread):
                 raise Missing(owner["name"])
         directory = self.network.place / "volumes" / f"{owner['uid']}-{volume['name']}"
         directory.mkdir(parents=True, exist_ok=True)
+        for key, value in self.secret(volume["secret"]["secretName"]).items() if "secret" in volume else ():
+            (directory / key).write_bytes(value)
         return pathlib.Path(directory)
+
+    def account_of(self, pod: Json) -> pathlib.Path:
+        """A directory with what the pod needs to call the API server."""
+        account = f"serviceaccounts/{pod['spec']['serviceAccountName']}"
+        self.get(account)
+        directory = self.directory_of({"name": "account"}, pod)
+        (directory / "token").write_text(self.api.ask("POST", f"{CORE}/{account}/token", {}, 201)["status"]["token"])
+        shutil.copy(self.api.place / "apiserver.crt", directory / "ca.crt")
+        return directory
 
     def run(self) -> None:
         while not self.is_to_end.wait(ROUND):
@@ -174,7 +178,8 @@ class Kubernetes:
     def __enter__(self) -> Self:
         programs = kubernetes.install_with_kubeadm()
         api = kubernetes.ApiServer(self.stack.enter_context(self.store), programs / "kube-apiserver")
-        api.server.flags.append("--advertise-address=192.0.2.254")
+        self.network.addresses["kubernetes.default.svc"] = "192.0.2.254"
+        api.server.flags += ["--advertise-address=192.0.2.254", "--bind-address=0.0.0.0"]  # in a network of its own
         self.stack.callback(api.kill)
         api.start()
         server = {"server": f"https://127.0.0.1:{api.port}", "insecure-skip-tls-verify": True}

@@ -1,13 +1,18 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 
+{{/* The name of the release. As a subchart, its own name follows, because its parent uses that of the release. */}}
+{{- define "zraft.name" -}}
+{{ .Release.Name }}{{ if not .Chart.IsRoot }}-{{ .Chart.Name }}{{ end }}
+{{- end }}
+
 {{- define "zraft.labels" -}}
 app.kubernetes.io/name: zraft
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
+app.kubernetes.io/instance: {{ include "zraft.name" . | quote }}
 {{- end }}
 
 {{/* One item for each member, joined by commas. In `format`, POD stands for its name and HOST for its address. */}}
 {{- define "zraft.eachMember" -}}
-{{- $name := .root.Release.Name -}}
+{{- $name := include "zraft.name" .root -}}
 {{- $items := list -}}
 {{- range until (int .root.Values.members) -}}
 {{- $item := $.format | replace "HOST" (printf "POD.%s.$(NAMESPACE).svc:2380" $name) -}}
@@ -27,8 +32,12 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{/* The fields that all pods share. */}}
 {{- define "zraft.pod" -}}
 enableServiceLinks: false
-automountServiceAccountToken: false
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- range $field := list "priorityClassName" "nodeSelector" "tolerations" }}
+{{- with get $.Values $field }}
+{{ toYaml (dict $field .) }}
+{{- end }}
+{{- end }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets:
 {{- range . }}
@@ -67,7 +76,7 @@ env:
 {{- define "zraft.tlsVolume" -}}
 - name: {{ .kind }}
   secret:
-    secretName: {{ get .root.Values.tls (print .kind "Secret") | default (printf "%s-%s" .root.Release.Name .kind) }}
+    secretName: {{ get .root.Values.tls (print .kind "Secret") | default (printf "%s-%s" (include "zraft.name" .root) .kind) }}
     defaultMode: 288  # 0440
 {{- end }}
 {{- define "zraft.tlsMount" -}}

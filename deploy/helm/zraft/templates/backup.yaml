@@ -3,7 +3,7 @@
 The archiver. It is a StatefulSet so that its pod has a fixed name for `kubectl exec`. Its claim stays when the release
 is uninstalled, as those of the members do. */}}
 {{- if .Values.backup.enabled }}
-{{- $name := printf "%s-backup" .Release.Name }}
+{{- $name := printf "%s-backup" (include "zraft.name" .) }}
 {{- $backup := .Values.backup }}
 {{- if not $backup.bucket }}
 apiVersion: v1
@@ -33,6 +33,7 @@ spec:
         {{- include "zraft.labels" . | nindent 8 }}
     spec:
       {{- include "zraft.pod" . | nindent 6 }}
+      automountServiceAccountToken: false
       containers:
         - name: zraft
           {{- include "zraft.container" . | nindent 10 }}

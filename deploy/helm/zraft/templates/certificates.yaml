@@ -3,7 +3,7 @@
 Makes each Secret that does not exist yet. So to renew a certificate, delete its Secret, and run `helm upgrade`.
 Members and clients have different CAs, because each certificate of the members' CA may do everything. */}}
 {{- if and .Values.tls.enabled (not .Values.tls.peerSecret) }}
-{{- $name := .Release.Name }}
+{{- $name := include "zraft.name" . }}
 {{- $namespace := .Release.Namespace }}
 {{- $days := 3650 }}
 {{- $authorities := dict }}

@@ -1,5 +1,5 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
-{{- $name := .Release.Name }}
+{{- $name := include "zraft.name" . }}
 {{- $tls := .Values.tls.enabled }}
 {{- $scheme := ternary "https" "http" $tls }}
 {{- $volume := include "zraft.volumeMebibytes" . | int64 }}
@@ -59,10 +59,9 @@ spec:
       {{- end }}
     spec:
       {{- include "zraft.pod" . | nindent 6 }}
-      {{- range $field := list "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
-      {{- with get $.Values $field }}
-      {{- toYaml (dict $field .) | nindent 6 }}
-      {{- end }}
+      automountServiceAccountToken: false
+      {{- with .Values.affinity }}
+      affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
       topologySpreadConstraints:
         {{- range .Values.spread.topologyKeys }}
@@ -85,12 +84,22 @@ spec:
             - {name: ETCDCTL_CERT, value: /etc/zraft/server/tls.crt}
             - {name: ETCDCTL_KEY, value: /etc/zraft/server/tls.key}
             {{- end }}
-          # The file `recover` asks for one recovery from a lost majority, which needs a stopped node.
+          # A recent file `recover` asks for one recovery from a lost majority, which needs a stopped node. All other pods
+          # must answer, because a silent one may have newer writes.
           command:
             - sh
             - -c
             - |
-              if rm /var/lib/zraft/recover 2>/dev/null; then zraft recover kv --data "$DATA" --apply; fi
+              recover() {
+                for peer in $PEERS; do
+                  [ "${peer%@*}" = "$POD" ] || zraft --hosts "${peer#*@}" --timeout 30 groups >/dev/null ||
+                    { echo "no recovery, because $peer does not answer"; return; }
+                done
+                zraft recover kv --data "$DATA" --apply
+              }
+              recent=$(find /var/lib/zraft -maxdepth 1 -name recover -mmin -10)
+              rm -f /var/lib/zraft/recover
+              [ -z "$recent" ] || recover
               exec zraftd "$@"
             - zraftd
           args:

@@ -9,7 +9,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "zraft.name" . }}
   labels: {{- toYaml $labels | nindent 4 }}
 spec:
   selector:
@@ -24,7 +24,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "zraft.name" . }}
   labels: {{- toYaml $labels | nindent 4 }}
 spec:
   groups: {{- toYaml $groups | nindent 4 }}

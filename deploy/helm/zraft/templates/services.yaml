@@ -2,13 +2,13 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "zraft.name" . }}
   labels: {{- include "zraft.labels" . | nindent 4 }}
 spec:
   clusterIP: None
   # A member is ready only after it has found the others by these names.
   publishNotReadyAddresses: true
-  selector: {app: {{ quote .Release.Name }}}
+  selector: {app: {{ quote (include "zraft.name" .) }}}
   ports:
     - {name: client, port: 2379}
     - {name: peer, port: 2380}
@@ -17,9 +17,9 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-client
+  name: {{ include "zraft.name" . }}-client
   labels: {{- include "zraft.labels" . | nindent 4 }}
 spec:
-  selector: {app: {{ quote .Release.Name }}}
+  selector: {app: {{ quote (include "zraft.name" .) }}}
   ports:
     - {name: client, port: 2379}
