@@ -149,9 +149,8 @@ spec:
                 done
                 zraft recover kv --data "$DATA" --apply
               }
-              recent=$(find /var/lib/zraft -maxdepth 1 -name recover -mmin -10)
-              rm -f /var/lib/zraft/recover
-              [ -z "$recent" ] || recover
+              file=/var/lib/zraft/recover
+              if mv $file $file.used 2>/dev/null && [ -n "$(find $file.used -mmin -10)" ]; then recover; fi
               exec zraftd "$@"
             - zraftd
           args:

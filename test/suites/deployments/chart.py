@@ -166,6 +166,7 @@ def check_losses(operator):
     operator.lose_volumes(1, 2)
     operator.expect_waiting(1, 2)
     operator.kubelet.held.clear()
+    wait.until("the survivor answers", lambda: operator.inside("zraft --hosts 127.0.0.1:2380 groups").returncode == 0)
     operator.run(*commands_under("A majority is lost")[0])
     operator.expect_health()
     # By mistake: in a healthy group, and while a member is only down.
