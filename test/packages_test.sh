@@ -19,6 +19,7 @@ if [[ -z ${ZRAFT_IS_UNSHARED:-} ]]; then
 fi
 packages=$(cd "$1" && pwd)
 source_dir=$(cd "$(dirname "$0")/.." && pwd)
+source "$source_dir/test/readme_counter.sh"
 place=$(mktemp -d)
 root=$place/root
 systems=${2:-$place}
@@ -237,8 +238,7 @@ ldconfig
 END
   "$source_dir/build/venv/bin/pip" --quiet download --only-binary :all: --dest "$root/root/wheels" \
     "$packages"/zraft-*.whl
-  sed -n '/^```python/,/^```$/ { /^```$/q; /^```/d; s/replica.wait()/pass/; s/\["1@.*\]/["1@127.0.0.1:7101"]/; p }' \
-    "$source_dir/docs/python.md" >"$root/root/counter.py"
+  python_counter 7101 >"$root/root/counter.py"
   inside unshare --net <<'END'
 ip link set lo up
 cd /root

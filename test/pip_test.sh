@@ -5,12 +5,12 @@
 # Then runs the counter of that page there.
 set -euo pipefail
 source_dir=$(cd "$(dirname "$0")/.." && pwd)
+source "$source_dir/test/readme_counter.sh"
 place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
 cd "$source_dir"
 port=$(python3 -B -c 'import sys; sys.path.append("tools"); from harness.ports import free_port; print(free_port())')
-sed -n '/^```python/,/^```$/ { /^```$/q; /^```/d; s/replica.wait()/pass/; s/\["1@.*\]/["1@127.0.0.1:PORT"]/; p }' \
-  docs/python.md | sed "s/PORT/$port/" >"$place/counter.py"
+python_counter "$port" >"$place/counter.py"
 count=0
 for origin in . "git+file://$source_dir"; do
   rm -rf "$place/venv"

@@ -46,3 +46,9 @@ run_installed_counter() {
   cmake --build "$1/build"
   run_counter "$1"
 }
+
+# python_counter PORT: the counter of docs/python.md as a group of one, which ends when it has printed its count
+python_counter() {
+  sed -n '/^```python/,/^```$/ { /^```$/q; /^```/d; s/replica.wait()/pass/; s/\["1@.*\]/["1@127.0.0.1:PORT"]/; p }' \
+    "$source_dir/docs/python.md" | sed "s/:PORT/:$1/"
+}
