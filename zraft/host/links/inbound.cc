@@ -137,7 +137,8 @@ void Inbound::place(std::size_t shard) {
   after_move_.emplace();
   host_.loop().post([this, shard, life = lifetime_.watch()] {
     if (life.is_over()) return;
-    // A connection with a snapshot transfer cannot move, because the transfer holds a reference to `link_`.
+    // A connection with a snapshot transfer cannot move to another shard, because the transfer holds a reference to
+    // `link_`.
     const bool may_move = link_ != nullptr && snapshots_ == nullptr && fetch_ == nullptr;
     if (may_move && MovedLink::move(links_, shard, link_, remote_)) shard_ = shard;
     auto waiting = std::exchange(after_move_, std::nullopt);
