@@ -30,6 +30,18 @@ Bytes range_of(const std::string& key, const std::string& range_end = "") {
   return framed(request);
 }
 
+TEST(ParsedRequest, KeepsLittleMemoryOfEarlierOnes) {
+  Method method;
+  method.request = std::make_unique<etcdserverpb::TxnRequest>();
+  for (int position = 0; position < 100; ++position) {
+    etcdserverpb::TxnRequest request;
+    for (int before = 0; before < position; ++before) request.add_compare();
+    request.add_compare()->set_key(std::string(position == 0 ? 1'000'000 : 30'000, 'k'));
+    ASSERT_NE(parse_request(method, request.SerializeAsString()), nullptr);
+  }
+  EXPECT_LT(method.request->SpaceUsedLong(), 200'000U);
+}
+
 class GrpcTest : public testing::Test {
  protected:
   void SetUp() override { open(); }

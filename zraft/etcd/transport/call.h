@@ -53,6 +53,7 @@ struct Method {
   // If set, the streams of this method take their memory from this allowance, so that they cannot starve other streams.
   // While the allowance is full, a new gRPC stream gets `unavailable`, so that its client tries another node.
   std::optional<node::Allowance> own_memory = {};
+  std::size_t parsed_bytes = 0;  // the total size of the requests that were parsed into `request`
 };
 // The methods by name. A call of an unknown method gets `unimplemented`, with a text that says what to use instead.
 using Methods = std::map<std::string, Method, std::less<>>;

@@ -17,7 +17,8 @@
 namespace zraft::etcd {
 namespace {
 
-// A reused message keeps the memory of its strings. So a request larger than this is parsed into a new message object.
+// A reused message keeps the memory of its strings, also of those that later requests do not use. So it is replaced
+// when the requests that were parsed into it exceed this size together.
 constexpr std::size_t kept_max = std::size_t{64} << 10;
 // The memory that a unary call with a small request takes, summed over all layers of the server.
 constexpr std::size_t unary_call_bytes = std::size_t{3} << 10;
@@ -158,7 +159,11 @@ bool has_more_fields(const google::protobuf::Message& type, std::string_view byt
 }
 
 const google::protobuf::Message* parse_request(Method& method, std::string_view bytes) {
-  if (bytes.size() > kept_max) method.request.reset(method.request->New());
+  method.parsed_bytes += bytes.size();
+  if (method.parsed_bytes > kept_max) {
+    method.request.reset(method.request->New());
+    method.parsed_bytes = bytes.size();
+  }
   const bool is_valid = method.request->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
   return is_valid ? method.request.get() : nullptr;
 }
