@@ -51,6 +51,18 @@ Result<Bytes> read_chunk(const BackupReader::Read& read, const storage::Snapshot
   return chunk;
 }
 
+// Sets `end` to the offset of the first chunk.
+Result<BackupHeader> read_header(const BackupReader::Read& read, std::uint64_t& end) {
+  const auto head = read(0, backup_head_size);
+  if (!head) return fail(head);
+  const auto length = backup_header_length(*head);
+  if (!length) return fail(length);
+  const auto bytes = read(0, *length);
+  if (!bytes) return fail(bytes);
+  end = *length;
+  return decode_backup_header(*bytes);
+}
+
 }  // namespace
 
 Bytes encode(const BackupHeader& header) {
@@ -125,19 +137,14 @@ Bytes encode_backup_chunk(BytesView chunk) {
 }
 
 Result<BackupHeader> read_backup_header(const BackupReader::Read& read) {
-  const auto head = read(0, backup_head_size);
-  if (!head) return fail(head);
-  const auto length = backup_header_length(*head);
-  if (!length) return fail(length);
-  const auto bytes = read(0, *length);
-  if (!bytes) return fail(bytes);
-  return decode_backup_header(*bytes);
+  std::uint64_t end = 0;
+  return read_header(read, end);
 }
 
 Result<Bytes> read_first_chunk(const BackupReader::Read& read, const std::string& file) {
-  const auto header = read_backup_header(read);
+  std::uint64_t offset = 0;
+  const auto header = read_header(read, offset);
   if (!header) return fail(header);
-  std::uint64_t offset = encode(*header).size();
   for (const storage::SnapshotFile& one : header->manifest.files) {
     for (std::uint64_t number = 0; number < one.chunks.size() && one.name <= file; ++number) {
       Result<Bytes> chunk = read_chunk(read, one, number, offset);
@@ -148,9 +155,9 @@ Result<Bytes> read_first_chunk(const BackupReader::Read& read, const std::string
 }
 
 Result<BackupReader> BackupReader::open(Read read) {
-  auto header = read_backup_header(read);
+  std::uint64_t length = 0;
+  auto header = read_header(read, length);
   if (!header) return fail(header);
-  const std::size_t length = encode(*header).size();
   BackupReader backup(std::move(read), std::move(*header), length);
   for (const storage::SnapshotFile& file : backup.header_.manifest.files) {
     auto& offsets = backup.offsets_.emplace_back();
