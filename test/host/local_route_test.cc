@@ -8,6 +8,7 @@
 
 #include "test/host/host_world.h"
 #include "test/storage/manual_loop.h"
+#include "zraft/host/local/member_requests.h"
 
 namespace zraft::host::test {
 namespace {
@@ -53,6 +54,30 @@ TEST_P(RouteOfAFrontEnd, RefusesOnlyForTheShardBeforeWhichTooMuchWaits) {
 
 INSTANTIATE_TEST_SUITE_P(Audits, RouteOfAFrontEnd, ::testing::Values(Audit::admin, Audit::writes),
                          [](const auto& one) { return one.param == Audit::admin ? "admin" : "writes"; });
+
+// metrics() takes two requests. The first is answered, and the second is refused.
+TEST(RouteOfAHandle, MetricsGivesTheErrorOfARefusedRequest) {
+  HostWorld world;
+  world.must_start();
+  ASSERT_EQ(world.told(lone_peer("one", 31)).error.code, Code::ok);
+  LocalPort::Facts facts = world.host().port()->facts();
+  facts.posted_bytes_max = 0;
+  const auto port = std::make_shared<LocalPort>();
+  port->open(world.host(), std::move(facts));
+  zraft::test::ManualLoop loop;
+  const auto hub = MemberHub::make(MemberHub::Seams{.loop = &loop, .network = &world.network()});
+  hub->open({.port = port, .network = nullptr, .adopt_thread = nullptr, .log_sink = nullptr});
+  MemberRequests requests(*hub, "one");
+  Code code = Code::ok;
+  requests.metrics([&code](const Result<std::string>& page) { code = page ? Code::ok : page.error().code; });
+  world.run(Duration::seconds(1));
+  requests.status([](const Result<net::PeerStatus>&) {});
+  loop.run();
+  EXPECT_EQ(code, Code::busy);
+  requests.end("the test is over");
+  world.run(Duration::seconds(1));
+  loop.run();
+}
 
 }  // namespace
 }  // namespace zraft::host::test
