@@ -4,7 +4,6 @@
 #include "zraft/session/replay.h"
 
 #include <algorithm>
-#include <format>
 #include <memory>
 #include <utility>
 
@@ -12,6 +11,7 @@ namespace zraft::session {
 namespace {
 
 constexpr std::size_t replay_batch_bytes = std::size_t{1} << 20;
+constexpr std::size_t file_index_digits = 20;  // enough for any index
 
 // Reads about `replay_batch_bytes` from `offset` on, and returns the complete records in them. Returns at least one
 // record, however large it is.
@@ -84,7 +84,10 @@ class Replay {
 
 }  // namespace
 
-std::string entries_file_of(raft::Index first) { return std::format("{}{:020}", entries_file_prefix, first.value); }
+std::string entries_file_of(raft::Index first) {
+  const std::string digits = std::to_string(first.value);
+  return std::string(entries_file_prefix) + std::string(file_index_digits - digits.size(), '0') + digits;
+}
 
 Result<> apply_record(SessionMachine& machine, const raft::Record& record, raft::Index from) {
   for (raft::Index index = std::max(record.index(), from); index <= record.last().index;) {
@@ -92,7 +95,8 @@ Result<> apply_record(SessionMachine& machine, const raft::Record& record, raft:
     const Result<> applied =
         record.count() == 1 ? machine.apply_entry(record, nullptr, outcomes) : machine.apply_batch(record, outcomes);
     index = outcomes.next();
-    if (!applied) return fail(applied.error().code, std::format("at index {} {}", index.value, applied.error().text));
+    if (applied) continue;
+    return fail(applied.error().code, "at index " + std::to_string(index.value) + " " + applied.error().text);
   }
   return {};
 }
