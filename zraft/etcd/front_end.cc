@@ -96,8 +96,8 @@ struct FrontEnd::World {
   std::optional<net::LoopThread> thread;
 };
 
-// Returns the result for health probes. It is unhealthy while the starting node still makes gRPC clients wait (until
-// Service::release()). Whoever sees a successful probe expects that clients are served, and that the member list has
+// Returns the result for health probes. The node reports itself unhealthy until Service::release(), because gRPC
+// clients still wait until then. A successful probe must mean that clients are served, and that the member list has
 // this node's client URLs.
 Health FrontEnd::World::health() const {
   Health health = group->health.now();

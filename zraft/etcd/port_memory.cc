@@ -18,10 +18,11 @@ constexpr std::size_t plenty_of_memory = 64 * gibibyte;
 // A node with at least this much memory lets a request load its whole result in one step, because even the store's
 // largest possible result then takes only a small part of the memory.
 constexpr std::size_t memory_for_bulk = 5 * gibibyte / 2;
-// The node may write (its memory limit / this) snapshots at the same time, and at least one.
+// The memory budget for writing a snapshot. The node writes only as many at a time as fit into its memory limit, but
+// at least one.
 constexpr std::size_t memory_for_snapshot = 1300 * mebibyte;
-// The node may run (its memory limit / this) calls at the same time that return a list without paging, such as the list
-// of all leases.
+// The memory budget for a call that returns a whole list without paging, such as all leases. The node runs only as many
+// such calls at a time as fit into its memory limit.
 constexpr std::size_t memory_for_list = 256 * mebibyte;
 constexpr std::size_t fields_of_operation = 12;
 // A gRPC message may exceed the size limit of a request by this much, as in etcd.

@@ -134,8 +134,8 @@ class GroupHealth {
     return !told.empty();
   }
 
-  // Returns the --hosts value for a command that deletes the member `copy`. The value also names a node of the group
-  // that is kept, because the command needs that group's status to check that the deletion is safe.
+  // Returns the --hosts value for a command that deletes the member `copy`. Besides the node of `copy`, the value names
+  // a node of the surviving group. The command needs that group's status to check that the deletion is safe.
   [[nodiscard]] std::string hosts_for(const MemberStatus& copy) const {
     return led_ == nullptr || led_->address == copy.address ? copy.address : copy.address + "," + led_->address;
   }
@@ -179,8 +179,8 @@ class GroupHealth {
     return "is at " + with_commas(peers) + ", " + (is_led ? "takes writes" : "has no leader") + ", and " + data;
   }
 
-  // Reports a second group with the same name, and leaves the choice to an operator. A script must not delete even a
-  // group without keys, because the group may get a key before the command runs.
+  // Reports a second group with the same name. An operator, never a script, must choose which group to delete. That
+  // holds even if one group has no keys, because it may get a key before the deletion runs.
   void tell_rival(const MemberStatus& row) {
     const MemberStatus& own = **std::ranges::find(members_, id_, [](const auto* one) { return one->status.group_id; });
     const bool do_both_lead = led_ != nullptr && !row.status.leader.empty();
@@ -276,8 +276,8 @@ class GroupHealth {
       has_stayed = has_stayed || row->address == net::address_in(listed->peer);
       moved.insert(listed->peer + " answers at " + row->address);
     }
-    // The voters find each other if one of them still has the address that the membership lists: the others connect to
-    // that voter, and it learns their new addresses.
+    // The voters cannot find each other if all of them have moved to new addresses. One voter at its listed address
+    // would be enough: the others would connect to it, and it would learn their new addresses.
     if (!has_stayed && moved.size() > 1) {
       return tell(text + "its nodes have other addresses than the group lists: " + with_commas(moved) +
                   ". Give them the listed addresses again, or follow \"If all addresses have changed\" in the manual");
@@ -310,8 +310,8 @@ class GroupHealth {
     return found == membership_.members.end() ? nullptr : &*found;
   }
 
-  // True if `forming`, a node that waits to get a member, can get one although the group has no leader. That is
-  // possible only if the group is new, or if the node replaces one of two voters and the other voter has survived.
+  // True if the waiting node `forming` can join the group although the group has no leader. That is possible if the
+  // group is new, or if the node replaces one of two voters and the other voter has survived.
   [[nodiscard]] bool can_join(const MemberStatus& forming) const {
     const raft::Member* const lost = member_for(forming);
     if (lost == nullptr) return false;
@@ -387,8 +387,8 @@ class GroupHealth {
       Problem& told = tell_condition(*decisive, may_pass ? Remedy::wait : Remedy::decide);
       told.stops = condition.can_read ? Stops::writes : Stops::everything;
     }
-    // A leader that is short of disk space still reports that it can write, because it expects to hand over leadership.
-    // It cannot see whether another voter has space, so that is checked here.
+    // Checks whether any voter has disk space. A leader without space does not report that writes have stopped: it
+    // expects to hand over leadership, and cannot see whether the other voters are full too.
     const bool has_any_room = std::ranges::any_of(membership_.voters, [this](raft::NodeId id) {
       return find(id) == nullptr || !node::is_of_disk(find(id)->status.condition.obstacle);
     });
@@ -426,8 +426,8 @@ class GroupHealth {
     tell(text + others + "run: " + client::shell_line(line), {Remedy::decide, row.peer, line});
   }
 
-  // Reports what a node that has no member yet is waiting for. For a node started with etcd's flags, the advice to add
-  // it repeats a command from the node's own status, because only that node knows the arguments.
+  // Reports what a node without a member is waiting for. If the node was started with etcd's flags, the advised etcdctl
+  // command is copied from the node's status, because only that node knows the arguments.
   void check_forming(const MemberStatus& row) {
     const std::string& problem = row.status.problem;
     Advice advice{Remedy::wait, row.peer};
@@ -507,8 +507,7 @@ class GroupHealth {
 
 }  // namespace
 
-// For `_roles`, the group that stores the access roles, the command replaces the member instead of only deleting it,
-// because every node needs the roles.
+// A member of the group `_roles` is replaced, not just deleted, because every node needs the access roles stored there.
 std::string how_to_give_up(const MemberStatus& copy) {
   if (copy.status.serves_only_peers) return rejoining_of_etcd;
   const std::string& group = copy.status.group;

@@ -40,7 +40,7 @@ CheckedGroup check_group(const std::string& name, const std::vector<const client
 void check_roles(const std::vector<client::MemberStatus>& rows, const CheckedGroup& of_roles,
                  std::vector<Problem>& problems);
 
-// Returns the command or instruction that deletes a member's data although it may have writes that the group has lost.
+// Returns the command or instruction that discards the member `copy`, even if it has writes that its group lacks.
 [[nodiscard]] std::string how_to_give_up(const client::MemberStatus& copy);
 
 }  // namespace zraft::health

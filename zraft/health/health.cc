@@ -22,8 +22,8 @@ using net::MemberRole;
 using Remedy = Advice::Action;
 using Line = client::CommandWords;
 
-// Reports members whose log is newer or longer than the log from which their group was recovered. Includes members with
-// the role `removed`, because a member stops and takes that role as soon as it hears of the recovery.
+// Reports members that may have writes which their group lost when it was recovered from another member's log. Removed
+// members are checked too, because a member that was left out of a recovery reports itself as removed.
 void add_copies_beyond_recovery(const std::vector<MemberStatus>& rows, std::vector<Problem>& to) {
   std::map<std::string, std::vector<net::PeerStatus>> by_name;
   for (const MemberStatus& row : rows) {
@@ -42,8 +42,8 @@ void add_copies_beyond_recovery(const std::vector<MemberStatus>& rows, std::vect
   }
 }
 
-// If `zraft recover` is advised, first advises to start all nodes that do not answer. The command refuses to run while
-// any node that it queries hangs, even a node of another group.
+// If `zraft recover` is advised, inserts advice before it to start all nodes that do not answer. `zraft recover`
+// refuses to run while any node that it queries hangs, even a node of another group.
 void start_nodes_before_recovery(const std::map<std::string, const MemberStatus*>& failed,
                                  std::vector<Problem>& problems) {
   const auto action_of = [](const Problem& problem) { return problem.advice.action; };
@@ -116,7 +116,7 @@ void add_groups_beyond_hosts(const client::ClusterStatus& cluster, const std::ma
   }
 }
 
-// Reports nodes that are not ready, but only if no other problem was found, which would explain the cause better.
+// Reports nodes that are not ready. Does nothing if `to` already has a problem, which would explain the cause better.
 void add_unready_nodes(const client::ClusterStatus& cluster, std::vector<Problem>& to) {
   if (!to.empty()) return;
   for (const auto& [address, node] : cluster.nodes) {
@@ -128,8 +128,8 @@ void add_unready_nodes(const client::ClusterStatus& cluster, std::vector<Problem
   }
 }
 
-// Called when no node has reported a member of any group, and reports that. If all queried nodes are idle spares, it
-// advises to query another node instead, because a spare knows no group and cannot show whether clients are served.
+// Reports that no node has a member of any group. If only idle spares were queried, the advice is to query another
+// node, because an idle spare knows nothing about the groups.
 void add_lack_of_groups(const Evidence& evidence, std::vector<Problem>& to) {
   const auto is_spare = [&evidence](const auto& node) {
     return std::ranges::count(evidence.spares, node.second.name,
@@ -186,7 +186,7 @@ std::vector<Problem> problems_of(const client::ClusterStatus& cluster, const Etc
   add_groups_beyond_hosts(cluster, checked, problems);
   for (const auto& [peer, row] : failed) {
     const bool answers = row->error.code == Code::not_found;
-    // A node without the requested group is not a problem.
+    // A node that answers not_found is no problem, as long as some other node has a group.
     if (members_of_all.contains(peer) || (answers && !groups.empty())) continue;
     problems.push_back(
         {"",

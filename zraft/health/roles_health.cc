@@ -57,8 +57,8 @@ void add_weak_roles(const std::vector<MemberStatus>& rows, const CheckedGroup& o
   }
 }
 
-// Reports a problem if `_roles` would lose its majority without the nodes that vote in no other group. An operator
-// expects that such nodes can be switched off.
+// Reports a problem if the majority of `_roles` depends on nodes that vote in no other group. An operator would assume
+// that such nodes are safe to switch off.
 void add_roles_on_former_nodes(const std::vector<MemberStatus>& rows, const CheckedGroup& of_roles,
                                std::vector<Problem>& to) {
   std::set<std::string> in_use;

@@ -34,7 +34,7 @@ class HostInside {
   // Clients in this process call this host through port(), and connect to other hosts with network_settings().
   [[nodiscard]] const std::shared_ptr<LocalPort>& port() const;
   [[nodiscard]] net::NetworkSettings network_settings() const;
-  // Checks that no signal, stop or failure has come that makes wait() return. Errors: stopped, or that failure.
+  // Fails if the host is ending, that is, if wait() would return. Errors: stopped, or the failure that ends the host.
   [[nodiscard]] Result<> check_running() const;
   // Runs `task` on the loop of the first shard. Discards it if the host stops first.
   void post(MoveOnlyFunction<void(Host&)> task);

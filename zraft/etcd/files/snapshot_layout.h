@@ -42,7 +42,7 @@ class SnapshotLayout {
   [[nodiscard]] std::size_t leaves_left() const { return keys_->leaves().size() - next_leaf_; }
   // Returns the read that fetches the keys and values for the next leaf pages. Requires: leaves_left() > 0.
   [[nodiscard]] kv::Txn next_contents();
-  // Encodes the answer to next_contents() as leaf pages. Returns nullopt if the store has changed since the first pass.
+  // Encodes the answer to next_contents() as leaf pages. Returns nullopt if the keys have changed since add() saw them.
   [[nodiscard]] std::optional<Bytes> leaves_of(kv::TxnResult contents);
   [[nodiscard]] const Bytes& branches() const { return keys_->branches(); }
 
@@ -65,7 +65,7 @@ class SnapshotLayout {
   std::map<std::uint64_t, std::int64_t> sessions_;
   std::deque<Place> places_;                // sorted by key until plan(), then in file order
   std::unique_ptr<const bolt::Tree> keys_;  // the layout of `places_` in the file
-  // Index of the first leaf whose keys the latest next_contents() has requested.
+  // The last call of next_contents() requested the keys of the leaf pages from this index on.
   std::size_t first_leaf_ = 0;
   std::size_t next_leaf_ = 0;
 };

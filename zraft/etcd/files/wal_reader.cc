@@ -88,10 +88,9 @@ class SegmentScan {
     return true;
   }
 
-  // Checks the bytes after `end`, the offset at which the valid records stop. A crash may leave one torn write there.
-  // Each write of etcd consists of entries and then a hard state, and is synced before the next write. So a hard state
-  // that is followed by an entry marks the boundary of two writes. Fails on finding two such boundaries: the record at
-  // `end` was then synced, and has been corrupted since.
+  // Tells a torn write from corruption. The valid records stop at the offset `end`. Fails if two later writes begin
+  // after `end`: the record at `end` had then been synced, because etcd syncs each write before the next. A write
+  // consists of entries and then a hard state, so a hard state followed by an entry shows where a new write begins.
   Result<> check_tail(std::uint64_t end) {
     int writes = 0;
     for (std::uint64_t offset = end; offset < file_.size; offset += word_bytes) {

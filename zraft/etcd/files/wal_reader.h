@@ -21,8 +21,8 @@ namespace zraft::etcd {
 
 class WalReader {
  public:
-  // Reads and checks all segments, which are in the order of their names. Errors, here and below: corrupt, and those
-  // of the files.
+  // Reads and checks all segments. Requires: `segments` is sorted by file name. Errors, also of visit_after(): corrupt,
+  // or an error from reading a file.
   [[nodiscard]] static Result<WalReader> open(std::vector<Input> segments);
 
   [[nodiscard]] const etcdfiles::WalOwner& owner() const { return owner_; }
@@ -39,7 +39,7 @@ class WalReader {
  private:
   // A sequence of log entries that are adjacent in the WAL, and that no later entry has overwritten.
   struct Run {
-    std::uint64_t written_before = 0;  // how many entries precede the first one in the WAL, overwritten or not
+    std::uint64_t written_before = 0;  // the number of entries in the WAL before this run, overwritten or not
     std::uint64_t first = 0;           // the log index of the first entry
     std::uint64_t count = 0;
   };

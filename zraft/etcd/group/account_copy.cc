@@ -22,9 +22,8 @@ void AccountCopy::await(std::uint64_t changes, Then<void> then) {
   if (waiting_.size() == 1) read(/*asks_leader=*/false);
 }
 
-// Refreshes `table_` for the callers of await(). The first read is local. If its result has fewer changes than the
-// first caller needs, a linearizable read follows (`asks_leader`). A caller may have learned the number of changes from
-// the leader, while this node's member lags.
+// Refreshes `table_` for the callers of await(). The first read is local, so its result is too old if this node's
+// member lags. In that case a linearizable read follows (`asks_leader`).
 void AccountCopy::read(bool asks_leader) {
   auto take = [this, life = lifetime_.watch(), asks_leader, asked_for = waiting_.size()](StoreAnswer answer) {
     if (life.is_over()) return;

@@ -31,9 +31,8 @@ class AccountCopy {
   void remove_reader(Reader& reader) { readers_.erase(&reader); }
   // Calls `then` once table() reflects at least `changes` changes of users and roles.
   void await(std::uint64_t changes, Then<void> then);
-  // Returns a callback for a read of watch events (kv::Changes). That callback first makes table() at least as new as
-  // the events, and only then passes the answer to `then`. So each Reader learns of a lost permission before the
-  // events.
+  // Wraps `then`, the callback of a read of watch events (kv::Changes). The wrapper delays `then` until table() is at
+  // least as new as the events. So each Reader learns of a revoked permission before later events are delivered.
   [[nodiscard]] Then<kv::RevisionAnswer> before(Then<kv::RevisionAnswer> then);
 
  private:

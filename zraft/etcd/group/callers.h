@@ -28,8 +28,7 @@ class Callers {
   // Checks the sender's zraft roles before the request is sent to the group (Guard::refuse_early()), and fails if they
   // forbid it. On success, returns the callback that writes the request's outcome to the audit log; it may be null.
   [[nodiscard]] Result<Audited> refuse_early(const Sender& sender, const net::RequestBody& request) const;
-  // False if the call of refuse_early() can be skipped for this sender's reads and writes of keys, because it would
-  // neither refuse nor log them.
+  // True if refuse_early() may refuse or log this sender's reads and writes of keys. If false, it need not be called.
   [[nodiscard]] bool may_refuse_early(const Sender& sender) const;
   // Passes the error to `then` in a later task, because callers of a read or write do not expect a synchronous
   // callback.
@@ -55,10 +54,9 @@ class Callers {
   // True if a request about users failed only because this group does not support accounts.
   [[nodiscard]] bool lacks_accounts(const Status& why) const;
 
-  // Calls `send(message, callback)`, and signs the message if needed. To sign means to add `who` as the caller whose
-  // permissions the store checks. Only authentication needs that, and older groups reject signed messages. So if this
-  // node is unsure, it sends the message unsigned first. If the store denies it with `no_user`, it is sent again,
-  // signed.
+  // Calls `send(message, callback)`, and signs the message if needed: it adds `who` as the user whose permissions the
+  // store checks. Older groups reject signed messages. So if this node is unsure whether to sign, it first sends the
+  // message unsigned. If the store answers `no_user`, the message is signed and sent again.
   template <class Value, class Send>
   void send_as(const kv::Caller& who, Bytes&& message, const Send& send, Then<Value>&& then) const {
     if (who.kind == kv::Caller::Kind::nobody) return send(std::move(message), std::move(then));

@@ -131,7 +131,7 @@ void Candidate::take_over() {
                  if (!outcome) return end(std::unexpected(outcome.error()));
                  const auto* taken = std::get_if<kv::TxnResult>(&*outcome);
                  if (taken == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
-                 // If the comparison failed, the earlier call that created the key has deleted it. So this call joins
+                 // A failed comparison means that the existing key has been deleted meanwhile. The candidate then joins
                  // the queue anew.
                  taken->has_held ? look(&MemberReads::ask_here) : join();
                });

@@ -60,8 +60,8 @@ GroupClient::GroupClient(node::Loop& loop, node::Network& network, GroupOptions 
 
 // --- the start ---
 
-// Makes the store keep a history of revisions, unless it already does. That requires a minimum group version. A read
-// comes first, because a member knows the group's version only after a leader has confirmed the member's state.
+// Makes the store keep a history of revisions, unless it already does. Only groups from version 5 on can keep one. To
+// learn the group's version, this function first sends a read, which makes a leader confirm the member's state.
 void GroupClient::begin(Instant deadline, Then<void> then) {
   if (history_ == History::begun) return then({});
   if (history_ == History::unwanted) history_ = History::wanted;
@@ -83,8 +83,8 @@ void GroupClient::begin(Instant deadline, Then<void> then) {
 void GroupClient::begin_history(Instant deadline, Then<void> then) {
   const std::uint16_t version = status_.member().version;
   const bool is_old = version != 0 && version < versions::v5;
-  // `version` may be out of date: this node's member may lag behind the leader that has answered, or the group may just
-  // have been upgraded. So the write is tried even if the version is too old, but with a short deadline.
+  // The write is tried even if `version` is too old, but then with a short deadline. `version` may be out of date,
+  // because this node's member may lag, or the group may just have been upgraded.
   const Instant until = is_old ? std::min(deadline, loop_.now() + options_.step_timeout()) : deadline;
   auto done = [this, version, is_old, then = std::move(then)](const client::Outcome& outcome) mutable {
     if (outcome.error.code != Code::ok) {
@@ -349,8 +349,8 @@ void GroupClient::ask_hold(const kv::Hold& hold, Then<kv::RevisionAnswer> then) 
                   std::move(then));
 }
 
-// Delays the answer if the member is cut off and does not have the requested revision yet. Otherwise a watch that knows
-// of that revision would retry in a busy loop.
+// Delays the answer if the member is cut off from the leader and lacks the revision `query.from`. Without the delay, a
+// watch that knows that this revision exists would retry in a busy loop.
 void GroupClient::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
   auto pace = [this, from = query.from, then = std::move(then)](StoreAnswer answer) mutable {
     const kv::Revision known = answer ? revision_in(*answer) : 0;
@@ -365,19 +365,18 @@ void GroupClient::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> t
                   &MemberReads::ask_local, std::move(pace));
 }
 
-// Reads without waiting if an earlier answer has shown that the revision `query.from` exists. A wait is for a change
-// after a log index, and a restarted member does not know the index of its last change. So the wait could be in vain.
+// Skips the wait if an earlier answer has shown that the revision `query.from` exists. Waiting could then miss that
+// revision: the member waits by log index, and after a restart it does not know the index of its last change.
 void GroupClient::await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
   if (query.from <= reads_.answered()) return read_changes(std::move(query), std::move(then));
   callers_.ask_as(Sender::this_node(), encode_for_any_build(std::move(query)), loop_.now() + time_for_change,
                   &MemberReads::ask_after_change, std::move(then));
 }
 
-// Encodes the query so that the answering node can decode it. zraft builds from before group version 10 can neither
-// filter by key ranges nor split a revision into pages, so these fields are left out for them. That matters only if
-// another node answers, which happens in two cases:
+// Encodes the query, and leaves out the fields for key ranges and paging if an old zraft build may have to answer it.
+// Builds from before group version 10 cannot decode those fields. Another node answers in two cases:
 //   1. This node has no member. The other node's status then shows the newest version that its build supports.
-//   2. This node's member lags. Then it is only known that the other build supports the group's current version.
+//   2. This node's member lags. The other node's build is then unknown, so the group's version decides.
 Bytes GroupClient::encode_for_any_build(kv::ReadChanges query) const {
   const std::uint16_t build = status_.has_member() ? status_.member().version : status_.member().version_newest;
   if (!status_.follows() && build == versions::v5) {
@@ -388,8 +387,8 @@ Bytes GroupClient::encode_for_any_build(kv::ReadChanges query) const {
   return encode(kv::RevisionQuery(std::move(query)));
 }
 
-// Makes the store start its history of revisions if necessary, and then sends the query. A local read skips the first
-// step, because that step needs a leader.
+// Calls begin() if the store may keep no history of revisions yet, and then sends the query. A local read skips
+// begin(), which needs a leader.
 void GroupClient::begin_and_ask(const Sender& who, Bytes&& query, Instant deadline, MemberReads::Ask ask,
                                 Then<kv::RevisionAnswer> then) {
   if (history_ == History::begun || ask == &MemberReads::ask_here || ask == &MemberReads::ask_local) {

@@ -32,13 +32,13 @@ class GroupClient {
   void write_as(Sender sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
   // Like write(), but retries after the call has ended and through a loss of quorum. `caller` only names the writer.
   void write_patiently(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
-  // Like write(), except for what happens when the client's call ends. If the write cannot have reached the log yet, it
-  // is cancelled. Otherwise it is retried as in write_patiently(), so that `then` learns the outcome. Refuses the write
-  // while the memory for such writes (GroupOptions::patient_bytes) is used up.
+  // Like write(), but the write outlives the client's call if it may already have reached the log. It is then retried
+  // as in write_patiently(), so that `then` learns the outcome. Otherwise the end of the call cancels the write. New
+  // writes are refused while GroupOptions::patient_bytes is used up.
   void write_patiently_once_sent(const Answers& caller, const kv::RevisionCommand& command,
                                  Then<kv::RevisionOutcome> then);
-  // Writes a command that is safe to apply twice, and whose outcome contains no keys. The write bypasses the session
-  // that makes this node's other writes exactly-once and ordered, so it does not wait behind them.
+  // Writes a command without waiting behind this node's other writes, by bypassing their exactly-once session.
+  // Requires: the command is safe to apply twice, and its outcome contains no keys.
   void write_at_least_once(const Sender& sender, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
 
   // Linearizable read: sees every write that was acknowledged before.
@@ -59,10 +59,9 @@ class GroupClient {
   void read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);
   // Like read_changes(), but waits some seconds for the revision `query.from` to be applied.
   void await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);
-  // Sends one step of a long read, for which this node's member holds one state of the store (held_state.h). Never
-  // falls back to the leader.
+  // Asks this node's member to hold, read or release a fixed state of the store (held_state.h). Never asks the leader.
   void ask_hold(const kv::Hold& hold, Then<kv::RevisionAnswer> then);
-  // Returns a query for the alarms. A group before version 10 does not support it, and gets kv::ReadOverview instead.
+  // Returns kv::ReadAlarms, or kv::ReadOverview if the group is older than version 10 and cannot report alarms.
   [[nodiscard]] kv::RevisionQuery query_of_alarms() const;
 
   // Calls `then` as soon as this node runs a member, and MemberStatus::problem() is empty.
@@ -95,8 +94,8 @@ class GroupClient {
     unwanted,  // no client has used the etcd API, so the store need not keep a history of revisions
     wanted,
     begun,
-    // The group was destroyed and created again, so its history must be started again. Watches that only wait send no
-    // request that would do that, so probe() does.
+    // The group was destroyed and created again, so its history must be started again. probe() starts it, because there
+    // may be no client request to do so: the clients may only be waiting on their watches.
     replaced,
   };
   struct WriteInProgress {

@@ -46,8 +46,8 @@ void HeldState::freeze_for(const Answers& caller, Then<void> then) {
   });
 }
 
-// Reads from the frozen state that the member holds. If that fails, reads the same revision from the store's history.
-// If that revision is compacted, tries the frozen state again: a member that was only busy still holds it.
+// Reads from the frozen state. If that fails, falls back to the same revision in the store's history. If the history is
+// compacted there, retries the frozen state, because the member may only have been too busy to answer.
 // NOLINTNEXTLINE(misc-no-recursion): from a callback
 void HeldState::read(kv::Txn ranges, Then<kv::RevisionAnswer> then) {
   if (!is_frozen_) return group_.read_here(nullptr, std::move(ranges), std::move(then));

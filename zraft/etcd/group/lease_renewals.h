@@ -45,8 +45,8 @@ class LeaseRenewals {
 
   [[nodiscard]] static kv::RenewLeases request_for(const Renewals& all);
   [[nodiscard]] Sender sender_of(const Renewals& all) const;
-  // Passes `result`, the store's reply, to the callbacks of the renewals in `all`. A renewal is normally sent as a
-  // query. Returns the renewals that the query could not perform; they must be written to the log instead.
+  // Passes `result`, the store's reply, to the callbacks of the renewals in `all`. Skips and returns the renewals that
+  // the store cannot perform in a query. The caller must send those again as a write.
   template <class Message>
   static Renewals tell(Renewals all, const std::expected<Message, Status>& result);
   void renew_waiting();

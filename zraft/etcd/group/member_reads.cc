@@ -11,7 +11,7 @@
 namespace zraft::etcd {
 namespace {
 
-// A read waits for this node's member only 1/10 of the usual time if the member is known to lag.
+// If this node's member is known to lag, the time that a read waits for it is divided by this number.
 constexpr std::int64_t share_of_lagging_member = 10;
 constexpr std::int64_t share_of_keyless_answer = 4;
 
@@ -61,9 +61,9 @@ void MemberReads::ask_leader(Question&& query, Instant deadline, Then<kv::Revisi
       std::move(query.requesters));
 }
 
-// Sends the query to this node's member. Sends it through `other` instead if the member does not answer or lags. Does
-// the same if the member does not know the client's authentication token, which a lagging member may lack. The read
-// allows the maximum staleness, so the member needs the leader's confirmation only once after it starts.
+// Sends the query to this node's member. Falls back to `other` if the member does not answer, lags, or does not know
+// the client's authentication token. The read allows the maximum staleness, so the member needs to hear from the leader
+// only once after it starts.
 void MemberReads::ask_member_or(Ask other, Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   auto take = [this, other, deadline, query, then = std::move(then)](std::optional<StoreAnswer> answer) mutable {
     const bool is_final = answer && (*answer || answer->error().denial != kv::Denial::invalid_token);
@@ -80,9 +80,8 @@ void MemberReads::ask_local(Question&& query, Instant deadline, Then<kv::Revisio
   ask_member_or(&MemberReads::forward_local, std::move(query), deadline, std::move(then));
 }
 
-// Asks the leader, but reports no revision that this node's member has not applied, unless clients have seen it
-// already. The member has usually applied the leader's revision when the answer arrives. If not, the answer is delayed
-// briefly so that the member can catch up.
+// If the leader's revision is newer than highest_revision(), waits briefly for this node's member to apply it. If the
+// member still lags after that, the answer reports highest_revision() in place of the leader's revision.
 void MemberReads::ask_leader_keyless(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   if (!status_.has_member() || status_.leads()) return ask_leader(std::move(query), deadline, std::move(then));
   auto take = [this, then = std::move(then)](const client::Outcome& outcome) mutable {
@@ -120,8 +119,8 @@ void MemberReads::forward_local(Question&& query, Instant deadline, Then<kv::Rev
   if (status_.is_cut_off()) take_back(number, read);
 }
 
-// Lets this node's member, which is cut off, answer a read that was forwarded to the leader. A refusal or denial is
-// ignored, because the member may only be missing a revision or a token. The read then keeps waiting for the leader.
+// Retries a forwarded read at this node's member, because the node is cut off from the leader. If the member refuses or
+// denies the read, the read keeps waiting for the leader: the member may only lack a recent revision or token.
 void MemberReads::take_back(std::uint64_t number, Forwarded& read) {
   if (std::exchange(read.asks_member, true)) return;
   const auto take = [this, number](std::optional<StoreAnswer> answer) {
@@ -198,9 +197,9 @@ void MemberReads::note_alarm(std::uint64_t member) {
   if (shown_.alarms.empty()) shown_.alarms = {member};
 }
 
-// Returns the status for a denial. If the store denied the caller's identity or rights, also notes that authentication
-// may be on. Other denials, such as `user_exists`, say nothing about that. A wrong note is harmless: requests then only
-// name their user needlessly.
+// Returns the status for a denial. A denial of the caller's identity or rights also sets may_have_authentication().
+// Other denials, such as `user_exists`, occur without authentication too. Setting the flag wrongly is harmless:
+// requests then only name their user needlessly.
 Status MemberReads::take_denial(const kv::Denied& denied) {
   if (denied.why <= kv::Denial::no_permission) shown_.may_have_authentication = true;
   return status_of(denied.why);

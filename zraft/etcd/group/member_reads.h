@@ -39,7 +39,7 @@ struct Question {
 
 class MemberReads {
  public:
-  // Requires: the references outlive this object, and no callback of `client` runs after it.
+  // Requires: the references outlive this object, and `client` runs no callback after this object is destroyed.
   MemberReads(node::Loop& loop, client::AsyncClient& client, const GroupOptions& options, MemberStatus& status);
 
   // --- ways to send a query ---
@@ -52,9 +52,8 @@ class MemberReads {
   void ask_here(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Like ask_here(), but a member that is cut off answers even if it lags.
   void ask_local(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  // Like ask_leader(), for a query whose answer contains no keys, such as a lease renewal. The revision in the answer
-  // is lowered to one that clients have already seen or that this node's member has applied. So later local reads never
-  // report a lower revision.
+  // Like ask_leader(), for a query whose answer contains no keys, such as a lease renewal. If this node's member lags,
+  // the revision in the answer is lowered to highest_revision(). So later local reads never report a lower revision.
   void ask_leader_keyless(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Asks only this node's member, however stale it is. The revision of the answer does not raise highest_revision().
   void ask_stale(Question&& query, Instant deadline, Then<kv::RevisionAnswer> then);
@@ -89,7 +88,7 @@ class MemberReads {
     kv::Revision highest = 0;
     kv::Revision applied_here = 0;
     kv::Revision answered = 0;
-    raft::Index answered_index = {};  // the log index of the state that had the revision `answered`
+    raft::Index answered_index = {};  // the log index that was reported together with `answered`
     std::vector<std::uint64_t> alarms = {};
     bool may_have_authentication = false;
   };

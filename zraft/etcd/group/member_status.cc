@@ -104,8 +104,8 @@ bool MemberStatus::take(const net::Reply& reply) {
   return true;
 }
 
-// Returns the leader's node. If the leader is unknown or its node has no member either, returns the other known nodes
-// in turn. Returns an empty string if no other node is known.
+// Returns the node to ask for the group's status: the leader's node, if it is known. After a failed request, or without
+// a known leader, returns the other known nodes in turn. Returns an empty string if no other node is known.
 std::string MemberStatus::another_node() {
   if (others_failed_ == 0 && !client_.leader().empty()) return client_.leader();
   const std::vector<std::string>& nodes = client_.hosts();  // the first host is this node
@@ -120,7 +120,7 @@ void MemberStatus::end_learning(Instant asked, bool has_answer) {
 
 // --- checks ---
 
-// Schedules a check of the member's status. Does so even during a check, which may have missed the new problem.
+// Schedules a check of the member's status, even if one is running: the running check may have missed the new problem.
 void MemberStatus::suspect() { check_at(checked_.value_or(loop_.now()) + check_pause); }
 
 void MemberStatus::check_at(Instant due) {

@@ -32,7 +32,7 @@ class MemberStatus {
     std::function<void()> on_replaced;
   };
 
-  // Requires: the references outlive this object, and no callback of `client` runs after it.
+  // Requires: the references outlive this object, and `client` runs no callback after this object is destroyed.
   MemberStatus(node::Loop& loop, client::AsyncClient& client, const GroupOptions& options, Owner owner);
   ~MemberStatus() { loop_.cancel(timer_); }
   MemberStatus(const MemberStatus&) = delete;
@@ -43,7 +43,7 @@ class MemberStatus {
   [[nodiscard]] bool has_member() const { return !absence_; }  // this node runs a member
   // The reason why no member runs on this node; empty if a member runs or the reason is unknown.
   [[nodiscard]] std::string absence() const { return absence_.value_or(""); }
-  // Why the node is not ready, whatever its members report (net::NodeStatus::problem); empty if there is no reason.
+  // A problem of the node itself, not of a member, that keeps it from being ready (net::NodeStatus::problem), or empty.
   [[nodiscard]] const std::string& node_problem() const { return node_problem_; }
   [[nodiscard]] bool leads() const { return has_member() && member_.is(net::MemberRole::leader); }
   // True if the member answers in time, and has every revision that clients have seen.
@@ -73,7 +73,7 @@ class MemberStatus {
   // Schedules a check of the member within a second.
   void suspect();
   void note_current() { is_current_ = true; }
-  // Calls `listener` whenever the status may have changed, until `life` is over. It must not call listen().
+  // Calls `listener` whenever the status may have changed, until `life` is over. `listener` must not call listen().
   void listen(node::Lifetime::Watch life, std::function<void()> listener);
 
  private:
@@ -111,8 +111,8 @@ class MemberStatus {
   std::optional<Instant> checked_;  // when the last check began; nullopt while a check runs
   Instant due_ = Instant::never();  // when the next check is due
   node::TimerId timer_;
-  // The number in the host's last status report, which changes with the member's status (net::AwaitStatus). nullopt
-  // while the request for the next report is in flight.
+  // The stamp of the host's last reply to net::AwaitStatus. The host changes the stamp whenever the member's status
+  // changes. nullopt while the next such request is in flight.
   std::optional<raft::Index> stamp_ = raft::Index{};
 };
 

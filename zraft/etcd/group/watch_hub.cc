@@ -21,8 +21,7 @@ constexpr Duration shrinking_pause_of_watch = Duration::microseconds(200);
 // Failing reads are logged only after they have failed for this long, so that a mere election causes no warning.
 constexpr Duration silent_failures = Duration::seconds(2);
 constexpr Duration warning_interval = Duration::seconds(20);
-// Watches that lag by about the same number of revisions share a read of the history. For that grouping, any smaller
-// lag is rounded up to this number.
+// Watches with a similar lag share a read of the history. All lags up to this many revisions count as equal.
 constexpr std::int64_t few_revisions = 1'000;
 constexpr std::size_t reads_max = 8;  // limit for history reads in flight
 // A page of changes counts as small up to 1/16 of `page_bytes`. Small pages are still delivered when memory is short.
@@ -419,8 +418,8 @@ void WatchHub::on_history(const std::shared_ptr<Reader>& reader, Answer answer) 
 }
 
 // Called when the revision that `reader` needs next has been compacted. Ends the watches that need that revision, and
-// moves the watches that start later to new readers. The member may still have some revisions below `compacted`,
-// because it frees them later. So each start revision below `compacted` is tried by a reader of its own.
+// moves the other watches to new readers. A watch that starts below `compacted` may still succeed, because the member
+// frees compacted revisions with a delay. So each such start revision gets its own reader.
 void WatchHub::on_history_compacted(Reader& reader, kv::Revision compacted) {
   Numbers lost;
   std::map<kv::Revision, std::shared_ptr<Reader>> later;
@@ -472,9 +471,9 @@ void WatchHub::move_on(const std::shared_ptr<Reader>& reader, const kv::Changes&
   if (begins_feed) read_feed(wanting_previous_ != 0);
 }
 
-// Called if there is not enough memory for the page of changes that `reader` has read. `audiences` has the watches of
-// each key range with changes in that page. Moves half of them to a new reader, so that both read smaller pages. After
-// repeated splits, only the watches with large events wait. If a split cannot help, the whole reader waits.
+// Splits `reader` in two, because the page of changes that it has read does not fit into memory. `audiences` groups the
+// page's watches by key range. Half of these groups move to a new reader, so both readers get smaller pages. After
+// repeated splits, only the watches with large events wait. If a split cannot help, the whole reader waits for memory.
 void WatchHub::split_or_wait(const std::shared_ptr<Reader>& reader, const std::vector<Audience>& audiences) {
   const bool is_alone = audiences.empty() || audiences.front().watches.size() == reader->watches.size();
   if (is_alone || is_out_of_memory()) return wait_for_memory(reader);
@@ -538,9 +537,9 @@ void WatchHub::shrink_cover() {
   }
 }
 
-// Reads the next page of new changes for the watches that have caught up, limited to the key ranges in `cover_`. If a
-// new watch enlarges `cover_` during the read, the answer may lack that watch's changes. The read is then repeated for
-// all keys (`of_all_keys`). Repeating it only for the enlarged ranges would let each further watch force another retry.
+// Reads the next page of new changes in the key ranges of `cover_`, for the watches that have caught up. If a new watch
+// enlarges `cover_` during the read, the answer may lack that watch's changes, so the read is repeated. The repeated
+// read covers all keys (`of_all_keys`), so that further new watches cannot force it to be repeated again.
 void WatchHub::read_feed(bool with_previous, bool of_all_keys) {
   if (fed_.is_empty() || !feed_) return feed_.reset();
   shrink_cover();
@@ -592,8 +591,8 @@ void WatchHub::on_feed(Answer answer, bool has_previous, bool has_all_keys) {
                               });
   if (needs_previous && !has_previous) return read_feed(true, has_all_keys);
   give_feed(audiences, std::move(*read));
-  // Between revisions, previous values are read if any watch wants them. In the middle of a revision that spans several
-  // pages, such as a range deletion, they are read only if a watch that got events from the last page wants them.
+  // Normally the next read fetches the keys' previous values if any watch wants them. If the read continues a revision
+  // that spans several pages, such as a range deletion, only the watches with events in the last page are considered.
   read_feed(feed.passed == 0 ? wanting_previous_ != 0 : needs_previous);
 }
 

@@ -32,15 +32,14 @@
 namespace zraft::etcd {
 
 struct WatchHubOptions {
-  // The memory limit for the changes that watchers still hold because their clients have not read them. A single
-  // revision counts for at most half of the limit, so one slow client cannot use it up and block the others. Small
-  // pages of changes are still delivered until the limit is exceeded by 50%.
+  // The memory limit for changes that clients have not read yet. Small pages of changes may exceed it by up to 50%. A
+  // single revision is charged at most half of the limit, so that one slow client cannot block the others.
   node::Allowance kept_bytes = std::size_t{256} << 20;
   std::uint32_t page_bytes = 1U << 20;
   LogSink log = {};
-  // The memory limit for very large revisions, which stay in memory until they are completely read. It counts the bytes
-  // by which a revision exceeds half of `kept_bytes`. Above this limit, the watches that receive the revision end as if
-  // it were compacted, so their clients list the keys again.
+  // The memory limit for very large revisions, which stay in memory until they are completely read. A revision is
+  // charged here for its bytes beyond half of `kept_bytes`. If they do not fit, the revision's watches end as if it
+  // were compacted, so their clients list the keys again.
   node::Allowance revision_bytes = {};
 };
 
@@ -72,8 +71,8 @@ class WatchHub {
   class Watcher {
    public:
     virtual ~Watcher() = default;
-    // Returns false if the client has too many unread events; the watch then pauses until resume(). A watch never
-    // pauses after an unfinished part.
+    // Returns false if the client has too many unread events. The watch then pauses until resume(), unless
+    // `part.is_unfinished` is set.
     virtual bool on_changes(const Part& part) = 0;
     // Called when the watch has ended because of a compaction. Revisions before `compacted` can no longer be read.
     virtual void on_compacted(kv::Revision compacted) = 0;
@@ -104,7 +103,7 @@ class WatchHub {
   std::uint64_t add(Subscription wanted, Watcher& watcher);
   void remove(std::uint64_t watch);
   void resume(std::uint64_t watch);
-  // Returns the revision up to which the watch has got all changes; 0 if the watch reads the history or has ended.
+  // Returns the revision up to which the watch has got all changes; 0 if the watch is still catching up or has ended.
   [[nodiscard]] kv::Revision reached(std::uint64_t watch) const;
   [[nodiscard]] bool is_short_of_memory() const { return kept().used() >= kept().size(); }
   [[nodiscard]] bool has_much_memory() const { return kept().used() < kept().size() / 2; }
@@ -143,8 +142,7 @@ class WatchHub {
     [[nodiscard]] bool is_empty() const { return by_length_.empty(); }
     // Returns the watched ranges, sorted and merged as in a KeyCover. Ranges with a gap between them stay apart.
     [[nodiscard]] std::vector<kv::KeyRange> cover() const;
-    // Removes the changes that concern no watch. Returns, for each watched range with changes, its watches and the
-    // positions of its changes.
+    // Removes the changes that concern no watch. Returns one Audience for each watched key range that has changes.
     [[nodiscard]] std::vector<Audience> keep_wanted(std::vector<kv::ChangeOfKey>& changes) const;
 
    private:

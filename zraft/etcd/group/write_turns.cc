@@ -13,10 +13,9 @@ void WriteTurns::add(const Flow& flow, Write write) {
   release({});
 }
 
-// In an overload, the writes that are next in the queue are close to their deadlines. If they were sent anyway, all
-// would be applied, but none answered in time. So a write is sent only if its remaining time is at least 1.5 times
-// `took`, the last write's latency. With nothing in flight, any write is sent, because the latency would otherwise
-// never be measured again.
+// Sends the next writes, but fails those whose remaining time is less than 1.5 times `took`, the last write's latency.
+// Otherwise, in an overload, every write would be applied but answered too late. The rule is skipped while nothing is
+// in flight, so that the latency is measured again.
 void WriteTurns::on_ended(std::size_t bytes, Duration took) {
   bytes_in_flight_ -= bytes;
   window_.on_ended(loop_.turn_time(), delay_);
@@ -37,8 +36,8 @@ Result<> WriteTurns::check(const Write& write, Duration time_needed) const {
   return {};
 }
 
-// Sends waiting writes while they fit into the window. A nested call, from Write::go_on through on_ended(), returns at
-// once.
+// Sends waiting writes while they fit into the window. If a Write::go_on callback re-enters this function through
+// on_ended(), the inner call does nothing.
 void WriteTurns::release(Duration time_needed) {
   if (std::exchange(is_releasing_, true)) return;
   while (!waiting_.empty() && window_.has_room_for(waiting_.front().bytes, bytes_in_flight_)) {

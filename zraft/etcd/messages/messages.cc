@@ -46,9 +46,9 @@ Status check_sizes(const pb::TxnRequest& request, int operations_left) {
   return {};
 }
 
-// The keys that a list of operations writes. No key may be put twice, or put and deleted, unless the two operations are
-// in different branches of one inner transaction. Like etcd, the check ignores deletions of open-ended ranges: such a
-// deletion and a put of the same key take effect in their order.
+// The keys that a list of operations writes, collected to detect conflicts. A put conflicts with another put or a
+// deletion of the same key, unless the two are in different branches of one inner transaction. As in etcd, the deletion
+// of an open-ended range conflicts with nothing.
 struct WrittenKeys {
   std::set<std::string_view> puts;
   KeySet deletions;
@@ -85,9 +85,9 @@ bool collect(const google::protobuf::RepeatedPtrField<pb::RequestOp>& operations
   });
 }
 
-// Returns a comparison that behaves as etcd does for an unknown `target` or `result` (the operator). For an unknown
-// target, etcd treats the operands as equal. An unknown operator is true, unless it compares the value of a missing
-// key. The replacement names the same keys, so that the caller still needs the right to read them.
+// Replaces a comparison whose `target` or `result` (the operator) is unknown with one that has the same outcome as in
+// etcd. With an unknown target, the operands count as equal. With an unknown operator, the comparison holds, except on
+// the value of a missing key. The replacement names the same keys, so the caller still needs the right to read them.
 kv::Comparison replacement_of_unknown(const pb::Compare& compare) {
   kv::Comparison writes{.keys = range_of(compare.key(), compare.range_end()), .is = kv::Comparison::Is::greater};
   if (compare.target() == pb::Compare::VALUE) return writes;

@@ -271,8 +271,8 @@ void GatewayCall::begin_parts_of(const Pieces& whole) {
   if (!is_finished()) begin_json(size_of(whole), line_bytes_of(whole));
 }
 
-// In a stream, each answer is one line of JSON and one HTTP chunk, even if it is written in several parts. Returns the
-// size of that line. Returns 0 for a unary call, which sends each part as a separate chunk.
+// Returns the size of the HTTP chunk for `answer`. A streaming call sends each answer as one line of JSON in one chunk.
+// Returns 0 for a unary call, whose answer may span several chunks.
 std::size_t GatewayCall::line_bytes_of(const Pieces& answer) const {
   return is_stream_ ? line_begin.size() + json_size_of(*method_->answer, answer) + line_end.size() : 0;
 }

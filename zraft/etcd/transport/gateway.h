@@ -58,7 +58,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
  private:
   struct Waiting {
     http::Backlog encoded;
-    // The size of the one HTTP chunk for this answer's JSON. If 0, each converted part is sent as a separate chunk.
+    // If not 0, this answer's JSON is sent as a single HTTP chunk of this size. If 0, it is sent in several chunks.
     std::size_t line_bytes = 0;
   };
 

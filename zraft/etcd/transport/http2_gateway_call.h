@@ -51,8 +51,8 @@ class Http2GatewayCall final : public Http2Stream, public http::HttpAnswer {
   // The memory of this stream and its headers, as reported to Http2Session::count_received(). 0 while `call_` runs,
   // because `call_` has its own reservation.
   std::size_t overhead_ = 0;
-  // The size of the partly received body, as reported to Http2Session::count_received(). 0 once the request has a
-  // memory reservation or waits for one, because the body is then counted there.
+  // The size of the partly received body, as reported to Http2Session::count_received(). 0 while the request has a
+  // memory reservation or waits for one, because the body then counts as admitted or waiting bytes.
   std::size_t counted_ = 0;
   std::optional<std::size_t> length_;  // the value of Content-Length, if the client sent it
   bool is_complete_ = false;

@@ -23,10 +23,10 @@ namespace {
 constexpr std::int32_t connection_window = 16 << 20;
 constexpr std::uint64_t cancelled_burst = 20'000;
 constexpr std::uint64_t cancelled_per_second = 2'000;
-// Go's gRPC sizes its flow-control window with pings that have this content (BDP, bandwidth-delay product). It sends a
-// new ping with the first answer after each acknowledgement, which costs up to two more packets per request. So the
-// server delays the acknowledgement until the next check(). It acknowledges earlier once it has sent `probe_bytes` of
-// answers, a quarter of the client's initial window. Less data would not make the client enlarge its window.
+// The content of a BDP (bandwidth-delay product) ping, with which a Go gRPC client sizes its flow-control window. The
+// client keeps sending such pings as fast as they are acknowledged, which costs up to two more packets per request. So
+// the server delays the acknowledgement until the next check(), or until it has sent `probe_bytes` of answers. That is
+// a quarter of the client's initial window; less data would not make the client enlarge its window.
 constexpr std::array<std::uint8_t, 8> probe_content = {2, 4, 16, 16, 9, 14, 7, 7};
 constexpr std::size_t probe_bytes = std::size_t{16} << 10;
 
@@ -270,10 +270,10 @@ bool Http2Session::is_over() const {
   return nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0;
 }
 
-// Called when the connection has sent nothing for `hold_time`, because the service is not ready. A gRPC client sends no
-// call before it has the server's SETTINGS, but reports an error if they never come. So the server now sends SETTINGS
-// and GOAWAY. The client reconnects, at most once per `hold_time`, and keeps its calls queued or sends them to other
-// nodes. A client that has sent requests without waiting for SETTINGS gets its answers.
+// Ends the server's silence on this connection if the service is still not ready after `hold_time`. A gRPC client
+// reports an error if the server's SETTINGS never come, so the server now sends SETTINGS and GOAWAY. The client then
+// reconnects, and keeps its calls queued or sends them to other nodes. A client that has already sent requests, without
+// waiting for SETTINGS, gets its answers.
 void Http2Session::end_hold() {
   hold_ = nghttp2_session_get_last_proc_stream_id(session_) == 0 ? Hold::dismisses : Hold::serves;
   drain_clients();

@@ -82,8 +82,8 @@ class Http2Session final : public http::Protocol {
   std::uint64_t last_turn_ = 0;
   // Unsent bytes of answers. Excludes buffers that several answers share, which their creator accounts for.
   std::size_t unsent_bytes_ = 0;
-  std::size_t sent_since_probe_ = 0;  // bytes of answers sent since the ping of `has_probe_` was last acknowledged
-  // True while the server delays the acknowledgement of a ping with which Go's gRPC sizes its flow-control window.
+  std::size_t sent_since_probe_ = 0;  // bytes of answers sent since answer_probe() last acknowledged a ping
+  // True while the server withholds the acknowledgement of a BDP ping. Go's gRPC sizes its window with such pings.
   bool has_probe_ = false;
   bool has_settings_ = false;  // the client's SETTINGS frame has arrived
   Duration age_;

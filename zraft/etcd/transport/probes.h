@@ -20,8 +20,7 @@ struct Health {
   std::string local_reads = {};  // why serializable reads cannot be answered here
   std::string leader = {};       // why requests that need a leader cannot be answered
   bool is_learner = false;
-  // Why the no_space alarm is reported. Empty if the alarm is the one recorded in the store, which needs no
-  // explanation.
+  // The cause of the no_space alarm. Empty if the alarm comes from the store's own list of alarms.
   std::string alarm_reason = {};
 
   // Returns why clients should use another node, or an empty string if this node is healthy.

@@ -17,8 +17,8 @@
 namespace zraft::etcd {
 namespace {
 
-// A reused message keeps the memory of its strings, also of those that later requests do not use. So it is replaced
-// when the requests that were parsed into it exceed this size together.
+// Method::request is replaced after this many bytes of requests in total have been parsed into it. That frees memory,
+// because a reused protobuf message keeps the capacity of all its strings.
 constexpr std::size_t kept_max = std::size_t{64} << 10;
 // The memory that a unary call with a small request takes, summed over all layers of the server.
 constexpr std::size_t unary_call_bytes = std::size_t{3} << 10;

@@ -105,9 +105,9 @@ class Service final : public http::Application {
   [[nodiscard]] bool has_lost_leader();
   [[nodiscard]] bool lacks_leader();  // like has_lost_leader(), but without waiting for Limits::time_without_leader
 
-  // Returns true while the service is not ready: it was started with ServiceOptions::is_held, and release() has not
-  // been called. Until then it sends nothing in HTTP/2, like an etcd that is not ready, so gRPC clients wait or use
-  // other nodes. A true result also registers `connection`, so that release() flushes it. forget() undoes that.
+  // Returns true if `connection` must stay silent because the service is not ready: ServiceOptions::is_held is set, and
+  // release() has not been called. The silence makes gRPC clients wait or use other nodes, as with etcd. If the result
+  // is true, `connection` is registered, and release() will flush it. forget() removes the registration.
   [[nodiscard]] bool holds(http::ConnectionControl& connection);
   void forget(http::ConnectionControl& connection) { held_.erase(&connection); }
   void release();
@@ -127,8 +127,8 @@ class Service final : public http::Application {
                                                  std::size_t others) const;
 
   void destroy_later(std::unique_ptr<Call> call);
-  // Destroys the ended calls at once. Normally a later task does that, but it would run after the objects that the
-  // calls use are gone.
+  // Destroys the ended calls at once. The task that destroy_later() has posted would run too late, when the objects
+  // that those calls use are already gone.
   void on_stopped() override;
 
  private:

@@ -18,8 +18,8 @@ constexpr std::int64_t attempts_of_role_change = 10;
 
 }  // namespace
 
-// The node joins as a learner, so that `_roles` keeps its majority if the node fails. The node may still hold an old
-// member from an earlier time in `_roles`. Listing the node in `.gone` replaces that member.
+// The node joins as a learner, so that `_roles` keeps its majority if the node fails. The node is also listed in
+// `.gone`, which replaces any old member that the node may have from an earlier time in `_roles`.
 Error RoleMembers::enrol(const raft::Member& member) {
   if (!host_.seams.front().names_nodes) return roles::has_no_roles(member);
   const std::string& peer = member.peer;
@@ -55,9 +55,8 @@ Error RoleMembers::retire(const std::string& node) {
   return refusal(node, "first loses its rights, because it leaves the group _roles");
 }
 
-// Gives `node` the role retired_node(). `read` holds the current roles; the function adds the new one and writes them
-// back. If the roles have changed since the read, the write has no effect, and the next attempt to remove the node
-// calls retire() again.
+// Adds the role retired_node() for `node` to the roles in `read`, and writes them back. The write has no effect if the
+// roles have changed since the read. The next attempt to remove the node then calls retire() again.
 void RoleMembers::add_role(const std::string& node, const client::Repeated& read) {
   const auto* const data = std::get_if<net::Data>(&read.reply.body);
   if (read.reply.error.code != Code::ok || data == nullptr) return end(node, std::unexpected(read.reply.error), {});

@@ -23,11 +23,11 @@ class RoleMembers {
  public:
   explicit RoleMembers(const HostParts& parts) : parts_(parts) {}
 
-  // Starts to add the node of `member` to the group `_roles`. Until the node has joined, the caller must refuse to add
-  // `member` to any other group. Returns the error for that refusal.
+  // Starts to add the node of `member` to the group `_roles`. A node must be in `_roles` before it joins another group.
+  // So the caller must refuse its current request to add `member`, with the error that this function returns.
   [[nodiscard]] Error enrol(const raft::Member& member);
-  // Starts to give a node that leaves `_roles` the role retired_node(), which lets it read the roles if it joins again.
-  // Until the node has that role, the caller must refuse to remove it. Returns the error for that refusal.
+  // Starts to give `node` the role retired_node(), which lets it read the roles if it ever rejoins `_roles`. A node
+  // needs that role before it leaves `_roles`. So the caller must refuse the removal for now, with the returned error.
   [[nodiscard]] Error retire(const std::string& node);
   // Called when another group has committed this membership. Promotes learners of `_roles` if `_roles` would otherwise
   // survive fewer failures than that group.

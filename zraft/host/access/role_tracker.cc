@@ -71,8 +71,8 @@ Result<> RoleTracker::open() {
   return {};
 }
 
-// Called when the shards have loaded. Polls the other nodes of this node's groups for `_roles`, because the disk of
-// this node may be a copy from before any roles were set.
+// Called when the shards have loaded. Asks the other nodes of this node's groups whether the group `_roles` exists.
+// This node cannot rely on its own disk, which may have been restored from a time before any roles were set.
 void RoleTracker::on_loaded() {
   if (!is_starting_) return;
   is_polling_ = true;
@@ -93,7 +93,7 @@ void RoleTracker::on_loaded() {
 
 void RoleTracker::on_report(roles::KnownRoles own) {
   const bool has_started = own.state == State::unknown && !own.hosts.empty();
-  // An additional member of `_roles` is starting here, and does not know the roles yet. Keeps the known roles.
+  // Keeps the known roles if the report comes from a newly started member of `_roles`, which has not read them yet.
   if (has_started && own_.state == State::known) return;
   if (own_.state == State::known) from_others_ = {.hosts = own_.hosts};
   own_ = std::move(own);
@@ -158,8 +158,8 @@ void RoleTracker::meet(const std::string& address) {
   if (net::parse_address(address)) met_.insert(address);
 }
 
-// True if a majority of `others`, including this node if `counts_self`, has answered the last poll. That is enough: if
-// a working group on these nodes has roles, any majority of the nodes includes one that knows the roles.
+// True if a majority of the nodes has answered the last poll. The nodes are `others`, and this node if `counts_self`. A
+// majority is enough: if the nodes run a working group with roles, every majority has a node that knows the roles.
 bool RoleTracker::has_heard_majority(const std::vector<std::string>& others, bool counts_self) const {
   const auto heard = std::ranges::count_if(others, [this](const std::string& one) { return heard_.contains(one); });
   return others.empty() || (2 * heard) + (counts_self ? 1 : 0) > std::ssize(others);
@@ -210,9 +210,9 @@ bool RoleTracker::is_destroyed(raft::GroupId group) const {
   return formations_.destroyed(roles::roles_group) == directories::PeerKey{group, {}};
 }
 
-// True if `row` belongs to the `_roles` group whose roles this node's member has read, or to a group recovered from
-// that one. Also true if this node has read no roles. The check is needed because somebody may have created a second
-// group named `_roles` on empty nodes.
+// True if `row` belongs to this node's own `_roles` group, or to a group recovered from it. Always true if this node
+// has read no roles yet. The name alone proves nothing, because somebody may have created a second `_roles` on empty
+// nodes.
 bool RoleTracker::is_own_group(const net::PeerStatus& row) const {
   return own_.roles.empty() || row.group_id == own_.group || raft::continues(row.membership, own_.group);
 }
@@ -235,9 +235,9 @@ bool RoleTracker::has_ended(const Rows& rows) const {
   return is_gone || are_all_destroyed;
 }
 
-// Sets `rival_` if a second group named `_roles` lists this node as a voter, and runs on more nodes than this node's
-// own `_roles` group. Any group can list this node as a learner, so such a listing counts only if the own group runs on
-// this node alone.
+// Looks for a second group named `_roles` that runs on more nodes than this node's own `_roles`, and stores it in
+// `rival_`. The second group must list this node as a voter, because any group can list any node as a learner. If this
+// node's own `_roles` runs on no other node, being listed as a learner is enough.
 void RoleTracker::find_rival(const Rows& rows) {
   std::map<raft::GroupId, std::set<std::string>> nodes{{own_.group, {host_.options.name}}};
   const raft::Membership* own = nullptr;
@@ -274,8 +274,8 @@ void RoleTracker::take(const Rows& rows) {
   for (const client::MemberStatus& row : rows) {
     const net::PeerStatus& copy = row.status;
     if (row.error.code != Code::ok || is_candidate(copy) || copy.is(net::MemberRole::removed)) continue;
-    // Ignores the members of a minority that has missed the destruction of `_roles`. A leader still counts, because it
-    // shows that the destruction has failed.
+    // Ignores members that have missed the destruction of `_roles`. A leader is not ignored, because a group that still
+    // has a leader has survived the destruction.
     const bool is_left_over =
         is_destroyed(copy.group_id) && member_addresses_.empty() && !copy.is(net::MemberRole::leader);
     if (is_left_over || !is_own_group(copy)) continue;
@@ -296,9 +296,9 @@ void RoleTracker::take(const Rows& rows) {
   roles::KnownRoles found = roles::unknown_roles_of(group.group_id, group.membership);
   if (found.addresses.empty()) found.addresses.insert(best->address);
   if (!is_new) set_guarded(found.addresses);
-  // An earlier poll may have recorded that the cluster has roles (set_guarded()), because a member that is still
-  // loading looks like a member of an established group. If the group turns out to be new, that record is removed here.
-  // Otherwise this node would refuse the client that creates the group, and the group would never get a leader.
+  // If `_roles` turns out to be new, undoes the set_guarded() of an earlier poll. That poll may have mistaken a member
+  // that was still loading for a member of an established group. A node that stayed guarded would refuse the client
+  // that is creating `_roles`, and the group would never get a leader.
   const auto is_silent_member = [this](const client::MemberStatus& row) {
     return member_addresses_.contains(row.address) && row.error.code != Code::ok && row.error.code != Code::not_found;
   };
@@ -365,8 +365,8 @@ void RoleTracker::end_poll() {
   const bool is_settled = (own_.state == State::known && !rival_) || roles_.state == State::off;
   if (is_settled && waiting_.empty()) met_.clear();
   if (!is_settled || is_due_) poll_soon(waiting_.empty() ? roles_pause : Duration{});
-  // Posted, because the task may destroy `client_`, whose callback is running now. The client is destroyed when no
-  // further poll is due, so that the node keeps no idle connections.
+  // Destroys `client_` if no further poll is due, so that the node keeps no idle connections. This must happen in a
+  // posted task, because a callback of `client_` is running now.
   loop_.post([this, life = lifetime_.watch(), served = std::exchange(served_, {})]() mutable {
     if (life.is_over()) return;
     if (!is_polling_ && timer_ == node::TimerId{}) client_.reset();

@@ -55,8 +55,8 @@ class RoleTracker {
   // authentication was off at that time.
   [[nodiscard]] bool was_root(raft::GroupId group, const node::Principal* client) const;
 
-  // True if the request starts a member and must first wait in after_poll(), because the other nodes of its group may
-  // have roles.
+  // True if the request would start a member, and this node must first poll the group's other nodes to learn whether
+  // they have roles. The caller then delays the request with after_poll().
   [[nodiscard]] bool must_ask_before(const net::RequestBody& request);
   // True from the time the shards have loaded until the first poll of the other nodes ends.
   [[nodiscard]] bool is_starting() const { return is_starting_ && !parts_.shards.is_loading(); }
@@ -114,13 +114,13 @@ class RoleTracker {
   // answered. The list is then cleared.
   std::vector<std::string> awaited_;
   std::map<raft::GroupId, std::set<std::string>> roots_;  // etcd's root users; no entry if authentication is off
-  // Set if a second group named `_roles` lists this node, and is larger than this node's own (rule 7 above).
+  // Set if this node is listed in a second group named `_roles` that is larger than the node's own `_roles` group.
   std::optional<roles::KnownRoles> rival_;
   raft::NodeId own_id_;  // the random id for this node's next member of `_roles`
   Instant polled_at_;
   bool had_member_ = false;  // whether this node had a member of `_roles`; saved in `zraft.guarded`
-  // True while this node's request to replace its lost member of `_roles` by one with `own_id_` may still take effect.
-  // No other member of `_roles` may start here meanwhile.
+  // True while a request to replace this node's lost member of `_roles` may still take effect. The new member will have
+  // the id `own_id_`. No other member of `_roles` may start here meanwhile.
   bool is_replacing_ = false;
   bool is_starting_ = false;
   bool is_polling_ = false;

@@ -16,13 +16,13 @@ namespace {
 
 constexpr Duration formation_pause_min = Duration::milliseconds(10);
 constexpr Duration formation_pause = Duration::milliseconds(100);
-// The longest pause between two polls of a group is at least this value times the number of groups being formed.
+// With many groups being formed, the limit on the pause between two polls grows to this much for each group.
 constexpr Duration formation_pause_for_each = Duration::milliseconds(1);
 constexpr Duration formation_pause_for_operator = Duration::seconds(1);
 constexpr Duration pause_after_disk_error = Duration::seconds(5);  // before the next attempt
 constexpr Duration wait_reminder = Duration::seconds(30);
-// How long this node keeps trying to form a group after another node's EnsureGroup request. The sender repeats the
-// request.
+// How long this node keeps trying to form a group after another node has asked for it with EnsureGroup. The other node
+// repeats its request to extend this time.
 constexpr Duration remote_request_lifetime = Duration::seconds(10);
 constexpr std::int64_t attempts_of_a_client = 10;
 constexpr std::size_t answers_max = 1'000;  // the limit on EnsureGroup requests that wait for one group
@@ -44,8 +44,8 @@ std::string words_of(const Step& step) {
   return std::holds_alternative<GiveWay>(step) ? "its member gives way" : "";
 }
 
-// Returns the member's name with the address at which it has answered. A member without a leader reports only the
-// address under which its group lists it, which may differ.
+// Returns "NAME@ADDRESS" with the address at which the member has actually answered. `member.peer` may have another
+// address, because a member without a leader reports the address from its group's membership.
 std::string peer_as_reached(const Survey& survey, const net::PeerStatus& member) {
   const auto is_it = [&member](const auto& row) { return row.group_id == member.group_id && row.self == member.self; };
   for (const auto& [address, rows] : survey.at) {
@@ -151,8 +151,8 @@ void Formations::on(const net::EnsureGroup& body, Answer answer) {
   }
   if (!good) return answer(reply_of(good));
   const Shared formation = is_new ? begin(desired) : known->second;
-  // If this node has asked for the group itself, its description of the group takes precedence over the one in another
-  // node's request. The exception is `is_renewed`: the group was destroyed here, and the request may create it again.
+  // Another node's request does not override a description of the group that this node has given itself. The exception
+  // (`is_renewed`) is a request that may create the group again after it was destroyed here.
   const bool is_renewed = body.may_begin_again && (body.is_lasting ? destroyed_.is_recent(body.group)
                                                                    : destroyed_.find(body.group).has_value());
   if (is_new || formation->until || (formation->prepare ? is_renewed : body.is_lasting)) {
@@ -367,8 +367,8 @@ void Formations::start(const Shared& formation, const net::StartPeer& peer) {
                         }));
 }
 
-// Asks the group to replace this node's lost member. First makes sure that the address listed for that member has been
-// queried, because another node with the same name may be running there.
+// Asks the group to replace this node's lost member. If the lost member's address has not been polled yet, polls it
+// first, because another node with this node's name may be running there.
 void Formations::take(const Shared& formation, const Replace& step) {
   if (!formation->asked.contains(net::address_in(step.lost_peer))) return poll(formation);
   const auto then = [this, step](const Shared& it, const net::Reply& reply) {
@@ -397,9 +397,9 @@ void Formations::take(const Shared& formation, const GiveWay& step) {
       while_formed(formation, [this](const Shared& it, const net::Reply& /*reply*/) { take(it, Wait{}); }));
 }
 
-// Called when the node at `address` runs a copy of this node's data directory. Marks each local member as removed that
-// the other node runs too. Does nothing if one of these members has a newer log here than there, because this node may
-// then be the original, at a new address.
+// Gives way to the node at `address`, which runs a copy of this node's data directory. Each member that runs on both
+// nodes is marked as removed here. Nothing is removed if any such member has a newer log here, because this node may
+// then be the original.
 void Formations::yield_to_twin(const std::string& address) {
   const auto yield = [this](const Statuses& twins, const net::Reply& reply) {
     const auto* const own = std::get_if<net::Status>(&reply.body);
@@ -428,9 +428,9 @@ void Formations::take(const Shared& formation, const Wait& step) {
   // Only a leader is sure to know the current membership.
   const bool is_sure = step.about.is(net::MemberRole::leader);
   const bool is_on_purpose = step.what >= For::removed || (step.what == For::second_addition && is_sure);
-  // True if the leader shows that this node is not meant to be a member. The caller of EnsureGroup must get that
-  // result. If no request is waiting now, the formation is kept until the caller repeats its request, which it does
-  // periodically. A new formation would have to find the leader again.
+  // True if the leader shows that this node is not meant to be a member. The formation then ends, but only when an
+  // EnsureGroup request is waiting to receive that result. Otherwise the formation is kept for the caller's next retry,
+  // because a new formation would have to find the leader again.
   const bool needs_no_member = !formation->prepare && step.what == For::addition && is_sure;
   if (needs_no_member && !formation->answers.empty()) return end(formation, {});
   const bool is_settled = needs_no_member || (!formation->prepare && is_on_purpose);
@@ -439,14 +439,14 @@ void Formations::take(const Shared& formation, const Wait& step) {
   const auto announced = announced_.find(formation->desired.group);
   if (announced != announced_.end()) {
     announced->second = candidate_of(formation->desired);
-    // This node has seen a group of this name in use, so it must not help to found a second one. A founder counts only
-    // the waiting nodes that report its cluster id in `group_id`, so that field is cleared.
+    // This node has seen a group of this name in use, so it must not help to found a second one. Clearing `group_id`
+    // prevents that, because a founder counts only the waiting nodes whose `group_id` matches its cluster id.
     if (!formation->used_at.empty()) announced->second.group_id = {};
     announced->second.addition = step.addition;
     announced->second.problem = "it waits to join its cluster" + (words.empty() ? "" : ": " + words);
   }
-  // The wait of a front end is logged at once, because its operator watches the log. The wait of a program that embeds
-  // the library is logged only after a delay, because most such waits are short.
+  // A formation that a front end has requested logs its wait at once, because an operator watches that log. For a
+  // program that embeds the library, the message is delayed, because most of its waits are short.
   const bool is_early = (!formation->prepare && !is_on_purpose) || step.what == For::leader || words != formation->step;
   const bool is_due = formation->logged_at ? !is_on_purpose && loop_.now() - *formation->logged_at >= wait_reminder
                                            : !is_early || loop_.now() - formation->step_since >= forming_delay * 3;
