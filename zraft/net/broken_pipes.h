@@ -32,9 +32,8 @@ void without_sigpipe(Write write) {
   errno = cause;
 }
 
-// Writes the text to stderr, unless the program has closed stderr. A socket or file of zraft may then have become
-// descriptor 2, and must not get the text. FD_CLOEXEC reveals that case: zraft sets it on all its descriptors, and a
-// real stderr normally lacks it.
+// Writes the text to stderr, unless the program has closed stderr. Descriptor 2 may then be a socket or file of zraft.
+// Such a descriptor is recognised by FD_CLOEXEC, which zraft always sets and a real stderr normally lacks.
 inline void write_to_stderr(std::string_view text) {
   if (::fcntl(STDERR_FILENO, F_GETFD) != 0) return;
   without_sigpipe([text]() mutable {

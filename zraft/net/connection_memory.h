@@ -12,8 +12,8 @@ constexpr std::size_t connection_bytes = std::size_t{6} << 10;
 constexpr std::size_t tls_connection_bytes = std::size_t{24} << 10;
 constexpr std::size_t http2_connection_bytes = std::size_t{24} << 10;
 
-// The error text for a connection or a watch that is ended because the node's key-value stores have grown and need its
-// memory (node::Allowance::surplus).
+// The error text for a connection or watch that the node ends to free memory for its growing key-value stores
+// (node::Allowance::surplus).
 constexpr const char* stores_need_memory = "the stores need its memory; give this node more, or use another node";
 
 }  // namespace zraft::net

@@ -70,9 +70,9 @@ void Forwarder::send(Sender sender, Lane lane, Request&& request, Answer answer,
   release();
 }
 
-// True if new requests must wait here instead of being queued on the link. That needs both a long send queue on the
-// link and many bytes of unanswered forwarded requests. So a queue that holds only the log entries of other groups does
-// not hold a request back.
+// True if new requests must wait here instead of being queued on the link. They wait only if the link's send queue is
+// long and many bytes of forwarded requests are unanswered. Without the second condition, the log entries of other
+// groups in that queue would be enough to hold requests back.
 bool Forwarder::is_behind(const node::Link& link) const {
   return sent_bytes_ > backlog_max && link.queued_bytes() > backlog_max;
 }
@@ -99,8 +99,8 @@ void Forwarder::release() {
   }
 }
 
-// Passes a reply to its request's Answer callback. The request is removed from `sent_` during the callback, because the
-// callback may send or end other requests, which changes `sent_`.
+// Passes a reply to its request's Answer callback. The request is taken out of `sent_` first, because the callback may
+// change `sent_` by sending or ending other requests.
 Result<> Forwarder::take(const SharedBytes& body) {
   auto reply = decode_reply(*body, version_);
   if (!reply) return fail(reply.error().code, address_ + " sent an invalid " + reply.error().text);

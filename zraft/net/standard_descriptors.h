@@ -7,8 +7,8 @@
 
 namespace zraft::net {
 
-// Opens /dev/null on each closed descriptor from 0 to 2, so that no later file or socket gets that number. Reading such
-// a stdin or writing such a stdout still fails. Call this function first in main().
+// Opens /dev/null on each closed descriptor from 0 to 2, so that no later file or socket gets that number. If stdin or
+// stdout was closed, using it still fails. Call this function first in main().
 void reserve_standard_descriptors();
 
 }  // namespace zraft::net

@@ -25,11 +25,11 @@ constexpr std::size_t small_max = std::size_t{64} << 10;
 // A small connection is never closed to free memory. To count as small, it may use at most `small_max` bytes, and at
 // most 1/`small_share` of the memory limit for all inbound connections.
 constexpr std::size_t small_share = 4'096;
-// Socket buffers count towards the memory limit of a cgroup. So if memory is scarce, the kernel is told to accept only
-// `few_unsent_bytes` per inbound socket. Memory is scarce if the node's limit (node::MemoryAccount) is below
-// `little_memory`. If there is no MemoryAccount, it is scarce if `inbound_bytes_max` is below `low_limit_bytes`.
+// On a node that is short of memory, each inbound socket buffers only `few_unsent_bytes` of output, because socket
+// buffers count towards a cgroup's memory limit. A node without a node::MemoryAccount is short of memory if its
+// `inbound_bytes_max` is below this value.
 constexpr std::size_t low_limit_bytes = std::size_t{64} << 20;
-// A node whose memory limit is below these 2.5 GiB counts as short of memory.
+// A node with a node::MemoryAccount is short of memory if the account's limit is below this value (2.5 GiB).
 constexpr std::int64_t little_memory = std::int64_t{5} << 29;
 constexpr int few_unsent_bytes = 32 << 10;
 // Limits on how much one connection sends at a time, so that the event loop serves other connections too.
@@ -262,8 +262,8 @@ void TcpConnection::flush() {
   on_flushed();
 }
 
-// Closes an inbound connection if the peer stops acknowledging data. The kernel's TCP_USER_TIMEOUT is not used for this
-// on inbound connections, because it would also close one whose peer just reads a snapshot slowly.
+// Closes an inbound connection if the peer stops acknowledging data. TCP_USER_TIMEOUT cannot do this job, because it
+// would also close the connection of a peer that merely reads a snapshot slowly.
 void TcpConnection::watch_delivery() {
   if (!is_inbound_ || !has_short_timeout_ || delivery_timer_ != node::TimerId{}) return;
   EventLoop& loop = shared_->loop;
@@ -285,8 +285,8 @@ void TcpConnection::pause_input(bool is_paused) {
 }
 
 // Reads the available data, in at most `read_turn_max` calls. Returns false if the connection is closed.
-// HTTP connections use smaller reads while inbound connections hold much memory. The reason is that a request that must
-// wait keeps all bytes that were read together with its header.
+// While inbound connections hold much memory, HTTP connections use smaller reads. That limits the memory of a waiting
+// request, which keeps all bytes that were read together with its header.
 bool TcpConnection::read() {
   std::span<char> buffer = shared_->read_buffer;
   if (shared_->settings.is_http && shared_->inbound_bytes > shared_->bytes_max / 4) {
@@ -388,8 +388,8 @@ std::size_t TcpConnection::small_bytes() const { return std::min(small_max, shar
 
 // Updates the memory count of an inbound connection. If all inbound connections together exceed their limit, closes the
 // largest one, unless it is within small_bytes().
-// One connection from another node at a time may hold a large incomplete frame that is not counted. Otherwise an entry
-// that alone exceeds the limit could never arrive, and a leader with more memory would resend it for ever.
+// One large incomplete frame from another node is exempt from the count. Otherwise a log entry larger than the limit
+// could never arrive, and a leader with more memory would resend it for ever.
 void TcpConnection::count_memory() {
   if (!is_inbound_ || is_closed()) return;
   const std::size_t input = memory();
@@ -407,9 +407,8 @@ void TcpConnection::count_memory() {
   (*std::ranges::max_element(shared_->large, {}, &TcpConnection::counted_bytes_))->evict();
 }
 
-// evict() closes a connection to free memory, but the memory is freed only in a later task. Until then, connections
-// could keep evicting each other while the total grows. So once the total exceeds 3/2 of the limit, a connection that
-// wants to grow is evicted itself.
+// If inbound connections use more than 3/2 of their limit, evicts the connection that wants to grow. Evicting other
+// connections would not stop the growth, because evict() frees their memory only in a later task.
 bool TcpConnection::may_grow(std::size_t size) {
   const bool is_overdrawn = (shared_->evicted_bytes + shared_->inbound_bytes) / 3 > shared_->bytes_max / 2;
   if (is_overdrawn && is_inbound_ && !evicted_ && counted_bytes_ + size > small_max) evict();

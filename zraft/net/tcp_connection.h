@@ -50,7 +50,7 @@ struct TcpConnections {
   TcpCalls calls;
   // The buffer for reading several connections in one system call. Each connection gets `part_size` bytes of it.
   const std::unique_ptr<char[]> parts = std::make_unique_for_overwrite<char[]>(TcpCalls::calls_max * part_size);
-  // The connections that wait to send. The pointers are weak, because each connection owns this struct.
+  // The connections that wait to send. Weak pointers avoid a cycle, because the connections own this struct.
   std::vector<std::weak_ptr<TcpConnection>> to_flush;
   std::vector<std::weak_ptr<TcpConnection>> to_read;
   // Scratch lists, used only while `to_flush` or `to_read` is processed. They are members so that they keep their

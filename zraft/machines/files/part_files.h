@@ -60,8 +60,8 @@ constexpr std::uint16_t part_file_version_with_parity = 3;
 [[nodiscard]] std::optional<std::uint64_t> first_change_of(const VersionedMap& values);
 
 // Writes the file `table`, which lists the parts, and then the parts in the order of their names. `values` is a copy of
-// the store's map. It is destroyed before the parts are written, so that it does not keep alive the items that the
-// running store replaces meanwhile. Errors: those of the writer; io (a value cannot be read).
+// the store's map. The copy is destroyed before the parts are written, so that the running store can free the items
+// that it replaces meanwhile. Errors: those of the writer; io (a value cannot be read).
 [[nodiscard]] Result<> write_part_files(VersionedMap values, const PartRules& rules, node::SnapshotWriter& writer);
 struct ReadParts {
   VersionedMap values;

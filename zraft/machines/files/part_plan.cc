@@ -47,8 +47,7 @@ Run written_run(PartRecords records) {
 }
 
 // Decides whether to reuse the part `name` of the previous snapshot, and returns the decision as a Run. `records` are
-// the part's records that the store still has. `size` is the part's file size, minus any parity block that a rewritten
-// part would also need.
+// the part's live records. `size` is the part's file size, without the parity block if every part has one.
 Run run_of_part(PartRecords records, PartName name, std::uint64_t size) {
   if (records.size() == name.records) return {.records = records, .bytes = size, .shared = name};
   Run run{.records = records};
@@ -83,9 +82,9 @@ std::vector<Run> runs_of(PartRecords rest, const std::vector<node::SnapshotPart>
   return runs;
 }
 
-// Returns false if the run's part must be rewritten because the store does not read the run's large values from that
-// file (rule 5 of part_plan.h). The large values of a part always move to disk together, so it is enough to check the
-// first one that is on disk.
+// True if the store reads the run's large values from the run's part, or if they are too few to move to disk. Otherwise
+// the part must be rewritten (rule 5 of part_plan.h). The large values of a part always move to disk together, so it is
+// enough to check the first value that is on disk.
 bool is_read_by_store(const Run& run, const PartRules& rules) {
   std::uint64_t in_memory = 0;
   for (const PartRecord& record : run.records) {
@@ -99,8 +98,8 @@ bool is_read_by_store(const Run& run, const PartRules& rules) {
   return true;
 }
 
-// Limits the disk space of obsolete records (rule 2 of part_plan.h): marks the parts with the smallest share of live
-// records for rewriting. Returns true if it has marked some parts, but the next snapshot must rewrite more.
+// Limits the disk space of obsolete records (rule 2 of part_plan.h) by marking the emptiest parts for rewriting.
+// Returns true if some parts were marked and the next snapshot must rewrite still more.
 bool limit_waste(std::vector<Run>& runs, const PartRules& rules, std::uint64_t free_bytes) {
   std::uint64_t bytes = 0;
   std::uint64_t written = 0;
@@ -148,8 +147,8 @@ std::vector<Run> joined(const std::vector<Run>& runs, std::uint64_t small_bytes)
 }
 
 // Cuts a run of records into parts of about the same size, without splitting a revision. Since group version 11, a long
-// run is cut after every `part_bytes`, whatever its total length. Members that import the same data with logs of
-// different lengths then write identical first parts.
+// run is instead cut after every `part_bytes`, so that the cuts do not depend on the run's length. Members that import
+// the same data then write identical first parts, even if their logs differ in length.
 void cut_run(const Run& run, const PartRules& rules, std::vector<PlannedPart>& parts) {
   const std::uint64_t part_bytes = std::max<std::size_t>(rules.part_bytes, 1);
   const bool is_long = rules.disk != nullptr && run.bytes >= 2 * part_bytes;
@@ -212,8 +211,8 @@ PartPlan plan_parts(PartRecords records, const PartRules& rules, bool has_large_
   }
   const std::uint64_t free_bytes = rules.disk == nullptr ? UINT64_MAX : writer.free_disk_space();
   const bool leaves_waste = limit_waste(runs, rules, free_bytes);
-  // A store with large values takes a snapshot every few MiB. Such a store joins only very small parts, because joining
-  // rewrites them, and most parts should be written only once.
+  // A store with large values joins only very small parts. Such a store takes a snapshot every few MiB, so joining
+  // larger parts would rewrite the same records too often.
   const bool is_frequent = rules.disk != nullptr && has_large_values;
   const std::uint64_t small_bytes = rules.part_bytes / small_parts_in_one / (is_frequent ? small_parts_in_one : 1);
   runs = joined(runs, std::min(small_bytes, free_bytes / small_parts_in_one));

@@ -36,8 +36,8 @@ struct PartRules {
   std::size_t part_bytes = 0;
   // Manages the files of large values. Null before group version 11, because all values then stay in memory.
   std::shared_ptr<ValueDisk> disk = {};
-  // If true, the snapshot frees as much disk space as possible. It rewrites parts until it is at most 1.05 times as
-  // large as its live records (rule 2 above), as far as the free disk space allows.
+  // If true, the snapshot frees as much disk space as possible. Parts are rewritten until the snapshot is at most 1.05
+  // times as large as its live records, provided that the disk has room for the rewriting.
   bool is_tidy = false;
   // True if the parity block of a part may cover its keys as well as its large values (since group version 12).
   bool may_protect_keys = false;
@@ -46,9 +46,8 @@ struct PartRules {
   // `part_bytes` is so small that the block would add too much overhead.
   [[nodiscard]] bool protects_all_parts() const { return may_protect_keys && part_bytes >= 16 * parity_bytes; }
 
-  // The large values of a part move from memory to disk only if they total at least this many bytes. The store keeps
-  // the file of each such part open, so without a minimum, a host with many small groups would need too many open
-  // files.
+  // The large values of a part move from memory to disk only if they total at least this many bytes. This minimum
+  // limits the open files of a host with many small groups, because each part with such values stays open.
   [[nodiscard]] std::uint64_t values_worth_a_file() const { return part_bytes / 1024 + 1; }
 };
 

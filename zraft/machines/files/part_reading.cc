@@ -154,8 +154,8 @@ bool has_possible_past(const CowMap::NewItem& item) {
   return item.create_revision != 0 && item.create_revision <= item.revision && item.writes != 0;
 }
 
-// Passes each record of a part that is not obsolete to `take`, which returns false if the record is invalid. If a
-// transaction wrote a key twice, `take` gets both records.
+// Passes each live record of a part to `take`, which returns false if the record is invalid. If a transaction wrote a
+// key twice, `take` gets both records.
 Result<> read_part(node::SnapshotReader& reader, ListedPart part, const Restoring& restoring,
                    const std::function<bool(const CowMap::NewItem&)>& take) {
   const std::string name = part.name.text();
@@ -259,9 +259,9 @@ Result<> read_first_state(std::span<ListedPart> parts, const Restoring& restorin
 }
 
 // Reads the parts that hold changes of the history, and replays the changes on `values`. A change normally derives
-// `create_revision` and `writes` from the item that it replaces. The changes at the compacted revision read both from
-// their own records instead, because since group version 11 a snapshot may omit the items that they replaced. Requires:
-// `values` has a history.
+// `create_revision` and `writes` from the item that it replaces. Since group version 11, a snapshot may omit the items
+// replaced at the compacted revision, so changes at that revision take both numbers from their own records.
+// Requires: `values` has a history.
 Result<> read_changes(std::span<ListedPart> parts, const Restoring& restoring, VersionedMap& values,
                       node::SnapshotReader& reader) {
   const VersionedMap::Numbers numbers = values.numbers();
@@ -286,8 +286,7 @@ Result<> read_changes(std::span<ListedPart> parts, const Restoring& restoring, V
   for (ListedPart& part : parts) {
     if (Result<> read = read_part(reader, std::move(part), restoring, take); !read) return read;
   }
-  // Restores the history's totals from before the replay. They already included the changes, so the replay has counted
-  // each change twice.
+  // Resets the history's totals to their values before the replay, which already included the replayed changes.
   values.set_numbers(numbers, std::move(values.moments()));
   return {};
 }

@@ -80,9 +80,9 @@ Result<> read_accounts_file(MemoryStore& store, node::SnapshotReader& reader) {
   return {};
 }
 
-// True if the snapshot's part files are much larger than the store's data, so they probably hold many obsolete records.
-// Removing those can take several snapshots (part_plan.h), and the process may have stopped before the last one. A
-// false positive is harmless: the next snapshot corrects it.
+// True if the snapshot's part files are much larger than the store's data, and so probably hold many obsolete records.
+// That happens if the process stopped during a cleanup that takes several snapshots (part_plan.h). A false positive is
+// harmless: the next snapshot corrects it.
 bool may_have_waste(const MemoryStore& store, node::SnapshotReader& reader) {
   std::uint64_t bytes = 0;
   for (const std::string& file : reader.files()) {

@@ -202,8 +202,8 @@ void Evaluator::add_size(const kv::RangeOperation& range) {
   plan_.bytes_read += take(result_size(store_, range, plan_.bytes_max - plan_.bytes_read));
 }
 
-// True if the puts stay within the store's limits. Finding the items that the transaction replaces or deletes takes
-// time, so their size is subtracted only if the puts would not fit otherwise.
+// True if the puts stay within the store's limits. The space that the transaction frees by replacing or deleting items
+// is slow to compute, so it is counted only if the puts would not fit otherwise.
 bool Evaluator::has_room(std::span<const KvItem> puts) {
   Demand demand;
   for (const KvItem& item : puts) {
@@ -269,9 +269,8 @@ kv::PutResult Evaluator::carry_out(const kv::PutOperation& put) {
   return result;
 }
 
-// Deletes the range in batches, and relies on visit() no longer seeing the keys of earlier batches. A store without
-// revisions may delay deletions until the end of the entry. That is safe, because such a store only gets deletions of
-// single keys, which need one batch.
+// Deletes the range in batches. Each batch relies on the deletions of earlier batches being visible at once. A store
+// without revisions may delay deletions, but it only gets deletions of single keys, which need one batch.
 kv::DeleteResult Evaluator::carry_out(const kv::DeleteOperation& erase) {
   kv::DeleteResult result;
   for (bool has_more = true; std::exchange(has_more, false);) {

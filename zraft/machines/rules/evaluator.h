@@ -25,8 +25,8 @@ namespace zraft::machines {
 
 // The size limit of a transaction's result. KvStore::result_limit() may set a lower limit.
 constexpr std::size_t result_bytes_max = std::size_t{32} << 20;
-// The evaluator copies the changes of a log entry into events for watches, up to about this total size. Above it, a
-// store that keeps a history makes the events from that history instead, when they are needed.
+// The evaluator copies the changes of a log entry into events for watches, up to about this total size. For a larger
+// entry, a store with a history builds the events from that history on demand.
 constexpr std::size_t copied_changes_bytes_max = std::size_t{4} << 20;
 
 // An Evaluator runs one log entry or one query.
@@ -42,9 +42,9 @@ class Evaluator {
   Evaluator(KvStore& store, ValueReader& values, raft::Index entry, std::uint64_t owner = 0)
       : store_(store), values_(values), writable_(&store), entry_(entry), owner_(owner) {}
 
-  // Runs a transaction. Each call of run(), put() or erase_keys_of() creates at most one revision. `command` is
-  // optional, and holds the encoded form of `operations`. The store may then point into these bytes instead of copying
-  // the values. Errors: like finish().
+  // Runs a transaction. Each call of run(), put() or erase_keys_of() creates at most one revision. If `command` is
+  // given, it holds the encoded `operations`, and the store may point into it instead of copying values. Errors: like
+  // finish().
   [[nodiscard]] Result<Ran> run(const kv::Txn& operations, Piece command = {});
   // Fast path for a single put. `buffer` is null, or owns the bytes of the value (node::Command), so that the store
   // need not copy them.
@@ -78,8 +78,8 @@ class Evaluator {
     std::size_t ranges = 0;
     std::size_t large_ranges = 0;  // the number of ranges that return items, not only a count
     bool has_written = false;
-    // The results of range reads that were already run to check the size of the transaction's result. These are the
-    // ranges that have a limit and come before the first write.
+    // The results of the range reads that have a limit and precede the first write. These reads run early, during the
+    // check of the result's size.
     std::vector<kv::RangeResult> read_early = {};
     std::size_t next_read = 0;
   };

@@ -11,8 +11,8 @@
 namespace zraft::machines {
 namespace {
 
-// The estimated extra memory of one write while a held copy of the store shares the store's B-tree. The write must copy
-// the shared tree nodes on its path.
+// The estimated extra memory of one write during a hold. The held copy shares the store's B-tree, so a write must first
+// copy the tree nodes on its path.
 constexpr std::uint64_t copied_bytes_of_change = 4096;
 constexpr std::uint64_t tree_bytes_of_key = 32;
 
@@ -125,9 +125,9 @@ void HeldStates::on_command(ClusterTime time) {
       return time.ns - held.used.ns >= (held.state == nullptr ? keeping_time : idle_timeout).ns;
     });
     while (costs_too_much()) holds_.pop_front();
-    // A hold that has no copy of the store yet (kv::Hold::Step::keep) stops the store from freeing compacted history.
-    // So such holds end here if too much history is in memory. The limit is generous for two reasons: history costs
-    // extra memory only once it is compacted, and the hold's request may delete all keys.
+    // Ends the holds that have no copy of the store yet (kv::Hold::Step::keep) if too much history is in memory. Such
+    // holds stop the store from freeing compacted history. The limit is generous, because `unfreed` also includes
+    // uncompacted history, and the request that uses the hold may move all keys into the history by deleting them.
     const std::uint64_t unfreed = store_.values().unfreed_bytes();
     std::erase_if(holds_, [unfreed, allowed = store_bytes() + history_bytes_max](const Held& held) {
       return held.state == nullptr && unfreed > allowed + 2 * held.bytes;

@@ -50,8 +50,8 @@ class HeldStates {
   [[nodiscard]] const MemoryStore* find(std::uint64_t id) const;
   // Ends the hold and returns its state. The thread that drops the last reference frees the memory.
   std::shared_ptr<const MemoryStore> release(std::uint64_t id);
-  // Estimates how many items release() would free for this hold. That is at most the number of changes since the hold's
-  // copy was made. If the store was restored from a snapshot since then, it is all items of the copy.
+  // Estimates how many items release() would free for this hold. The estimate counts the keys changed and the history
+  // freed since the hold's copy was made. If the store was restored meanwhile, it counts the whole copy.
   [[nodiscard]] std::uint64_t changes_since(std::uint64_t id) const;
 
  private:

@@ -76,8 +76,8 @@ void LongWork::add_steps(const MemoryStore& store, const kv::Txn& operations, st
   }
 }
 
-// True if a command of kv/messages.h would block the event loop for too long, that is, cost more than `steps_max_`. A
-// command costs less than two steps per encoded byte, so one of at most `steps_max_ / 2` bytes need not be decoded.
+// True if a command of kv/messages.h costs more than `steps_max_`, and so would block the event loop for too long. A
+// short command need not be decoded, because every command costs less than two steps per encoded byte.
 bool LongWork::is_long_native(BytesView command) const {
   if (command.size() <= steps_max_ / 2) return false;
   const auto decoded = kv::decode_command(command);
@@ -106,9 +106,9 @@ void LongWork::touch_values(BytesView command) const {
   }
 }
 
-// Reads the values for only the branches that will run. These branches are known in advance, because all comparisons
-// see the state before the command. A range is read without its limit, because an earlier deletion in the transaction
-// can move other keys within the limit.
+// Reads only the values that the selected branches need. The branches can be selected in advance, because all
+// comparisons see the state before the command. The limit of a range is ignored, because an earlier deletion in the
+// transaction can change which keys the range returns.
 void LongWork::touch_values(const kv::Txn& operations) const {  // NOLINT(misc-no-recursion): the decoder limits it
   Evaluator evaluator(store_, values_);
   const bool holds = std::ranges::all_of(operations.comparisons, [&](const auto& one) { return evaluator.holds(one); });
@@ -204,7 +204,7 @@ std::vector<Bytes> LongWork::ends_of_leases(ClusterTime now, ClusterTime since) 
 }
 
 // Returns a task that runs the `read` or `release` step of a hold on a worker thread, or null for other steps. The task
-// drops its reference to the held copy of the store there, so the event loop never has to free that copy's memory.
+// drops its reference to the held copy of the store on the worker, so the event loop need not free that copy.
 node::FrozenQuery LongWork::freeze_hold(const kv::Hold& hold) {
   if (hold.step == kv::Hold::Step::release) {
     return [state = holds_.release(hold.id)]() mutable -> Result<node::Queried> {

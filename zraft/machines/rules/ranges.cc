@@ -14,8 +14,8 @@ namespace {
 
 using SortedBy = kv::RangeOperation::SortedBy;
 
-// A sorted read with a limit prunes its list of items by sorting it. It collects at least this many items for each
-// sort.
+// A sorted read with a limit repeatedly sorts the items found so far, and drops those beyond the limit. It collects at
+// least this many new items between two sorts.
 constexpr std::ptrdiff_t sorted_at_least = 100;
 
 // The reason why a read returned only some items of the range.

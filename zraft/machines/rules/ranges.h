@@ -25,8 +25,8 @@ constexpr std::size_t item_overhead = 64;  // size counted for each item of a re
                                                   const kv::RangeOperation& range, std::size_t bytes_max,
                                                   std::size_t& bytes);
 // Returns an upper bound for the size of the items that read() would return. Stops counting once the size exceeds
-// `enough`. If the range has a limit, counts its largest items, because earlier operations of the transaction can
-// change which items the limit selects.
+// `enough`. With a limit of N, counts the N largest items of the range, because earlier operations of the transaction
+// can change which items are returned.
 [[nodiscard]] Result<std::size_t> result_size(const KvStore& store, const kv::RangeOperation& range,
                                               std::size_t enough);
 

@@ -121,8 +121,8 @@ RevisionOutcome carry_out(Entry& entry, const Compact& compact) {
   if (compact.revision <= values.compacted()) return refusal_of(Refusal::Why::compacted, values);
   if (compact.revision > values.revision()) return refusal_of(Refusal::Why::future_revision, values);
   values.compact(compact.revision);
-  // Skips forget() before group version 10 (!has_begun()). The call also records a sample of the history's size, and
-  // members of those versions record samples only at the start of a command.
+  // forget() also records a sample of the history's size. Before group version 10 (!has_begun()), all members must
+  // record samples only at the start of a command, so the call is skipped.
   if (entry.store.quota().has_begun()) entry.store.forget(entry.command.time, 0);
   entry.store.free_compacted(freed_at_once);
   return kv::Applied{values.revision()};

@@ -31,9 +31,8 @@ bool is_possible(const kv::ChangeOfKey& change) {
                                 item.writes > 0 && item.writes <= StoreImport::revision_max);
 }
 
-// Strips a transaction of everything that returns data: the import ignores results, and the store would refuse a large
-// one. A read at an explicit revision becomes a count instead of being removed, because it can make the transaction
-// fail.
+// Strips a transaction of everything that returns data, because the import ignores results and the store would refuse a
+// large result. A read at an explicit revision can make the transaction fail, so it stays, but only counts keys.
 void drop_results(kv::Txn& operations) {  // NOLINT(misc-no-recursion): as deep as the evaluator goes
   for (std::vector<kv::Operation>* branch : {&operations.then, &operations.otherwise}) {
     std::erase_if(*branch, [](const kv::Operation& one) {
@@ -129,9 +128,9 @@ void StoreImport::set_first(const kv::ChangeOfKey& change, const Located& value)
   first_.exchange(item);
 }
 
-// Adds to `first_` a made-up item without a value, which stands for the item that `change` replaced. The real item is
-// gone, because `change` is its key's first change at the compacted revision. The store needs a previous item to derive
-// the key's create revision and write count.
+// Adds to `first_` a stand-in for the item that `change` replaced, which etcd has compacted away. The stand-in has no
+// value. The store needs it to derive the key's create revision and write count. `change` must be the first change of
+// its key at the compacted revision.
 void StoreImport::prepare_first(const kv::ChangeOfKey& change) {
   kv::MvccKeyValue before{.key = change.now.key,
                           .create_revision = compacted_ - 1,
@@ -217,8 +216,8 @@ StoreImport::Finished StoreImport::finish(std::uint64_t quota) && {
     summary += ", " + std::to_string(accounts.users.size()) + " users and " + std::to_string(accounts.roles.size()) +
                " roles, with authentication " + (accounts.is_on ? "on" : "off");
   }
-  // Puts the default quota into the snapshot, although the leader will set it too. Until then, a store without a quota
-  // would cut its history to `history_bytes_max`.
+  // Puts the default quota into the snapshot. Otherwise the store would have no quota until the leader sets one, and
+  // would meanwhile cut its history to `history_bytes_max`.
   kv::Configure settings{.chosen_quota = 0, .default_quota = quota};
   const std::uint64_t wanted = history + history / 4;
   if (wanted > (quota == 0 ? history_bytes_max : quota / kv::history_share)) {

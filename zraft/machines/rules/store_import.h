@@ -37,9 +37,9 @@ class StoreImport {
   // Requires: compacted <= revision_max.
   StoreImport(kv::Revision compacted, Source source);
 
-  // Adds one change. Call it in the order of the revisions. Changes before the compacted revision may have gaps,
-  // because they only build the state at which the history starts. `value_offset` is the position of the value in the
-  // source file; with nullopt, the store keeps a copy of the value. add() and end_history() return false if a change is
+  // Adds one change. Call it in the order of the revisions. Before the compacted revision, changes may be missing,
+  // because only the resulting state matters there. `value_offset` is the position of the value in the source file;
+  // with nullopt, the store keeps a copy of the value. add() and end_history() return false if a change is
   // inconsistent, and the import cannot continue then.
   [[nodiscard]] bool add(const kv::ChangeOfKey& change, std::optional<std::uint64_t> value_offset);
   [[nodiscard]] bool end_history();

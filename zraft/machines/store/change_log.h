@@ -34,8 +34,8 @@ class ChangeLog {
 
   struct Change {
     std::uint64_t revision = 0;
-    // The item that the change wrote. It stays valid as long as this change. A map owns it, or the `before` of a later
-    // change.
+    // The item that the change wrote, valid as long as this change. Its owner is a map, or the later change that has
+    // the item as `before`.
     const CowMap::Item* now = nullptr;
     // The replaced item, which the log owns; null if the key is new, or after drop_replaced().
     const CowMap::Item* before = nullptr;
@@ -50,8 +50,8 @@ class ChangeLog {
   ChangeLog() = default;
   // The copy shares the chunks that hold the existing changes. Each of the two logs adds later changes to new chunks.
   ChangeLog(ChangeLog& other);
-  // A constructor argument. The new log is empty, but keeps the replaced items of the log `of` alive by sharing its
-  // chunks. It never reads these chunks, so `of` may go on adding changes to its last one.
+  // Selects a constructor that makes an empty log, which only keeps the replaced items of the log `of` alive. The new
+  // log shares the chunks of `of` but never reads them, so `of` may go on appending to its last chunk.
   struct OnlyItems {
     const ChangeLog& of;
   };
@@ -65,13 +65,13 @@ class ChangeLog {
   [[nodiscard]] const Change& front() const { return chunks_.front()->changes[first_]; }
   void pop_front();
   // Drops the `before` items of the changes in the log's oldest revision, and calls `dropping` just before each drop.
-  // Works in batches: a call skips the first `passed` changes, and handles at most `count` more. It stops early at
-  // changes that a copy of the log shares. Returns the `passed` for the next call, or nullopt if the revision is done.
-  // Requires: size() is not 0.
+  // Works in batches: a call skips the first `passed` changes, and handles at most `count` more. A call stops early at
+  // a chunk that is shared with a copy of the log. Returns the `passed` for the next call, or nullopt if the revision
+  // is done. Requires: size() is not 0.
   [[nodiscard]] std::optional<std::size_t> drop_replaced(std::size_t passed, std::size_t count,
                                                          const std::function<void(const CowMap::Item&)>& dropping);
-  // Calls `visit` for the changes from `revision` on, until it returns false. Leaves out the first `passed` changes of
-  // this revision.
+  // Calls `visit` for each change from `revision` on, until `visit` returns false. Skips the first `passed` changes of
+  // `revision`.
   template <class Visit>
   void visit_from(std::uint64_t revision, Visit visit, std::uint64_t passed) const;
   [[nodiscard]] std::size_t count_before(std::uint64_t revision) const;

@@ -59,9 +59,9 @@ class CowMap {
     const Item* made = nullptr;
   };
 
-  // A key with its value at one revision. An item is a single allocation that holds, in this order: a LargeValue if the
-  // value is large, the data members, the Past and the owner if the item has them, the key or a pointer to a shared
-  // key, and the value if it is small.
+  // A key with its value at one revision. An item is one allocation, and the fields in brackets are optional:
+  //   [LargeValue] data members [Past] [owner] key [small value]
+  // For a long key, the item holds only a pointer to a shared copy.
   class Item {
    public:
     [[nodiscard]] std::uint64_t revision() const { return revision_; }
@@ -73,12 +73,11 @@ class CowMap {
     [[nodiscard]] bool is_deletion() const { return is_deletion_; }
     // The revision in which the key was created or, if this item is a deletion, deleted.
     [[nodiscard]] std::uint64_t entered() const { return is_deletion_ ? revision_ : create_revision(); }
-    // Follows the chain of older items from `item`, and returns the one that was current at `revision`. Returns null if
-    // the key did not exist then. Shortcuts skip up to 64 items at a time. Requires: no item after that revision was
-    // dropped.
+    // Follows the links from `item` to the older items of its key, and returns the item that was current at `revision`.
+    // Returns null if the key did not exist then. Shortcuts skip up to 64 items at a time. Requires: no item after that
+    // revision was dropped.
     [[nodiscard]] static const Item* at(const Item* item, std::uint64_t revision);
-    // Replaces each of `items` with the result of at(). It advances all items in turn, one step each, so that the
-    // processor can overlap their cache misses.
+    // Replaces each of `items` with the result of at(). Interleaves the searches, so that their cache misses overlap.
     static void each_at(std::span<const Item*> items, std::uint64_t revision);
     [[nodiscard]] BytesView key() const { return {shares_key() ? shared_key()->bytes() : text(), key_size_}; }
     [[nodiscard]] std::size_t value_size() const { return value_size_; }
@@ -104,8 +103,8 @@ class CowMap {
     static void hold(const Item* item);
     static void drop(const Item* item);
 
-    // An item stores a key of up to this size itself. The items of a longer key share one copy of that key. Sharing a
-    // short key would save little memory and cost a cache miss.
+    // A key of up to this size is stored in each of its items. A longer key is stored once, and its items share that
+    // copy. Sharing a short key would save little memory and cost a cache miss.
     static constexpr std::size_t own_key_size_max = 64;
 
    private:
@@ -179,8 +178,8 @@ class CowMap {
                                    std::shared_ptr<const void> buffer = {});
   std::optional<std::uint64_t> erase(BytesView key);
 
-  // The result of exchange(), which a store with a history calls instead of put(). `before` is the replaced item. The
-  // caller owns it, and drops it when no reader needs it.
+  // The result of exchange(). `before` is the replaced item. The caller owns that item, and must drop it when no reader
+  // needs it.
   struct Exchanged {
     const Item* now;
     const Item* before;  // null: the key is new
@@ -227,8 +226,7 @@ class CowMap {
 
   // The number of keys that are less than `key`. Reads one path of the tree.
   [[nodiscard]] std::uint64_t count_before(BytesView key) const;
-  // Calls `visit` for the items in `keys` that were created after `revision`, or for tombstones, deleted after it
-  // (Item::entered()). Skips the subtrees that have no such item.
+  // Calls `visit` for the items in `keys` whose Item::entered() is after `revision`. Skips subtrees without such items.
   void visit_entered_after(std::uint64_t revision, Keys keys, const std::function<void(const Item&)>& visit) const;
 
  private:

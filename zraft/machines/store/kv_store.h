@@ -98,10 +98,10 @@ class KvStore {
   [[nodiscard]] virtual std::optional<BytesView> first_owned(std::uint64_t /*owner*/) const { return std::nullopt; }
 
   // put() and erase() return whether the key existed. A store without revisions may delay the change until the end of
-  // the log entry, because only the commands of kv/revisions.h read their own writes.
+  // the log entry, because the commands that such a store supports never read their own writes.
   //
-  // For put(), `buffer` is null, or owns the bytes of the value and little else, so the store may keep it instead of a
-  // copy. If `item.large` is set, the key keeps its current value. The store sets `create_revision` and `writes`.
+  // For put(), `buffer` is null, or owns the bytes of the value and little else. The store may keep `buffer` instead of
+  // copying the value. If `item.large` is set, the key keeps its value. The store sets `create_revision` and `writes`.
   virtual Result<bool> put(const KvItem& item, std::shared_ptr<const void> buffer) = 0;
   virtual Result<bool> erase(BytesView key) = 0;
 

@@ -34,29 +34,29 @@ class LeaseTable {
  public:
   [[nodiscard]] std::size_t size() const { return leases_.size(); }
   [[nodiscard]] std::optional<kv::LeaseState> find(std::int64_t lease) const;
-  // Returns when the lease's time to live started, for a leader whose term began at `since`. The time to live restarts
-  // at `since` or at the last renewal or checkpoint, whichever is later. If a checkpoint has recorded time as already
-  // used, the result is earlier by that much. Requires: the lease exists.
+  // Returns when the lease's time to live started. That is the latest of the last renewal, the last checkpoint and
+  // `since`, minus the time that a checkpoint has recorded as used. `since` is the start of the leader's term.
+  // Requires: the lease exists.
   [[nodiscard]] ClusterTime start_of(std::int64_t lease, ClusterTime since) const {
     return of_cluster(leases_.at(lease).start(own(since)));
   }
   void grant(const kv::LeaseState& lease, ClusterTime time = {});  // requires: the lease does not exist
   // Renews the lease. Returns its time to live in seconds, or 0 if there is no such lease.
   std::int64_t renew(std::int64_t lease, kv::Renewal index, ClusterTime time = {});
-  // Renews a lease without a log entry, so it changes no replicated state. The time to live restarts at the latest time
-  // passed to count_from(). Returns the same as renew(), or kv::Renewed::needs_command if the renewal must go through
-  // the log. The log is needed if the lease has a checkpoint, or if due() has returned it since its last renew().
+  // Renews a lease locally, without a log entry. The time to live restarts at the latest time passed to count_from().
+  // Returns the same as renew(), or kv::Renewed::needs_command if the renewal must go through the log. The log is
+  // needed if the lease has a checkpoint, or if due() has returned the lease since its last renew().
   [[nodiscard]] std::int64_t restart(std::int64_t lease) const;
   void checkpoint(const kv::CheckpointLeases::Running& running, ClusterTime time);
   bool end(std::int64_t lease);  // removes the lease; returns false if there is no such lease
-  // Returns about `count` of the leases whose last renewal is after the log index `index`, ordered by that index.
-  // Leases that one entry renewed are never split between calls, so the next call can pass the last lease's index.
+  // Returns about `count` of the leases last renewed after the log index `index`, in the order of renewal. The leases
+  // that one entry renewed are returned together. To continue, pass the renewal index of the last lease returned.
   [[nodiscard]] std::vector<kv::LeaseState> after(kv::Renewal index, std::size_t count) const;
   [[nodiscard]] std::vector<kv::LeaseState> all() const { return after(INT64_MIN, SIZE_MAX); }
   [[nodiscard]] std::uint64_t digest() const { return digest_; }
 
-  // Moves the start of the time to live forward to `time`, for the leases granted or renewed at index `first` or later.
-  // A leader also calls this before it answers queries, to set the time that restart() uses.
+  // Restarts the time to live at `time` for the leases granted or renewed at log index `first` or later. Never shortens
+  // a lease. A leader also calls count_from() before it answers queries, to set the time that restart() uses.
   void count_from(kv::Renewal first, ClusterTime time);
   void begin_term(ClusterTime time);
   // Returns the earliest time at which due() may list a lease, or nullopt if there are no leases.
@@ -91,8 +91,8 @@ class LeaseTable {
 
   std::map<std::int64_t, Lease> leases_;
   std::set<std::pair<kv::Renewal, std::int64_t>> by_renewal_;
-  // The leases, ordered by when due() must check them. A renewal or a new leader does not update this order. Both can
-  // only extend a lease, so due() at worst checks the lease too early, and moves it then.
+  // The leases, ordered by when due() must check them. Renewals and leader changes do not update this order, because
+  // they only extend a lease. At worst, due() checks a lease too early and then reschedules it.
   std::set<std::pair<ClusterTime, std::int64_t>> by_due_;
   ClusterTime now_;  // the latest time passed to count_from(), on the table's clock
   // The table keeps its own clock, which never goes backwards. It is this far ahead of the cluster time.

@@ -21,23 +21,21 @@ namespace {
 constexpr std::size_t leases_copied_quickly = 10'000;
 constexpr std::size_t account_bytes_copied_quickly = std::size_t{1} << 20;
 constexpr Duration free_interval = Duration::seconds(1);
-// The estimated cost of a snapshot is the size of the keys, plus the size of the history divided by this number. The
-// history is cheaper because a snapshot sorts and lists every key, but only counts the changes that are already on
-// disk.
+// The estimated cost of a snapshot is the size of the keys plus 1/32 of the size of the history. The history is cheap
+// because a snapshot only counts the changes that are already on disk, whereas it must sort and list every key.
 constexpr std::uint64_t history_work_divisor = 32;
-// After a compaction, the newest compacted changes stay in memory this long, so that lagging watches can still read
-// them (see `spared_bytes_max`). The time is limited because these changes can be costly: they keep the files of their
-// values open, and a deletion at the compacted revision keeps all deleted items alive.
+// How long the newest compacted changes stay in memory for lagging watches (see `spared_bytes_max`). The time is
+// limited because these changes can be costly: they keep value files open, and one deletion can keep many items alive.
 constexpr Duration sparing_time = Duration::seconds(10);
-// If more compacted history than this waits to be freed, the store asks for an extra command every `backlog_interval`
-// to free a batch of it, even while other commands arrive.
+// If more compacted history than this waits to be freed, the store asks for an extra command every `backlog_interval`,
+// even while other commands arrive. Each extra command frees one batch of the history.
 constexpr std::uint64_t long_backlog_bytes = std::uint64_t{64} << 20;
 constexpr Duration backlog_interval = Duration::milliseconds(200);
 constexpr std::size_t many_changes = 50'000;
 
-// These three constants set how many bytes of new large values trigger a snapshot, which moves them to disk. The
-// threshold is a share of the store's memory plus a share of its data, but at least `unsaved_bytes_min`. It grows with
-// the store because the cost of a snapshot does, so the snapshot work per written byte stays constant.
+// These three constants set how many bytes of new large values trigger a snapshot, which moves the values to disk. The
+// threshold is 1/4 of the store's memory plus 1/128 of its data, but at least `unsaved_bytes_min`. A larger store thus
+// takes its costlier snapshots less often, so the snapshot work per written byte stays constant.
 constexpr std::uint64_t unsaved_bytes_min = std::uint64_t{8} << 20;
 constexpr std::uint64_t unsaved_share_of_memory = 4;
 constexpr std::uint64_t unsaved_share_of_data = 128;
@@ -57,9 +55,9 @@ MemoryStore::MemoryStore(bool is_counted, std::shared_ptr<ValueDisk> disk)
 
 // --- revisions ---
 
-// Detects a restore from a backup by the large gap that it leaves in the log indexes. The store then skips as many
-// revisions, and makes all earlier revisions unreadable. Clients may have seen revisions of the old group that the
-// backup lacks, so those numbers must not be used again.
+// Detects a restore from a backup, which leaves a large gap in the log indexes. The store then skips a gap of the same
+// size in its revisions, and makes all earlier revisions unreadable. This avoids reusing revision numbers that clients
+// saw after the backup was taken.
 void MemoryStore::begin_entry(const node::LogEntry& entry) {
   const node::LogEntry before = std::exchange(entry_, entry);
   const std::uint64_t step = entry.index.value - std::min(entry.index, before.index).value;
@@ -82,8 +80,8 @@ void MemoryStore::begin_entry(const node::LogEntry& entry) {
 }
 
 // Compacts the history up to the log index `entry` if the group was restored from a backup. A restore leaves a large
-// gap in the log indexes. The index of the previous entry is unknown here, so the gap is measured from the oldest
-// readable revision. That is safe, because ten minutes of history (history_age) span fewer indexes than such a gap.
+// gap in the log indexes. The previous entry's index is unknown here, so the oldest readable revision is used instead.
+// An ordinary history is not mistaken for a gap, because its ten minutes (`history_age`) span fewer indexes.
 void MemoryStore::compact_if_restored(std::uint64_t entry) {
   const std::uint64_t oldest = kv::number_of(std::max<kv::Revision>(compacted(), 0));
   const bool is_restored = values().has_history() && entry >= oldest + raft::indexes_skipped_min;
@@ -111,8 +109,8 @@ std::uint64_t MemoryStore::revision_after(raft::Index entry) const {
 
 std::uint64_t MemoryStore::spared_bytes() const { return entry_.version < versions::v10 ? 0 : quota_.spared_bytes(); }
 
-// Has no effect before group version 10, where all members must free the same changes at the same entry. In those
-// versions, the replicated size of the history depends on what a member has freed (VersionedMap::begin_change).
+// Has no effect before group version 10. In those versions, all members must free the same changes at the same entry,
+// because freeing affects the replicated size of the history (VersionedMap::begin_change).
 void MemoryStore::keep_changes_from(kv::Revision revision) {
   kept_ = entry_.version < versions::v10 ? kv::Revision(INT64_MAX) : revision;
 }
@@ -168,8 +166,8 @@ std::optional<ClusterTime> MemoryStore::next_freeing() const {
 }
 
 // Returns the log size at which a snapshot should move the large values from memory to disk, or nullopt if too few
-// values would move. The result is rounded down to a power of two. Members then mostly take their snapshots at the same
-// entries, and so write identical files.
+// values would move. The result is rounded down to a power of two, so that members mostly take their snapshots at the
+// same entries and write identical files.
 std::optional<std::uint64_t> MemoryStore::snapshot_after(std::uint64_t memory) const {
   const bool has_history = values().has_history();
   const std::uint64_t work = memory / unsaved_share_of_memory + contents_.database_bytes() / unsaved_share_of_data;
@@ -314,8 +312,8 @@ Result<bool> MemoryStore::erase(BytesView key) {
   return owner_before.has_value();
 }
 
-// The callback in `long_changes_` runs later. It reads a copy of the map, so its items stay valid even if later entries
-// compact the history.
+// The callback in `long_changes_` reads a copy of the map, because later entries may compact the history before the
+// callback runs.
 void MemoryStore::list_changes(std::uint64_t first, bool have_expired) {
   long_changes_ = [then = std::make_shared<const VersionedMap>(values().copy()), first,
                    have_expired](const node::ShowChange& show) {
@@ -373,10 +371,9 @@ std::optional<BytesView> MemoryStore::first_owned(std::uint64_t owner, BytesView
   return key == keys->second.end() ? std::nullopt : std::optional<BytesView>(*key);
 }
 
-// A key refers to its lease by an owner number (kv::owner_of_lease()). Before group version 10, a negative lease id had
-// the same number as the positive id that differs only in the sign bit. Keys attached back then still have that old
-// number, so a negative lease has two numbers. The old number is left out if the positive lease exists, because the
-// keys then belong to that lease.
+// A negative lease id can have two owner numbers (kv::owner_of_lease()). Keys attached before group version 10 still
+// carry an old number, which ignores the id's sign bit. The old number also belongs to the positive id with the same
+// other bits. If that positive lease exists, it owns those keys, and the result omits the old number.
 std::vector<std::uint64_t> MemoryStore::owners_of(std::int64_t lease, std::uint16_t version) const {
   const std::uint64_t own = kv::owner_of_lease(lease, version);
   const std::uint64_t earlier = kv::owner_of_lease(lease, versions::v5);
@@ -404,9 +401,8 @@ MemoryStore MemoryStore::frozen_with_unfreed() {
   return copy;
 }
 
-// Limits a result to a fraction of the default quota, which reflects the members' memory. A result can take much
-// memory: every member builds it, also when it replays its log, and it is copied several times on its way to the
-// client.
+// Limits a result to a fraction of the default quota, because that quota reflects the members' memory. Results are
+// costly: every member builds them, even when replaying its log, and they are copied several times on the way out.
 std::optional<std::size_t> MemoryStore::result_limit() const {
   constexpr std::uint64_t share_of_quota = 16;
   constexpr std::uint64_t least = std::uint64_t{4} << 20;

@@ -23,8 +23,8 @@
 
 namespace zraft::machines {
 
-// An import makes up items without a value for those that etcd has compacted away (store_import.h). This owner number
-// marks such an item. It is the number of lease 0, which never exists.
+// The owner number that marks a stand-in. A stand-in is an item without a value, which an import creates in place of an
+// item that etcd has compacted away (store_import.h). The number is that of lease 0, which never exists.
 constexpr std::uint64_t owner_of_stand_in = kv::lease_bit;
 
 class MemoryStore final : public KvStore {
@@ -56,9 +56,9 @@ class MemoryStore final : public KvStore {
 
   // Called at the start of every log entry, to note its index, time and group version.
   void begin_entry(const node::LogEntry& entry);
-  // Call begin_changes() before a log entry is applied, and end_changes() after it. If the entry's changes were too
-  // large to copy into watch events, end_changes() returns a function that lists them from the history. Otherwise it
-  // returns null (node::LargeState).
+  // Call begin_changes() before a log entry is applied, and end_changes() after it (node::LargeState). end_changes()
+  // normally returns null. If the entry's changes were too large to copy into watch events, it returns a function that
+  // lists them from the history.
   void begin_changes() { may_list_changes_ = true; }
   [[nodiscard]] node::LongChanges end_changes();
   // Removes expired tokens, compacts the history according to the retention, and calls free_compacted(changes_max).
@@ -67,8 +67,8 @@ class MemoryStore final : public KvStore {
   // Frees all compacted history now, and makes the next snapshot free as much disk space as possible
   // (node::LargeState::tidy()).
   void tidy();
-  // Call at the start of each snapshot. Returns true if the snapshot should free as much disk space as possible. That
-  // holds for the first snapshot after tidy(), and for the following ones until one leaves no more space to free.
+  // Call at the start of each snapshot. Returns true if the snapshot should free as much disk space as possible. After
+  // tidy(), the result stays true until a snapshot leaves no more space to free.
   [[nodiscard]] bool begin_snapshot();
   [[nodiscard]] const std::shared_ptr<ValueDisk>& disk() const { return disk_; }
   // Until the next call, no change from this revision on is freed.
@@ -143,8 +143,8 @@ class MemoryStore final : public KvStore {
   ClusterTime last_command_;
   kv::Revision kept_ = INT64_MAX;
   ClusterTime last_freed_;  // the time of the last command that freed a large batch of compacted changes
-  // The compacted revision for which `sparing_time` has been running since `spared_since_`. During that time, the
-  // changes that this compaction dropped stay in memory for lagging watches.
+  // The revision of a recent compaction whose dropped changes stay in memory for lagging watches. They stay for
+  // `sparing_time`, counted from `spared_since_`.
   kv::Revision spared_ = -1;
   ClusterTime spared_since_;
   // The newest compacted revision whose `sparing_time` is over, so that the changes before it may all be freed.

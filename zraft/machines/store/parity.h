@@ -44,9 +44,8 @@ class Parity {
   // Corrects `bytes`, assuming that the file's 4 KiB block number `block` is the damaged one. `offset` is the position
   // of `bytes` in the file. Requires: this object comes from of().
   void correct(std::uint64_t block, std::uint64_t offset, Bytes& bytes) const;
-  // Reads a damaged value and returns it corrected. Assumes each of the value's 4 KiB blocks in turn to be the damaged
-  // one, until the result has the CRC32C `checksum`. Returns nullopt if none does. Requires: this object comes from
-  // of().
+  // Reads a damaged value and returns it corrected, or nullopt if that fails. Tries to correct each of the value's 4
+  // KiB blocks in turn, until the result has the CRC32C `checksum`. Requires: this object comes from of().
   [[nodiscard]] std::optional<Bytes> corrected(const node::OpenPart& file, std::uint64_t offset, std::size_t size,
                                                std::uint32_t checksum) const;
 

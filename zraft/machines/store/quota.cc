@@ -14,8 +14,8 @@ using Moment = VersionedMap::Moment;
 
 constexpr std::uint64_t moments_in_limit = 64;
 constexpr std::uint64_t etcd_default_quota = std::uint64_t{2} << 30;
-// A store's memory limit is normally the default quota. If an operator has set a quota, the limit is this many times as
-// high. The store then takes memory that the default quota leaves to the rest of the node.
+// A store's memory limit is normally the default quota. If an operator has set a quota, the memory limit is the default
+// quota times this factor. The extra memory would otherwise be left to the rest of the node.
 constexpr std::uint64_t chosen_memory_factor = 2;
 // At most this many members can have an alarm, so that the list fits into the snapshot file `settings`.
 constexpr std::size_t alarms_max = 64;
@@ -44,9 +44,9 @@ void add_moment(VersionedMap& values, ClusterTime time, std::uint64_t limit) {
 }
 
 // True if the store may accept a write that grows its data by `growth` bytes. `data` is the current size of the data.
-// `counted` is the size that `limit` applies to (0: no limit): the data, plus some history if the retention is off. A
-// write that does not grow the data is normally allowed even above the limit. That exception ends once `counted`
-// includes history, because every write grows the history, and nothing compacts it automatically.
+// `limit` (0: none) applies to `counted`, which is `data` plus some history if the retention is off. A write that does
+// not grow the data is allowed even above the limit, unless `counted` includes history. In that case every write counts
+// as growth, because it adds history that nothing compacts automatically.
 bool is_within(std::uint64_t limit, std::uint64_t counted, std::uint64_t data, std::int64_t growth) {
   const bool adds = growth > 0 || counted > data;
   return limit == 0 || !adds || counted + static_cast<std::uint64_t>(std::max<std::int64_t>(growth, 0)) <= limit;
@@ -113,8 +113,8 @@ kv::Limit Quota::limit_for(const Contents& contents, const Demand& demand) const
   return fits ? kv::Limit::none : kv::Limit::memory;
 }
 
-// Returns 0 for a quota with etcd's meaning (kv::EtcdRules::quota) before group version 11. Such a store has only one
-// limit, and enforces the default quota instead of the operator's.
+// Before group version 11, returns 0 if the operator's quota has etcd's meaning (kv::EtcdRules::quota). The store's own
+// size limit is then the default quota.
 std::uint64_t Quota::chosen_limit() const {
   return !has_values_on_disk_ && etcd_rules_.quota ? 0 : settings_.chosen_quota;
 }
@@ -124,8 +124,8 @@ Quota::Level Quota::memory_level(const Contents& contents) const {
   return {.used = counted_bytes(contents), .limit = chosen_limit() == 0 ? memory_quota() : 0};
 }
 
-// `used` includes values on disk, but the memory limit does not. To compare the two, this function estimates how much
-// more data fits: the free memory, times the store's current ratio of total size to memory.
+// `used` includes values on disk, so it cannot be compared with the memory limit directly. The free memory is therefore
+// scaled by the store's current ratio of total size to memory, to estimate how much more data fits.
 Quota::Level Quota::level(const Contents& contents) const {
   if (!has_values_on_disk_) return {.used = counted_bytes(contents), .limit = memory_quota()};
   const std::uint64_t used = etcd_rules_.quota ? contents.database_bytes() : counted_bytes(contents);
@@ -183,9 +183,8 @@ std::uint64_t Quota::history_limit(std::uint64_t data, std::uint64_t peak) const
   return is_only_in_memory && (retention.by == By::age || retention.by == By::revisions) ? UINT64_MAX : allowed;
 }
 
-// A quota that an operator has set raises the memory limit (chosen_memory_factor). With the default retention, the
-// history may not use that extra memory. Nobody has asked for a long history then, so it must not take memory from the
-// node's other groups.
+// With the default retention, the history may not use the extra memory that an operator's quota gives the store
+// (`chosen_memory_factor`). A history that nobody has asked for must not take memory from the node's other groups.
 bool Quota::is_history_too_large(const Contents& contents, std::uint64_t peak) const {
   const std::uint64_t data = contents.data_bytes();
   if (history_bytes(contents.values) > history_limit(data, peak)) return true;
@@ -197,8 +196,8 @@ bool Quota::is_history_too_large(const Contents& contents, std::uint64_t peak) c
   return contents.values.history_memory() > allowed;
 }
 
-// The times at which etcd compacts depend on when it was started, so the store cannot match them. If the retention has
-// etcd's meaning (kv::EtcdRules), the store keeps a revision until the latest time at which etcd might drop it.
+// If the retention has etcd's meaning (kv::EtcdRules), the store keeps a revision for the longest time that etcd might
+// keep it. The store cannot match etcd exactly, because etcd's compaction times depend on when etcd was started.
 std::optional<Duration> Quota::age_limit() const {
   if (!has_begun_) return history_age;
   if (settings_.retention.by == By::revisions && etcd_rules_.retention) return etcd_revisions_interval;
@@ -212,8 +211,8 @@ std::int64_t Quota::revisions_beyond_age() const {
   return settings_.retention.by == By::revisions ? static_cast<std::int64_t>(settings_.retention.amount) : 0;
 }
 
-// Updates the peak sizes of the data in the current and the previous minute. The data changes only with commands, so
-// its size has been `bytes` ever since the last command.
+// Updates the peak sizes of the data in the current and the previous minute. `bytes` is also the size during any idle
+// time since the last command, because only commands change the data.
 void Quota::note_data(std::uint64_t bytes, ClusterTime time) {
   data_peak_ = std::max(data_peak_, bytes);
   const Duration age = age_of(minute_began_, time);
@@ -223,9 +222,8 @@ void Quota::note_data(std::uint64_t bytes, ClusterTime time) {
   minute_began_ = time;
 }
 
-// Compacts the history to `revision`, and drops the older samples of its size (Moment). The changes of the compacted
-// revision itself stay. Before group version 11, the items that these changes replaced stay too, so the sample that
-// counts those items is not dropped.
+// Compacts the history to `revision`, and drops the older samples of the history's size (Moment). Before group version
+// 11, the sample at the compacted revision stays, because the items replaced at that revision stay too.
 void Quota::compact(VersionedMap& values, kv::Revision revision) {
   if (revision > values.compacted()) values.compact(revision);
   std::deque<Moment>& moments = values.moments();
@@ -258,15 +256,15 @@ void Quota::forget(Contents& contents, ClusterTime time) {
   }
   const std::uint64_t peak = std::max(data_peak_, data_peak_before_);
   while (is_history_too_large(contents, peak) && !moments.empty() && moments.front().revision < values.revision()) {
-    // With the retention off, the store may drop only what a client's compaction kept for watches (compacted_bytes()),
-    // and only if that exceeds share().
+    // With the retention off, the store may drop only the changes at the compacted revision, and only if their size
+    // (compacted_bytes()) exceeds share().
     if (counts_history() && compacted_bytes(values) <= share()) return;
     compact(values, moments.front().revision + 1);
   }
 }
 
-// The result is at least a minute after `last`. So a busy store needs no extra command, because each command calls
-// forget(). An idle store gets at most one extra command a minute, until it has no history left to drop.
+// The result is at least a minute after `last`, so a busy store never needs an extra command to call forget(). An idle
+// store gets at most one extra command a minute, until it has no history left to drop.
 std::optional<ClusterTime> Quota::next_forget(const Contents& contents, ClusterTime last) const {
   const VersionedMap& values = contents.values;
   if (!values.has_history() || values.changes() == 0 || values.compacted() == values.revision()) return std::nullopt;

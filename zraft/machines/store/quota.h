@@ -32,8 +32,8 @@ namespace zraft::machines {
 // Age and size limits of the history before group version 10. The size limit also applies to a store without a quota.
 constexpr Duration history_age = Duration::seconds(600);
 constexpr std::uint64_t history_bytes_max = std::uint64_t{256} << 20;
-// The newest changes, up to this size, stay in memory even after a compaction (they are "spared"). A lagging member
-// needs them, because it applies writes and their compaction together, before its watches have read the changes.
+// The newest changes, up to this size, stay in memory even after a compaction (they are "spared"). The watches of a
+// lagging member need these changes, because that member may apply writes and their compaction in one go.
 constexpr std::uint64_t spared_bytes_max = std::uint64_t{8} << 20;
 
 class Quota {
@@ -65,8 +65,8 @@ class Quota {
     std::uint64_t limit = 0;  // 0: none
   };
   [[nodiscard]] Level level(const Contents& contents) const;
-  // level() combines two limits, which these functions report separately. chosen_limit() is the quota that an operator
-  // has set, and applies to level().used. memory_level() is the memory in use and its limit. A limit of 0 means none.
+  // These functions report the two limits that level() combines. chosen_limit() is the quota that an operator has set,
+  // and applies to level().used. memory_level() is the memory in use and its limit. A limit of 0 means none.
   [[nodiscard]] std::uint64_t chosen_limit() const;
   [[nodiscard]] Level memory_level(const Contents& contents) const;
   // Returns the size of the history. The size is only sampled (VersionedMap::Moment), so the result may be too high by
@@ -94,9 +94,8 @@ class Quota {
   // The limits of counted_bytes() and counted_memory(). 0: none.
   [[nodiscard]] std::uint64_t size_limit() const;
   [[nodiscard]] std::uint64_t memory_limit() const;
-  // Return the size and the memory that count towards the limits. Keys, values and leases always count. The history
-  // counts only if counts_history() is true, and only as far as it exceeds its extra share of the limit
-  // (kv::history_share).
+  // These functions return the size and the memory that count towards the limits. Keys, values and leases always count.
+  // If counts_history() is true, the history counts too, except for a free allowance (kv::history_share).
   [[nodiscard]] std::uint64_t counted_bytes(const Contents& contents) const;
   [[nodiscard]] std::uint64_t counted_memory(const Contents& contents) const;
   [[nodiscard]] bool is_history_too_large(const Contents& contents, std::uint64_t peak) const;
@@ -105,11 +104,11 @@ class Quota {
   [[nodiscard]] std::uint64_t retained_share() const;
   // Returns the size limit of the history. `peak`: the largest size of the data in the last minute.
   [[nodiscard]] std::uint64_t history_limit(std::uint64_t data, std::uint64_t peak) const;
-  // A compaction keeps the changes at the compacted revision, because a watch may start there. Returns the size of the
-  // history that remains only for this reason.
+  // Returns how much of history_bytes() belongs to the changes at the compacted revision. A compaction keeps these
+  // changes, because a watch may start at that revision.
   [[nodiscard]] std::uint64_t compacted_bytes(const VersionedMap& values) const;
-  // Returns the age at which history is compacted, or nullopt if age does not matter. The compaction keeps the newest
-  // revisions_beyond_age() of the revisions that have reached this age.
+  // Returns the age at which history is compacted, or nullopt if age does not matter. Of the revisions that have
+  // reached this age, the newest few are still kept; revisions_beyond_age() says how many.
   [[nodiscard]] std::optional<Duration> age_limit() const;
   [[nodiscard]] std::int64_t revisions_beyond_age() const;
   void note_data(std::uint64_t bytes, ClusterTime time);

@@ -45,8 +45,8 @@ std::unexpected<Error> lost_value(const ValuePlace& place, const std::string& wh
   return std::unexpected(error);
 }
 
-// Reads one value on its own, and corrects it with the file's parity if necessary. Used after a single read of several
-// values has failed: this value may be intact, and the damage in a neighbour.
+// Reads one value, and corrects it with the file's parity if necessary. Used after a combined read of several values
+// has failed, because the damage may be in only one of them.
 Result<Piece> read_alone(const ValuePlace& place) {
   Result<Bytes> bytes = place.file->part().read(place.offset, place.size);
   if (bytes && bytes->size() == place.size && crc32c(*bytes) == place.checksum) return piece_of(std::move(*bytes));

@@ -78,9 +78,8 @@ class ValueFile {
   // Recovers a damaged or unreadable value with the file's parity. Returns nullopt if that fails. Blocks; the first
   // call reads the whole file.
   [[nodiscard]] std::optional<Bytes> corrected(const ValuePlace& place) const;
-  // Reads ahead for a request that needs many values; call it with the offset of each value. The second call for the
-  // same MiB of the file loads that whole MiB into the page cache, because the request probably needs more values from
-  // it. Blocks.
+  // Reads ahead for a request that needs many values; call it with the offset of each value. When two calls hit the
+  // same MiB of the file, that whole MiB is loaded into the page cache. Blocks.
   void load_around(std::uint64_t offset) const;
 
  private:

@@ -17,9 +17,9 @@ constexpr std::size_t values_of_list_min = 16;
 
 }  // namespace
 
-// Loads the values that a trial run (begin_trial()) did not find in memory. The request is then tried again, and may
-// miss other values if the store has changed. The Fetch for those values keeps the `earlier` Fetch alive, so that the
-// values of both stay available.
+// Loads the values that a trial run (begin_trial()) did not find in memory. If the store has changed meanwhile, the
+// retried request may need a second Fetch. That Fetch keeps the first one alive (`earlier`), so that all loaded values
+// stay available.
 class ValueReader::Fetch final : public node::Fetch {
  public:
   Fetch(Missed missed, std::shared_ptr<node::Fetch> earlier)

@@ -24,14 +24,14 @@ namespace zraft::machines {
 class ValueReader {
  public:
   // Returns the value of the item. A small value is not copied, so it is valid only as long as `item.value`. Set
-  // `is_sought` if a client has asked for exactly this key: a value that a trial run misses is then cached once it is
-  // loaded. Errors: those of read_values().
+  // `is_sought` if a client has asked for exactly this key; the fetch after a trial run then also caches the value.
+  // Errors: those of read_values().
   [[nodiscard]] Result<Piece> read(const KvItem& item, bool is_sought = false) {
     return item.large == nullptr ? Piece{nullptr, item.value} : read_large(item, is_sought);
   }
 
-  // Begins a trial run of a request, in which read() never touches the disk and only notes the values that are not in
-  // memory. `fetched` is null, or the result of end_trial() for the same request, after that fetch has run.
+  // Begins a trial run of a request. In a trial run, read() never touches the disk, and only notes which values are not
+  // in memory. When retrying a request, run the fetch that end_trial() returned, and pass it as `fetched`.
   void begin_trial(std::shared_ptr<node::Fetch> fetched = nullptr);
   // Like begin_trial(), but for a command. The reader also keeps each value that it finds in memory, until unpin(). The
   // command then needs no disk read, even if a snapshot moves these values to disk before the command runs.

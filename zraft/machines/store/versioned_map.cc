@@ -22,8 +22,8 @@ std::uint64_t bytes_of(const ChangeLog::Change& change) {
 constexpr std::uint64_t old_item_bytes = 88;
 constexpr std::uint64_t tombstone_bytes = 104;  // the memory of a tombstone with its slot in the tree, without the key
 
-// Returns the memory that a replaced item takes. The items of a long key share one copy of that key, so the key counts
-// here only up to `own_key_size_max`. Its full size is counted with the key's tombstone.
+// Returns the memory that a replaced item takes. Counts at most `own_key_size_max` bytes of the key, because all items
+// with the same long key share one copy of it. A tombstone counts the full size of its key.
 std::uint64_t held_by(const CowMap::Item* old) {
   if (old == nullptr || old->is_deletion()) return 0;
   return old_item_bytes + std::min<std::uint64_t>(old->key().size(), CowMap::Item::own_key_size_max) +
@@ -190,8 +190,8 @@ void VersionedMap::free_replaced(std::size_t changes_max) {
       });
 }
 
-// One revision may delete a key and then put it again, so `change.before` may be from the same revision. The result is
-// the item from before that revision.
+// Returns the key's item from before the change's revision. That is not always `change.before`, because one revision
+// may delete a key and then put it again.
 const CowMap::Item* VersionedMap::previous_of(const ChangeLog::Change& change) const {
   const bool is_creation = change.now->create_revision() == change.revision;
   if (is_creation || kv::revision_of_number(change.revision) <= history_->bare) return nullptr;

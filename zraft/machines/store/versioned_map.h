@@ -61,9 +61,9 @@ class VersionedMap {
 
   // Sets the revision of all changes until the next call.
   //
-  // Set `counts_unfreed` before group version 10, to compute Numbers::bytes as older builds do. In those builds, a put
-  // over a compacted tombstone counts the key's size only if the member has not freed the tombstone yet. Members can
-  // then disagree on the count, which breaks the invariant at the top of this file.
+  // Set `counts_unfreed` before group version 10, to keep a flaw of older builds. With the flag, a put over a compacted
+  // tombstone adds the key's size to Numbers::bytes only if this member has not freed the tombstone yet. Members can
+  // then disagree on Numbers::bytes.
   void begin_change(std::uint64_t revision, bool counts_unfreed = false) {
     changing_ = revision;
     counts_unfreed_ = counts_unfreed;
@@ -103,8 +103,8 @@ class VersionedMap {
   // Counts the keys that the range had at `revision`. The cost does not depend on the size of the range, only on how
   // many of its keys were created or deleted since then.
   [[nodiscard]] std::int64_t count(Keys keys, kv::Revision revision) const;
-  // Calls `visit` for the changes from the revision `from` on, until it returns false. Skips the first `passed` changes
-  // of that revision.
+  // Calls `visit` for each change from the revision `from` on, until `visit` returns false. Skips the first `passed`
+  // changes of the revision `from`.
   template <class Visit>
   void visit_changes(kv::Revision from, Visit visit, std::uint64_t passed = 0) const {
     if (history_ != nullptr) history_->log.visit_from(kv::number_of(std::max<kv::Revision>(from, 0)), visit, passed);
@@ -123,18 +123,18 @@ class VersionedMap {
   // Returns an upper bound for the number of extra items that a read of `keys` at an old revision must step over:
   // tombstones, and items written after that revision.
   [[nodiscard]] std::uint64_t detours(Keys keys, kv::Revision revision) const;
-  // Frees at most `changes_max` compacted changes, but none among the newest `spared_bytes` of the history, and
-  // none from the revision `kept` on.
+  // Frees at most `changes_max` compacted changes. Keeps the newest `spared_bytes` bytes of the history, and all
+  // changes at or after the revision `kept`.
   void free_compacted(std::size_t changes_max, std::uint64_t spared_bytes = 0, kv::Revision kept = INT64_MAX);
-  // The sizes of the changes that are in memory, and of those that were freed since the start or restore.
+  // The total size of the changes in memory, and the total size of the changes freed since the start or restore.
   [[nodiscard]] std::uint64_t unfreed_bytes() const { return history_ == nullptr ? 0 : history_->unfreed_bytes; }
   [[nodiscard]] std::uint64_t freed_bytes() const { return history_ == nullptr ? 0 : history_->freed_bytes; }
   // The part of freed_bytes() that was on the disk.
   [[nodiscard]] std::uint64_t freed_on_disk() const { return history_ == nullptr ? 0 : history_->freed_on_disk; }
   [[nodiscard]] bool can_free_compacted(std::uint64_t spared_bytes) const;
-  // Frees the old items that were overwritten or deleted at the compacted revision. One call handles at most
-  // `changes_max` changes, and does nothing until all earlier changes are freed. Afterwards, watches get the changes of
-  // that revision without their previous values, as in etcd.
+  // Frees the items that were overwritten or deleted at the compacted revision. Watches then get that revision's
+  // changes without previous values, as in etcd. One call handles at most `changes_max` changes. Does nothing while
+  // changes of earlier revisions are still in memory.
   void free_replaced(std::size_t changes_max);
   [[nodiscard]] bool can_free_replaced() const;
   // Returns the item that a watch reports as the previous value of the change, or null if there is none or it is freed.
@@ -150,8 +150,7 @@ class VersionedMap {
   [[nodiscard]] const Numbers& numbers() const { return history_->numbers; }
   [[nodiscard]] const std::deque<Moment>& moments() const { return history_->moments; }
   [[nodiscard]] std::deque<Moment>& moments() { return history_->moments; }
-  // Visits all items of the state just before the compacted revision. Replaying the history on it gives the current
-  // state.
+  // Visits all items of the state just before the compacted revision. The history starts from that state.
   template <class Visit>
   void visit_first_state(Visit visit) const {
     this->visit({{}, kv::no_end}, first_state(), visit);
@@ -186,9 +185,9 @@ class VersionedMap {
     std::uint64_t held_memory = 0;
     // The total size of the changes after the compacted revision.
     ChangeLog::Sizes sizes = {};
-    // The latest compacted revision whose replaced items free_replaced() has begun to free.
+    // The last compacted revision on which free_replaced() has started.
     kv::Revision bare = -1;
-    // How many changes of the revision `bare` free_replaced() has handled. Nullopt once it has handled all of them.
+    // The progress of free_replaced() in the revision `bare`, as a number of changes. Nullopt if it has finished.
     std::optional<std::size_t> bare_changes = {};
   };
 

@@ -119,7 +119,7 @@ class ProbeSocket {
   int socket_ = -1;
 };
 
-// Repeats a call of OpenSSL until it succeeds. Returns false if the other side closes the connection before.
+// Repeats an OpenSSL call until it succeeds. Returns false if the other side closes the connection first.
 template <class Call>
 Result<bool> completes(SSL* ssl, ProbeSocket& socket, Call call) {
   for (;;) {
@@ -136,8 +136,8 @@ Result<bool> completes(SSL* ssl, ProbeSocket& socket, Call call) {
   }
 }
 
-// Checks whether this node would accept the server if the server connected to it as a client, with the certificates
-// that it has just sent. Returns an X509_V_* code.
+// Checks the reverse direction: would this node accept the certificates that the server has just sent as those of a
+// client? Returns an X509_V_* code.
 int verdict_on_caller(SSL* ssl, Handshake handshake) {
   const Owned<STACK_OF(X509)> sent(sk_X509_deep_copy(SSL_get_peer_cert_chain(ssl), X509_dup, X509_free));
   const Owned<X509_STORE_CTX> chain(X509_STORE_CTX_new());
@@ -205,8 +205,8 @@ Result<Bytes> talk_with_peer(const PeerProbe& probe, const LoadedFiles& loaded, 
   if (!is_done) return fail(is_done);
   if (!*is_done) return fail(Code::wrong_owner, why_closed(ssl, socket.own_ip()));
   Bytes answer(part.data(), static_cast<std::size_t>(size));
-  // Skips the check whether the peer could connect to this node if there is no CA, or if this node has a separate
-  // client certificate. The peer then probably has one too, and does not send it as a server.
+  // The rest checks that this node would accept the peer as a client. That needs a CA and the peer's client
+  // certificate. If this node has a separate client certificate, the peer probably has one too, and has not sent it.
   if (probe.files.ca.empty() || loaded.for_connecting != nullptr) return answer;
   const int verdict = verdict_on_caller(ssl, handshake);
   if (verdict == X509_V_OK) return answer;

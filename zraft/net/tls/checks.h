@@ -16,7 +16,7 @@
 
 namespace zraft::net {
 
-// Checks that a client that verifies nothing could complete a handshake with a server that has these files and rules.
+// Checks that a server with these files and rules could complete a handshake. The test client verifies nothing.
 [[nodiscard]] Result<> check_as_server(const TlsFiles& files, const TlsRules& rules);
 
 // Checks that two nodes with these files and rules accept each other. `host`: the name or address to which other nodes

@@ -46,7 +46,7 @@ struct GoCertificate {
   // The subject, the public key and the alternative names, concatenated. A chain may not repeat an identity.
   std::string identity;
   bool is_ca = false;  // true if the basic constraints extension marks this as a CA
-  // True if this certificate may sign other certificates. Before X.509 version 3, a root need not be a CA for that.
+  // True if this certificate may sign other certificates. A root older than X.509 version 3 may sign without `is_ca`.
   bool may_sign = true;
   std::optional<std::int64_t> path_length;
   bool may_be_server = true;  // true if the extended key usage allows server authentication
@@ -81,10 +81,9 @@ struct GoCertificate {
 // Whether Go verifies signatures of this key: RSA from 1024 bits, ECDSA and Ed25519.
 [[nodiscard]] bool is_usable_by_go(const EVP_PKEY* key);
 
-// Hides all extensions except the alternative names from OpenSSL. Otherwise OpenSSL's TLS 1.2 would refuse an EC key
-// that lacks the key usage digitalSignature. The certificate's encoded bytes do not change, so it is still sent and
-// verified as it was signed.
-// Requires: since the certificate was decoded, only read_as_go() has used it.
+// Keeps OpenSSL from seeing any extension except the alternative names. Otherwise OpenSSL's TLS 1.2 would refuse an EC
+// key that lacks the key usage digitalSignature. The certificate's encoded bytes do not change, so its signature stays
+// valid. Requires: since the certificate was decoded, only read_as_go() has used it.
 void hide_extensions(X509* certificate);
 
 }  // namespace zraft::net

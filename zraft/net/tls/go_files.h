@@ -22,9 +22,9 @@ void use_algorithms_of_go(SSL_CTX* context);
 // Trusts the CAs in `file`. A server also sends their names, so that a client with several certificates can choose one.
 [[nodiscard]] Result<> load_authorities_as_go(SSL_CTX* context, const std::string& file);
 
-// Trusts the CAs of this machine: the first bundle that exists, and all files in the usual folders. SSL_CERT_FILE and
-// SSL_CERT_DIR replace these places. OpenSSL's default is not used, because it covers only the paths of the system on
-// which OpenSSL was built.
+// Trusts the system's CAs: the first bundle that exists, and all files in the usual folders. SSL_CERT_FILE and
+// SSL_CERT_DIR override these places. OpenSSL's default paths are not used, because they fit only the system on which
+// OpenSSL was built.
 void load_system_authorities_as_go(SSL_CTX* context);
 
 }  // namespace zraft::net
