@@ -62,9 +62,9 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
 
   void destroy(const std::vector<const MemberStatus*>& members) {
     under_way_ = members.size() + 1;
-    // `ends_group` tells a node that the whole group is gone, so normally only the last batch of requests sets it. For
-    // `_roles`, the group that stores the access roles, every request sets it. Otherwise a node would assume that only
-    // its own member is gone, and would keep enforcing the roles.
+    // `ends_group` tells a node that the whole group is gone, not just the node's member. Normally only the last batch
+    // of requests sets the flag. For `_roles`, the group that stores the access roles, every request sets the flag,
+    // because a node that does not get it keeps enforcing the roles.
     const bool is_last = (!first_error_ && last_.empty()) || wanted_.group == "_roles";
     const DeletionOptions options{.is_checked = wanted_.peer && !wanted_.is_forced,
                                   .is_dry_run = wanted_.is_dry_run,
@@ -164,8 +164,8 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
 void destroy_copy(AsyncClient& client, const Rows& rows, const MemberStatus& copy, DeletionOptions options,
                   Instant deadline, MoveOnlyFunction<void(Result<>)> done, net::Requesters requesters) {
   const net::PeerStatus& member = copy.status;
-  // Skip the safety check if the group continues without this member and has all its writes. The node of such a member
-  // may not know where to find the group.
+  // Skip the safety check for a leftover member: the group continues without it, and has all of its writes. The check
+  // could fail, because that member's node may not know where the group runs now.
   options.is_checked = options.is_checked && !is_left_over(member, statuses_in(rows));
   const bool is_judged_here =
       options.is_dry_run || member.version_newest < versions::v13 || is_beyond_recovery(member, statuses_in(rows));

@@ -125,8 +125,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
       return exists ? poll_nodes() : poll_again();
     }
     is_new_ |= !exists;
-    // This group was destroyed earlier, and the caller's node has just answered that it may be formed again. The other
-    // nodes did not get that permission in the first round of requests, so repeat the round at once.
+    // Repeat the first round of requests at once if the caller's node has just allowed a destroyed group to be formed
+    // again. The first requests to the other nodes did not carry that permission.
     if (std::exchange(is_first_round_, false) && may_begin_again_ && !node_.empty()) return poll_nodes();
     if (Result<> good = weigh_answers(exists); !good) return finish(std::move(good));
     const bool may_create = !exists && !does(IfUnlisted::join);
@@ -181,8 +181,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     });
   }
 
-  // True if the group has a leader. If the caller's node has or needs a member, the leader must be in the same group as
-  // that member, and must not have removed it.
+  // True if some node reports a leader. If the caller's node has or needs a member, a report counts only if it has that
+  // member's group id and does not list the member as removed.
   [[nodiscard]] bool has_leader() {
     const auto own_host = node_.empty() ? rows_.end() : rows_.find(session_.own_host());
     if (!node_.empty() && own_host == rows_.end()) return false;
@@ -201,9 +201,9 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
     return std::ranges::any_of(status.membership.members, is_own);
   }
 
-  // True if the caller's node must be in the group, but has no member, or has one whose own membership does not list
-  // the node. Such a member is either still catching up, or left over from an interrupted join. Only the leader's
-  // membership shows which.
+  // True if the caller's node must be in the group, but its local status does not list it as a member. The node may
+  // have no member, a member that is still catching up, or a leftover of an interrupted join. Only the leader's
+  // membership can tell these cases apart.
   [[nodiscard]] bool lacks_listed_member() const {
     const auto own_host = rows_.find(session_.own_host());
     return (does(IfUnlisted::fail) || does(IfUnlisted::join)) &&
@@ -295,8 +295,8 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
   Random random_;
   MoveOnlyFunction<void(Result<>)> done_;
   const std::string node_;
-  // Whether the nodes may form the group again, although a group of this name was destroyed on them. Always true for a
-  // client outside a node. Inside a node, it becomes true only if that node allows it in its answer.
+  // Whether the nodes may form a group that was destroyed earlier. Always true if the caller is outside a node.
+  // Otherwise the answer of the caller's own node decides.
   bool may_begin_again_ = node_.empty();
   // True once some node has reported a member of the group. Used only if the caller's node is to join the group.
   bool has_seen_member_ = false;

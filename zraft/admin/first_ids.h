@@ -22,9 +22,9 @@ constexpr raft::Position first_entries{{1}, {2}};
   return {mix(group.value, net::name_in(peer)) | 1};
 }
 
-// Returns the id of the founder: the member that creates the group alone in `term`, while the other nodes have no data.
-// Only the founder can begin the first election, which raises its term. So if its id matches the id for its current
-// term, no election has begun.
+// Returns the id of the founder: the member that creates the group in `term`, while the other nodes have no data. The
+// id reveals whether the first election has begun. Only the founder can begin that election, and doing so raises the
+// founder's term. Its id then differs from founder_id_of() for its current term.
 [[nodiscard]] inline raft::NodeId founder_id_of(raft::GroupId group, std::string_view peer, raft::Term term) {
   return {mix(first_id_of(group, peer).value, term.value) | 1};
 }

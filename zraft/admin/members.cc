@@ -159,8 +159,8 @@ class Changing final : public Polling {
     confirm(rows, leader);
   }
 
-  // Undoes this change and fails, because another change has replaced the same member by `rival`. Both replacements
-  // together would leave the group with an extra voter.
+  // Undoes this change and fails. Called when a concurrent change has already put `rival` in place of the member that
+  // this change replaces. If both changes completed, the group would have an extra voter.
   void give_way(const Rows& rows, const MemberStatus& leader, const std::string& rival) {
     raft::Membership wanted = without_new_voters(plan_, leader.status.membership);
     if (wanted != leader.status.membership) return change_voters(rows, leader, std::move(wanted));
@@ -182,10 +182,10 @@ class Changing final : public Polling {
     confirm(rows, leader);
   }
 
-  // Confirms that the final membership is in force. The status alone is no proof: it may come from a deposed leader, or
-  // show a membership that is never committed. So this function sends a ChangeMembers that changes nothing, which
-  // succeeds only with a quorum. If the client lacks the permission for that request, it is enough that the membership
-  // is committed and that a quorum reports the leader's term.
+  // Confirms that the final membership is in force, by sending a ChangeMembers that changes nothing. That request
+  // succeeds only with a quorum. The status alone is no proof: it may come from a deposed leader, or show a membership
+  // that is never committed. If the client may not send ChangeMembers, a weaker proof is accepted: the membership is
+  // committed, and a quorum reports the leader's term.
   void confirm(const Rows& rows, const MemberStatus& leader) {
     const net::PeerStatus& status = leader.status;
     const bool is_committed = status.membership_index <= status.commit;
@@ -237,8 +237,8 @@ class Changing final : public Polling {
     return copies;
   }
 
-  // Recreates the member `id` empty: deletes its data, starts its successor, demotes the old member, and replaces it by
-  // the successor. `id` is 0 if an earlier attempt has already removed the old member.
+  // Replaces the member `id` by an empty member on the same node. The steps: delete the old data, start the new member,
+  // demote the old member, and swap the two in the membership. `id` is 0 if the old member is already removed.
   void renew(const Rows& rows, const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     const raft::Membership& now = leader.status.membership;
     const raft::Member* const listed = member_at(now, peer);
@@ -334,8 +334,8 @@ class Changing final : public Polling {
     });
   }
 
-  // Deletes data from before a recovery, if the recovered group has all its writes. The client decides this, because
-  // the node that has the old data cannot find the recovered group if all nodes have moved.
+  // Deletes `copy`, a member from before a recovery, if the recovered group has all of that member's writes. The client
+  // makes this check, because the node of `copy` cannot find the recovered group if all nodes have moved.
   void delete_former_copy(const MemberStatus& leader, const MemberStatus& copy) {
     if (copy.status.is(net::MemberRole::loading)) return wait(copy.peer + " is loading its data");
     if (is_within_recovery(copy.status, leader.status)) return delete_copy({leader, copy}, leader, copy);
@@ -345,10 +345,9 @@ class Changing final : public Polling {
              shell_line(command_of(copy.address + "," + leader.address, "health", {}))});
   }
 
-  // Returns the id for the new member on the node of `peer`. If the node's `status` shows a member that an interrupted
-  // change has started but not added, returns that member's id. Otherwise returns a fresh random id, and never the id
-  // of an earlier attempt. That attempt may have started a member while the node used another data directory, and two
-  // directories must not share an id.
+  // Returns the id for the new member on the node of `peer`. If `status` shows a member that an interrupted change has
+  // started but not added, returns that member's id. Otherwise returns a new random id. Reusing the id of an earlier
+  // attempt would be unsafe: the node may have a member with that id in another data directory.
   [[nodiscard]] raft::NodeId id_for(const net::Status& status, const MemberStatus& leader, const std::string& peer) {
     const raft::NodeId old = plan_.renewed.contains(peer) ? plan_.renewed.at(peer) : raft::NodeId{};
     for (const net::PeerStatus& there : status.peers) {
@@ -359,9 +358,9 @@ class Changing final : public Polling {
     return successor_of(old, is_among(change_.voters, peer), random_.next());
   }
 
-  // Starts the member `id` on the node of `peer`. First sends CheckPeer, so that the node can refuse if the node name
-  // in `peer` is not its own. If CheckPeer says that the member exists already, the start goes ahead anyway. StartPeer
-  // makes that check itself, and can tell a retry of a lost request from a conflict.
+  // Starts the member `id` on the node of `peer`. First sends CheckPeer, so that the node can reject a wrong node name
+  // in `peer`. An "already present" reply to CheckPeer is ignored. StartPeer repeats that check, and can tell a retried
+  // request from a real conflict.
   void start_peer(const MemberStatus& leader, const std::string& peer, raft::NodeId id) {
     ask(net::address_in(peer), net::CheckPeer{.group = group_, .peer = peer, .backend = leader.status.backend},
         [this, leader, peer, id](const net::Reply& reply) {
@@ -385,7 +384,7 @@ class Changing final : public Polling {
         started_[peer] = id;
         return poll_status();
       }
-      // The node itself, or another attempt, may just have started a member that this change can use.
+      // Retry after already_present: a member may just have been started there, and this change may be able to use it.
       const bool may_be_usable = code == Code::already_present && ++refused_starts_ < refusals_max;
       const std::string text = peer + ": " + reply.error.text;
       if (may_pass(reply.error) || may_be_usable) return poll_again(text);

@@ -151,9 +151,9 @@ bool Archiver::is_due(const FollowedGroup& group, const Backups& backups) const 
   return newest.index < group.span.last && (is_old || has_long_log);
 }
 
-// Starts a full backup of the group. If the state machine has no snapshots, the group keeps its whole log, so the
-// archiver reads that log again from its start instead. The full backup is then the state before the first entry: the
-// empty state, or the snapshot from which the group was restored.
+// Starts a full backup of the group. A state machine without snapshots is a special case. Its group keeps the whole
+// log, so the archiver reads that log again from the start. The full backup is then the state before the first entry:
+// the empty state, or the snapshot from which the group was restored.
 void Archiver::back_up(const FollowedGroup& group, Backups& backups) {
   const raft::GroupId id = group.span.id;
   raft::Index base;
@@ -205,8 +205,8 @@ void Archiver::on_backed_up(raft::GroupId id, Full full, const Result<backup::Ba
   const auto group = follower_.groups().find(id);
   const std::string name = group == follower_.groups().end() ? "" : group->second.span.group;
   const bool lacked_snapshots = std::exchange(backups.lacks_snapshots, false);
-  // The archiver stopped following this group id during the backup, for example because the group's log was set back.
-  // The backup may contain the state after that event, so it is not recorded.
+  // Discard the backup if the archiver has stopped following `id` meanwhile, for example because the group's log was
+  // rolled back. The backup might contain a state from after the rollback.
   if (name.empty()) return;
   if (taken) {
     full.bytes = taken->bytes;
@@ -233,8 +233,8 @@ void Archiver::on_backed_up(raft::GroupId id, Full full, const Result<backup::Ba
 // --- losses and pruning ---
 
 // Checks on the worker that the archive still has each group's newest full backup and the recent log objects. Older log
-// objects are skipped, because a group that needs them is due for a new full backup anyway. But that backup may keep
-// failing, so the first check after the start covers the whole log since each group's newest backup.
+// objects are normally skipped, because a group that needs them is due for a new full backup anyway. Since backups can
+// keep failing, the first check after a start covers all log objects since each group's newest backup.
 void Archiver::check_for_losses() {
   next_pruning_ = Instant::never();
   std::vector<Full> fulls;
@@ -272,8 +272,8 @@ void Archiver::on_losses_checked(const std::vector<Loss>& losses) {
       case Loss::Kind::backup: lost_fulls_.insert(loss.full.name); break;
       case Loss::Kind::entries:
         if (!follower_.note_loss(loss.full.id, loss.last)) continue;
-        // Begin a new volume (a series of log objects with one index). If one object of a volume is missing, all
-        // entries of that volume count as lost, including those that are added later.
+        // Continue in a new volume (a series of log objects with one index). If the current volume lacks an object, all
+        // of its entries count as lost, and so would any entries that are added to it later.
         writer_.end_volume();
         break;
       case Loss::Kind::replaced:

@@ -86,8 +86,8 @@ Result<Catalog> read_kept_volumes(ObjectStore& store, const std::vector<std::str
                                .text = about(store, path, {.code = Code::not_found}).text,
                                .hides_until = start + volume_time_max});
   }
-  // Narrow down which entries a lost index may have listed. The writer of the next volume continued to read the logs
-  // where the lost volume ended. So the lost entries are older than the start of the next volume.
+  // If a volume's index object is lost, its entries are older than the start of the next volume, because the next
+  // volume continued where the lost one ended. Lower `hides_until` to that start.
   for (Damage& damage : catalog->damage) {
     for (const Volume& next : catalog->volumes) {
       if (damage.path != index_path(next.previous)) continue;

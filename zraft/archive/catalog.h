@@ -18,7 +18,7 @@ namespace zraft::archive {
 struct Damage {
   std::string path;
   std::string text;  // a message that names the object
-  // The damaged object may have held entries up to this date, of which the rest of the archive has no trace.
+  // Entries up to this date may have been lost with the object, without a visible gap in the archive.
   Date hides_until = {};
 };
 
@@ -62,8 +62,8 @@ struct Catalog {
 // Errors: not_found (there is no archive).
 [[nodiscard]] Result<Catalog> read_catalog(ObjectStore& store);
 
-// Passes the log objects `first` to `last` of a volume to `take`, in order, until it returns false. An object that is
-// missing or damaged comes as an error `corrupt` that names it.
+// Passes the log objects `first` to `last` of a volume to `take`, in order, until `take` returns false. For a missing
+// or damaged object, `take` gets a `corrupt` error with the object's name.
 using TakeObject = std::function<bool(const std::string& path, Result<LogObject>)>;
 [[nodiscard]] Result<> read_objects(ObjectStore& store, const std::string& volume, std::uint32_t first,
                                     std::uint32_t last, const TakeObject& take);

@@ -19,8 +19,9 @@ void Epochs::narrow(raft::Term term, Epoch seen) {
   known = {.earliest = std::max(known.earliest, seen.earliest), .latest = std::min(known.latest, seen.latest)};
 }
 
-// If no leader of the records' term has reported its cluster time, the epochs of the terms before and after it serve as
-// bounds. That is valid because cluster time never runs faster than the wall clock, so a later term has a later epoch.
+// The epoch of the records' term is unknown if the leader of that term never reported its cluster time. The epochs of
+// the neighbouring terms then serve as bounds. Epochs only rise from term to term, because cluster time never runs
+// faster than the wall clock.
 Epoch Epochs::of(std::span<const raft::Record> records, const Span& span, Date received) const {
   const raft::Term term = records.front().term();
   Epoch epoch{.earliest = span.until - Duration::nanoseconds(records.front().time().ns),

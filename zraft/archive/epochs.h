@@ -13,11 +13,11 @@ namespace zraft::archive {
 
 class Epochs {
  public:
-  // Records `seen`, the bounds that one response of the leader gives for the epoch of `term`. Never narrows the known
-  // bounds. Widens them if `seen` does not overlap them, because a clock has then drifted or paused at an unknown time.
+  // Records `seen`, the bounds for the epoch of `term` from one response of the leader. The known bounds are never
+  // narrowed here. If `seen` lies outside them, a clock has drifted or paused, so they are widened to include `seen`.
   void add(raft::Term term, Epoch seen);
-  // Narrows the known bounds for the epoch of `term` to their overlap with `seen`. Requires: add() has got `seen`, and
-  // all entries up to the leader's response that gave `seen` have their dates.
+  // Narrows the known bounds for the epoch of `term` to their overlap with `seen`, the bounds from one leader response.
+  // Requires: add() was called with `seen`, and all entries that precede that response have been dated.
   void narrow(raft::Term term, Epoch seen);
 
   // Returns the epoch for `records`, which are of one term, follow `span`, and arrived at the date `received`.

@@ -99,9 +99,9 @@ class Extraction {
     return {};
   }
 
-  // Computes Extracted::highest, the index above which the restored group begins. The group must repeat no archived
-  // revision either. If the store counts revisions separately from indexes, a restore raises the revision by the number
-  // of skipped indexes. So this skips enough indexes to lift the revision above all archived revisions.
+  // Computes Extracted::highest, so that the restored group reuses no archived index or revision. The group begins
+  // above that index. A restore raises the store's revision by the number of indexes that it skips. So the result must
+  // be high enough to lift the revision above all archived revisions too.
   Result<> find_highest_index() {
     const std::uint64_t last = result_.last.index.value;
     const auto revision = found_.chain.backend == counted_store ? revision_of(store_, result_.base) : last;

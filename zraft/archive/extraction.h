@@ -25,8 +25,8 @@ struct Extracted {
   raft::Index highest;
   std::uint64_t highest_revision = 0;  // upper bound for the archived revisions of all groups with this name
   std::vector<std::string> notes;
-  // The state for a new group; set only for Purpose::new_group. It still has the index `last.index`. source_of()
-  // returns it with the higher index at which the new group begins.
+  // The state for a new group; set only for Purpose::new_group. Its index is still `last.index`. Use source_of() to get
+  // the state with the higher index at which the new group begins.
   backup::RestoreSource source;
   std::unique_ptr<LocalStore> store;  // set for Purpose::local_store
 };

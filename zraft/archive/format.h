@@ -35,8 +35,8 @@ constexpr Duration volume_time_max = Duration::seconds(3600);
 // under a new Span::id.
 constexpr Duration clock_error_max = Duration::seconds(2);
 
-// Distinguishes two entries with the same group id and index. A node that was started from an old disk image can write
-// such a second entry.
+// Distinguishes two different entries that have the same group id and index. Such a pair can arise when a node is
+// started from an old disk image.
 struct Fingerprint {
   raft::Term term = {};  // 0: unknown
   ClusterTime time = {};
@@ -64,7 +64,7 @@ struct Span {
   Date until = {};                  // no entry after `last` was committed before this date
   Date last_write = {};             // date of the newest entry
   raft::Index unbroken_after = {};  // the archiver knows of no gap between this index and `last`
-  // The term for which `epoch` is valid: that of the entry `last` if possible, or 0 if no epoch is known.
+  // The term to which `epoch` applies, normally the term of the entry `last`. 0 if no epoch is known.
   raft::Term term = {};
   Epoch epoch = {};
   Date ended = {};  // when the archiver saw the end of the history; 0 if it has not ended
@@ -115,8 +115,8 @@ struct LogObject {
   static void list(auto& self, auto& fields) { fields(self.name, self.pieces); }
 };
 
-// The index object of a volume (a series of log objects). It also repeats the newest span and backup of each group from
-// earlier volumes, so a reader learns them without reading an earlier index.
+// The index object of a volume, which is a series of log objects. Each index also carries over every group's newest
+// span and backup from earlier volumes, so a reader can find those in the newest index alone.
 struct Volume {
   std::string name = {};
   std::string previous = {};  // the newest volume that the archiver knew before this one; may be empty
@@ -133,8 +133,8 @@ struct Volume {
   std::vector<Full> fulls = {};
 
   void add(Span span);
-  // Returns what the next volume must repeat from this one. For each history that has not ended, that is the end of its
-  // newest span, and the newest backup from which the entries reach that end without a gap.
+  // Returns what the next volume carries over from this one. For each history that has not ended, that is the end of
+  // the newest span, and the newest backup. The backup is left out if the archived log has a gap after it.
   [[nodiscard]] Volume ends_of_groups() const;
 
   static void list(auto& self, auto& fields) {

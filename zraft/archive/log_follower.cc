@@ -18,8 +18,8 @@ namespace {
 
 using enum net::MemberRole;
 
-// Each read reserves its maximum response size from bytes_in_flight_max. So quiet groups use small reads, of which many
-// run at once, and a busy group uses large reads.
+// The size limit of a read adapts to the group's traffic, because each read reserves its whole limit from
+// bytes_in_flight_max. Quiet groups get small limits, so many of their reads can run at once.
 constexpr std::uint32_t read_bytes_min = 32U << 10U;
 constexpr std::uint32_t read_bytes_max = 4U << 20U;
 constexpr std::size_t bytes_in_flight_max = std::size_t{12} << 20;
@@ -35,8 +35,8 @@ constexpr Duration pause_for_each_row = Duration::microseconds(500);
 constexpr Duration give_up_after = Duration::seconds(86'400);
 constexpr int histories_max = 10'000;  // bounds the search for the earlier Span::id values of one group
 constexpr Duration inquiry_pause = Duration::seconds(2);
-// The witness is a member that is known to have the entries that were read. After a silence longer than this, the
-// witness may have a different log. So the archiver checks again that the witness has the last entry that was read.
+// A group's witness is a member that is known to have the entries read so far. If the witness is silent for longer than
+// this, its log may have been replaced, so the archiver verifies that log again.
 constexpr Duration witness_silence_max = Duration::seconds(5);
 
 // Returns the id of the history that follows the history `id`. It is deterministic, so two archivers choose the same
@@ -213,8 +213,8 @@ void LogFollower::take_row(const std::string& address, Date asked, const net::Pe
   if (!group.has_begun && !row.leader.empty() && row.commit != raft::Index{}) begin_at(group, row.commit);
 }
 
-// Called for a group of which no node reports a member. Ends its history only if the group was destroyed or replaced.
-// Its nodes may merely be down or have lost their disks, and then its archive must not expire.
+// Called when no node reports a member of the group. Marks the group's history as ended only if the group was destroyed
+// or replaced. If the nodes are merely down or have lost their disks, the group's archive must not expire.
 void LogFollower::check_for_end(FollowedGroup& group, const std::string& address) {
   const Date now = seams_.calendar();
   const raft::GroupId id = group.span.id;
@@ -334,9 +334,9 @@ void LogFollower::read(FollowedGroup& group) {
   if (source == group.members.end()) return end_round(group);
   const auto& [self, member] = *source;
   const raft::Index last = group.span.last;
-  // Unless the member is known to have the last entry that was read, request that entry again to compare it. Skip the
-  // comparison if the group is idle and the member has the entry only on disk. Otherwise a node with many idle groups
-  // would have to search its old segments once for each group.
+  // Read the last entry again, to verify that this member has the same log. The witness is already verified. Also skip
+  // this check for an idle group whose last entry is only on disk, because a node with many idle groups would have to
+  // search its old segments once for each group.
   const bool is_idle_on_disk = last < member.first && last == member.commit;
   const bool compares = self != group.witness && last != raft::Index{} && !is_idle_on_disk;
   const net::ReadLog wanted{.group = group.span.group,
@@ -438,9 +438,9 @@ Result<> LogFollower::take_entries(FollowedGroup& group, raft::Index after, net:
   return {};
 }
 
-// Called when no reachable member has delivered the next entry. If a member's log contradicts the archive, archives the
-// group under a new Span::id. If the entry was compacted in several rounds in a row, skips to the commit index, which
-// leaves a gap in the archive. Otherwise retries after a pause.
+// Called when no reachable member has delivered the next entry. Normally retries after a pause. If a member's log
+// contradicts the archive, continues under a new Span::id. If several rounds in a row have found the entry compacted,
+// skips to the commit index and leaves a gap in the archive.
 void LogFollower::end_round(FollowedGroup& group) {
   const auto codes = std::exchange(group.refusals, {}) | std::views::values;
   const bool is_gone = std::ranges::contains(codes, Code::compacted) && !std::ranges::contains(codes, Code::busy);

@@ -111,8 +111,8 @@ class LogFollower {
   std::map<std::string, std::string> nodes_;  // the error of each node's last poll, by address; empty on success
   std::optional<Instant> heard_at_;
   std::map<raft::GroupId, FollowedGroup> groups_;
-  // The Span::id values under which nothing more is archived. A group that returns gets a new id, because it may have a
-  // different log.
+  // The Span::id values that are closed to new entries. If such a group reappears, it is archived under a new id,
+  // because its log may be different.
   std::set<raft::GroupId> ended_;
   std::deque<raft::GroupId> waiting_;  // the keys in `groups_` whose next read is queued
   // The sum of the size limits of all reads in flight, by the address of the node.

@@ -22,8 +22,8 @@ struct Loss {
   std::string text = {};
 };
 
-// Checks that the backups `fulls` exist, and the log objects of the volumes since `logs_since`. Also verifies the
-// contents of the backups that are older than `read_before`. Blocks. Errors: unsupported, and those of the store.
+// Checks that the backups `fulls` exist, and that the volumes since `logs_since` have all their log objects. Also
+// verifies the contents of backups older than `read_before`. Blocks. Errors: unsupported, and those of the store.
 [[nodiscard]] Result<std::vector<Loss>> find_losses(ObjectStore& store, const std::vector<Full>& fulls, Date logs_since,
                                                     Date read_before);
 

@@ -61,9 +61,8 @@ Result<std::vector<History>> histories_of(const Catalog& catalog, const Wanted& 
                                            lines_of({names.begin(), names.end()})));
 }
 
-// Returns how many backups of the chain are at or before `moment`, the state to restore, or 0 if the chain does not
-// contain that state. If `moment` is a revision, this is only an estimate: only applying the entries shows whether they
-// reach the revision.
+// Returns how many of the chain's backups are at or before `moment`, the state to restore. Returns 0 if the chain does
+// not contain that state. If `moment` is a revision, a nonzero result does not guarantee that the entries reach it.
 Result<std::size_t> count_bases(ObjectStore& store, const Chain& chain, const Moment& moment,
                                 std::optional<Error>& damage) {
   const auto count = [&chain](auto is_base) {
@@ -96,8 +95,8 @@ Result<std::size_t> count_bases(ObjectStore& store, const Chain& chain, const Mo
       reached = *revision;
     }
   }
-  // An entry creates at most one revision, so at least `wanted - reached` entries must follow the backup. Only the
-  // first entry of a restored group skips revisions, and that entry never follows a backup in the chain.
+  // At least `wanted - reached` entries must follow the backup, because an entry creates at most one revision. (The
+  // first entry of a restored group skips revisions, but that entry never follows a backup in the chain.)
   if (low == 0 || chain.span.last - intact[low - 1]->index < wanted - reached) return 0;
   return static_cast<std::size_t>(intact[low - 1] - chain.fulls.data()) + 1;
 }

@@ -44,8 +44,7 @@ class ObjectStore {
   [[nodiscard]] virtual Result<std::vector<Listed>> list(const std::string& folder) = 0;
   // Removes an object or an empty folder. Succeeds if it does not exist.
   [[nodiscard]] virtual Result<> remove(const std::string& name) = 0;
-  // Removes the leftovers of interrupted writes in a folder, for each object name for which `is_abandoned` returns
-  // true.
+  // Removes the leftovers of interrupted writes in a folder. `is_abandoned` selects them by the name of their object.
   [[nodiscard]] virtual Result<> remove_unfinished(const std::string& folder, const Chooser& is_abandoned) = 0;
 
   // Calls `job` for each number below `count`. A store whose requests have a high latency may use several threads.

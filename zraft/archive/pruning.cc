@@ -72,7 +72,7 @@ Result<PruningPlan> plan_pruning(ObjectStore& store, Date now, Duration keep_for
   const auto listed = old ? store.list(full_folder) : fail(old);
   if (!listed) return fail(listed);
   const Retention retention(old->volumes, cutoff);
-  std::set<raft::GroupId> losing;  // the histories of which the plan removes backups or entries
+  std::set<raft::GroupId> losing;  // the Span::id of each backup and entry that the plan removes
   for (const ObjectStore::Listed& one : *listed) {
     const std::optional<Full> full = parse_full_name(one.name);
     if (notes.verified.contains(one.name)) plan.notes.verified.insert(one.name);

@@ -21,8 +21,7 @@ constexpr Duration retry_pause = Duration::milliseconds(500);
 // or that time has passed without a write.
 constexpr Duration busy_index_pause = Duration::seconds(10);
 constexpr Duration idle_index_pause_max = Duration::seconds(60);
-// Limits how much of a pause without data counts as archiving time (Volume::archived): at most Settings::interval plus
-// this value.
+// A pause in which no data arrives adds at most Settings::interval plus this value to Volume::archived.
 constexpr Duration silence_max = Duration::seconds(2);
 
 bool is_among(const std::vector<Full>& fulls, const Full& full) {

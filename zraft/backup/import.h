@@ -26,11 +26,10 @@ struct ImportedState {
 // Returns a source that streams the state. Its files can be read only once, in order. Errors: those of the task; io.
 [[nodiscard]] Result<RestoreSource> source_of(ImportedState state);
 
-// Writes the state to disk as the group's staged snapshot, which a member that starts later adopts as its own
-// (snapshots/staged_snapshot.h). Replaces an earlier staged snapshot. Uses only `state.write`. `directory` is the
-// host's snapshot_dir.
-// The files of the result stay readable after the adoption, except for the parts (files that later snapshots can
-// share). The adopting member does not fetch parts.
+// Writes the state to disk as the group's staged snapshot, replacing any earlier one. A member that starts later adopts
+// that snapshot (snapshots/staged_snapshot.h). Uses only `state.write`. `directory` is the host's snapshot_dir.
+// After the adoption, the result's parts (files that later snapshots can share) are no longer readable, but its other
+// files are. The adopting member does not fetch the parts.
 // Errors: those of `state.write`; no_space, io. After an error, no files remain.
 [[nodiscard]] Result<RestoreSource> stage(ImportedState state, const std::string& directory, const std::string& group);
 // Removes the group's staged snapshot. Does nothing if there is none, for example because a member has adopted it.

@@ -35,8 +35,8 @@ class FairQueue {
   // Returns the items in the order in which pop_front() would.
   [[nodiscard]] auto items() const { return entries_ | std::views::values | std::views::transform(&Entry::item); }
 
-  // Adds an item. Its cost, by which flows share the queue, is `bytes` plus `further_cost` for work that does not
-  // depend on its size. An item of cost 0 overtakes those items of other flows whose cost is not 0.
+  // Adds an item. Flows share the queue by cost, and an item costs `bytes` plus `further_cost`. Use `further_cost` for
+  // work that does not depend on the size. An item of cost 0 overtakes other flows' items of nonzero cost.
   void push(const Flow& flow, std::size_t bytes, Item item, std::uint64_t further_cost = 0) {
     push_after(now_, {.flow = flow, .bytes = bytes, .cost = bytes + further_cost, .item = std::move(item)});
   }
@@ -64,7 +64,7 @@ class FairQueue {
   std::vector<Item> take_if(auto is_unwanted) {
     std::vector<Item> taken;
     std::map<Flow, std::uint64_t> saved;
-    // Items that get an earlier place. They are reinserted after the loop, so that it does not visit them twice.
+    // The items that move forward. They are reinserted after the loop, so that the loop does not visit them twice.
     std::vector<typename Entries::node_type> earlier;
     for (auto next = entries_.begin(); next != entries_.end();) {
       const auto at = next++;

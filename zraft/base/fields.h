@@ -75,7 +75,7 @@ class FieldWriter {
   void ending(const Field& field, IsThere is_there) {
     if (is_there(field)) put(field);
   }
-  // Writes several optional numbers at the end of a message. Leaves out the zeros after the last other number.
+  // Writes several optional numbers at the end of a message. Leaves out trailing zeros.
   void endings(std::unsigned_integral auto first, std::unsigned_integral auto... later) {
     if (((first != 0) || ... || (later != 0))) put(first);
     if constexpr (sizeof...(later) != 0) endings(later...);

@@ -50,10 +50,11 @@ constexpr std::uint16_t v12 = 12;
 // session does not store a result because it is too large, the session records the size of that result.
 constexpr std::uint16_t v13 = 13;
 
-// A node with an empty directory gets a new member that replaces its lost member. The membership can store, in a
-// member's note, the id by which clients of etcd know that member. When the store refuses a write, the result names the
-// limit. A leader learns whether a client has requested its leadership. The nodes do not move such a leader when they
-// rebalance.
+// Version 14 adds:
+// - A node with an empty directory gets a new member in place of its lost one.
+// - A member's note in the membership can store the id by which etcd clients know the member.
+// - When the store refuses a write, the result names the limit.
+// - A leader knows whether a client has requested its leadership. Rebalancing does not move such a leader.
 constexpr std::uint16_t v14 = 14;
 
 constexpr std::uint16_t newest = v14;

@@ -118,8 +118,8 @@ struct Copied {
   operator Bytes() const { return Bytes(bytes); }
 };
 
-// Proposes the commands and waits for their outcomes. Uses futures instead of callbacks, because a callback would get
-// an error late: only after all earlier proposals on `handle` have ended, including those of other threads.
+// Proposes the commands and waits for their outcomes. Uses futures, because callbacks run in call order. A callback
+// would get an error only after all earlier proposals on `handle` had ended, including those of other threads.
 Result<c::Items> wait_for_many(LocalMember& handle, std::span<const zraft_bytes> commands, Duration timeout) {
   if (const Result<> may = handle.may_block(); !may) return fail(may);
   std::vector<std::future<Result<host::Proposed>>> begun;

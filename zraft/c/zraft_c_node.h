@@ -40,11 +40,12 @@ zraft_outcome* zraft_outcome_new(void);
 // Frees an outcome of zraft_outcome_new.
 void zraft_outcome_free(zraft_outcome* outcome);
 
-// A callback that receives the outcome of a request, exactly once. The callbacks of one member, including its
-// zraft_on_view, run one at a time. The callbacks of proposals run in the order of the calls. A callback should not
-// block: if it has not returned after two seconds, later callbacks run concurrently on another thread. Each request to
-// a node occupies a thread of its own until it ends. The callback runs inside the requesting call if the options of a
-// member's request are invalid, or if no thread can run it, as in a child of fork().
+// A callback that receives the outcome of a request, exactly once.
+// The callbacks of one member, including its zraft_on_view, run one at a time. Those of proposals run in call order. A
+// callback should not block: after two seconds, later callbacks start to run concurrently on another thread.
+// A request to a node, unlike one to a member, occupies a thread of its own until the request ends.
+// A callback runs inside the requesting call in two cases: the options of a member's request are invalid, or no thread
+// is available, as in a child of fork().
 typedef void (*zraft_done)(void* user, const zraft_outcome* outcome);
 // Makes a request asynchronous: pass the returned pointer as the last argument of exactly one request, which frees it.
 // `done` may be NULL.
@@ -103,12 +104,12 @@ typedef struct zraft_backend {
   zraft_code (*snapshot)(void* machine, zraft_answer* answer);
   // Replaces the whole state with the output of `snapshot`, from this or another member.
   zraft_code (*restore)(void* machine, zraft_bytes state, zraft_answer* answer);
-  // Called after each batch of calls to `apply` and `query`, on the same thread, even after an error. So the batch's
-  // first call can take a lock, and this function can release it. It may also be called when no such call preceded it.
-  // May be NULL.
+  // Called after each batch of calls to `apply` and `query`, on the same thread, even after an error. Use it to release
+  // a lock that the batch's first call has taken. The batch may be empty. This pointer may be NULL.
   void (*after_batch)(void* machine);
-  // Replaces `snapshot` for a large state: quickly captures the state, and sets `*task`. Set this function and the next
-  // two together, or none. Those two may run at the same time as any function of the machine, and after `destroy`.
+  // An alternative to `snapshot` for a large state: quickly captures the state, and sets `*task`. Set all three
+  // snapshot_* functions, or none. `snapshot_next` and `snapshot_end` may run concurrently with any function of the
+  // machine, and even after `destroy`.
   zraft_code (*snapshot_begin)(void* machine, void** task, zraft_answer* answer);
   // Writes the next piece of the captured state to `answer`, or nothing after the last one. `restore` gets the pieces
   // joined.
@@ -147,9 +148,9 @@ zraft_code zraft_node_wait(zraft_node* node, zraft_outcome* outcome);
 // Prepares the node to stop: refuses new proposals, waits for those in progress, and transfers its leaderships.
 zraft_code zraft_node_drain(zraft_node* node, int64_t timeout_ms, zraft_outcome* outcome);
 // Stops the node: ends its members' requests, destroys the state machines, and releases the port and the directory.
-// With zraft_callback, you may call it from anywhere, and the stop first waits for the start to end. Without
-// zraft_callback, a call from a place that must not block only makes zraft_node_wait return. Acknowledged commands are
-// on disk even if the node is never stopped.
+// With zraft_callback, you may call this function from anywhere; a node that is still starting stops after its start. A
+// blocking call from a place that must not block, such as `on_log`, only makes zraft_node_wait return. Acknowledged
+// commands are on disk even if the node is never stopped.
 zraft_code zraft_node_stop(zraft_node* node, zraft_outcome* outcome);
 // Stops a node, waits for its callbacks, and frees it. Its members may be freed before or after. Requires: no blocking
 // call uses the node, and the caller is neither a state machine nor `on_log`. A member's callback may call this
@@ -220,8 +221,9 @@ zraft_code zraft_member_ensure_group(zraft_member* member, const char* const* op
 // exception: ZRAFT_TOO_LARGE can also mean that its result has 64 MiB or more.
 // A command must be slightly smaller than 2 MiB, unless the option "command_bytes_max" allows more.
 zraft_code zraft_member_propose(zraft_member* member, zraft_bytes command, int64_t timeout_ms, zraft_outcome* outcome);
-// Proposes `count` commands, each by itself, and ends when all have ended. zraft_outcome_item has their outcomes, and
-// the number says how many have failed. The request itself always succeeds, unless it may not block.
+// Proposes `count` separate commands, and ends when all have ended. zraft_outcome_item returns the outcome of each, and
+// zraft_outcome_number counts the failures. The request itself fails only if it would block where blocking is
+// forbidden.
 zraft_code zraft_member_propose_many(zraft_member* member, const zraft_bytes* commands, size_t count,
                                      int64_t timeout_ms, zraft_outcome* outcome);
 // Like zraft_member_propose, for a command that is valid only while this member is the leader. Pass the `term` and
@@ -232,8 +234,8 @@ zraft_code zraft_member_propose_in_term(zraft_member* member, uint64_t term, uin
 // Queries the leader's state machine, which has applied every command that was acknowledged before the call. The
 // outcome's value is the answer, which must be smaller than 64 MiB.
 zraft_code zraft_member_query(zraft_member* member, zraft_bytes query, int64_t timeout_ms, zraft_outcome* outcome);
-// Ends when this member has applied every command that was acknowledged before, and gives an index as the number. The
-// program can then read its own state machine, under a lock that it shares with `apply`.
+// Waits until this member has applied every command that was acknowledged before the call. The program can then read
+// its own state machine, under a lock that it shares with `apply`. The outcome's number is a log index.
 zraft_code zraft_member_read_barrier(zraft_member* member, int64_t timeout_ms, zraft_outcome* outcome);
 
 // Changes the members. After a timeout the change may still complete, and the call can be repeated.
@@ -255,20 +257,21 @@ zraft_code zraft_member_upgrade(zraft_member* member, int64_t timeout_ms, zraft_
 
 // --- remote groups: write and read from a process without a member ---
 
-// A client of one group; see client/client.h. Unlike that of zraft_c.h, it takes callbacks. They run on its own thread.
+// A client of one group; see client/client.h. Unlike the client in zraft_c.h, it accepts callbacks. They run on the
+// client's own thread.
 typedef struct zraft_remote zraft_remote;
 // Returns a client, or NULL on failure. It connects when the first request needs it. If `outcome` comes from
 // zraft_callback, the callback runs inside this call.
 //   options   "hosts" (each "host:port") and "group" are needed. Others: "tls_cert", "tls_key", "tls_ca",
 //             "attempt_timeout", "requests_max", "waits_for_room"
 zraft_remote* zraft_remote_connect(const char* const* options, zraft_outcome* outcome);
-// Frees a client. Its commands in flight end with ZRAFT_TIMEOUT_UNKNOWN_OUTCOME. A request that their callbacks make
-// ends at once, so they must not retry without a limit. Requires: no other call uses the client, and the caller is none
-// of its callbacks.
+// Frees a client. Its commands in flight end with ZRAFT_TIMEOUT_UNKNOWN_OUTCOME. Any new request from a callback then
+// fails at once, so callbacks must not retry without a limit. Requires: no other call uses the client, and the caller
+// is not one of the client's callbacks.
 void zraft_remote_free(zraft_remote* remote);
 // Like zraft_member_propose, but commands that are in flight together may take effect in any order.
 zraft_code zraft_remote_propose(zraft_remote* remote, zraft_bytes command, int64_t timeout_ms, zraft_outcome* outcome);
-// Like zraft_member_propose_many, in any order.
+// Like zraft_member_propose_many, but the commands may take effect in any order.
 zraft_code zraft_remote_propose_many(zraft_remote* remote, const zraft_bytes* commands, size_t count,
                                      int64_t timeout_ms, zraft_outcome* outcome);
 // Like zraft_member_query.

@@ -17,9 +17,9 @@ namespace zraft::client {
 
 class BlockingGuard {
  public:
-  // Wraps `done`, so that a second thread calls it with an error if `loop` is still blocked at `deadline`. So `done`
-  // may run on that thread or on `loop`. Returns `done` unchanged if the second thread cannot start. Requires: called
-  // in a callback on `loop`.
+  // Returns a wrapper for `done`. If `loop` is still blocked at `deadline`, a second thread calls `done` with an error.
+  // Otherwise `done` runs on `loop` as usual. Returns `done` unchanged if the second thread cannot start.
+  // Requires: the caller is a callback on `loop`.
   [[nodiscard]] Done guard(node::Loop& loop, Instant deadline, Done done) {
     if (!thread_ && !start()) return done;
     const auto once = std::make_shared<Once>(std::move(done));

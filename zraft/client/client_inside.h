@@ -37,8 +37,8 @@ class ClientInside {
   [[nodiscard]] bool is_in_child() const;  // true if this process is a child of fork()
   // False in a child of fork(), and in the callbacks that the destructor calls after it has stopped the thread.
   [[nodiscard]] bool has_thread() const;
-  // Wraps a Done that fulfils a future. If a callback starts a request and waits for the future, it blocks the client's
-  // thread. The wrapper then ends the request at its timeout, so that the callback does not wait for ever.
+  // Wraps a Done that fulfils a future, to prevent a deadlock. A callback that waits for such a future blocks the
+  // client's thread, so the request cannot proceed. The wrapper then ends the request after `timeout`.
   [[nodiscard]] Done for_future(Duration timeout, Done done);
   // Runs `task` on the client's thread. If there is none, destroys the task without running it.
   void post(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task);

@@ -65,9 +65,9 @@ void AsyncClient::ask_who_leads(const std::string& host) {
   });
 }
 
-// Uses the status of `host` to find the requests in flight that `host` may still be working on, and delays their retry.
-// This includes every session write at a leader, because a leader either answers the write or steps down. A retry would
-// only queue behind the first attempt, and fill the leader's links.
+// Delays the retry of each request that `host` may still be working on, judging by its `status`. If `host` leads, all
+// session writes are delayed, because a leader either answers a write or steps down. A retry would only queue behind
+// the first attempt, and add to the leader's traffic.
 void AsyncClient::judge_requests(const std::string& host, const net::Status& status) {
   const Instant now = loop_.now();
   const bool leads =
@@ -84,8 +84,8 @@ void AsyncClient::judge_requests(const std::string& host, const net::Status& sta
   }
 }
 
-// Requests the status of each host that is slow to answer a query that needs no leader. look_around() does not ask
-// these hosts, because it reacts only to overdue answers of a leader.
+// Requests the status of each host that is slow to answer a local query, one that needs no leader. look_around() does
+// not cover such hosts, because it runs only when an answer from the leader is overdue.
 void AsyncClient::probe_slow_readers(Instant now) {
   const Duration pause = settings_.attempt_timeout / 4;
   next_probe_ = now + pause;
@@ -106,11 +106,10 @@ void AsyncClient::learn(const net::Status& status) {
   if (hosts_.take(status)) leave_deposed();
 }
 
-// Compares the node names in `reply` with the nodes that the client's connections lead to. If the names for an address
-// differ, the client opens a new connection to that address. It does not refuse the node, because `reply` may be
-// outdated.
+// Detects connections that may lead to the wrong node. If `reply` names a different node for a connected address, the
+// client reconnects to that address. The client still accepts whichever node answers, because `reply` may be outdated.
 void AsyncClient::look_for_wrong_nodes(const net::Reply& reply) {
-  // For each connected address: true if the reply gives it the name of the node that the connection leads to.
+  // For each connected address: true if `reply` names the node that the client is actually connected to.
   std::map<std::string, bool> is_named;
   const auto compare = [&](const std::string& text) {
     const auto peer = net::parse_peer(text);

@@ -23,9 +23,9 @@ class LocalNode {
   // final reply, on the loop of the client, and never inside this call. It gets nothing more after the node has
   // stopped. Requires: the request is not about a watch, which needs a connection.
   virtual void serve(net::Request&& request, net::Requesters requesters, Answer answer) = 0;
-  // Checks whether `requesters`, the clients for whom this node acts, may make the request. Call it before the request
-  // goes to another node, which cannot check that because it sees only this node's certificate. `version`: the newest
-  // version that the other node supports. Errors: denied, bad_request, unsupported, loading (try again).
+  // Checks whether `requesters`, the clients for whom this node acts, may make the request. Call it before forwarding
+  // the request, because the receiving node sees only this node's certificate. `version`: the newest version that the
+  // receiving node supports. Errors: denied, bad_request, unsupported, loading (try again).
   [[nodiscard]] virtual Result<> admit(const net::Requesters& requesters, net::RequestBody& request,
                                        std::uint16_t version) = 0;
   [[nodiscard]] virtual bool has_address(const std::string& address) const = 0;

@@ -24,9 +24,9 @@ void Agenda::refuse(Request first, std::size_t count, Code code, std::string why
   }
 }
 
-// Adds the tasks for committed records. A proposal that was dropped from this log may still be committed from the log
-// of another member. So it fails only when an entry of a later term is committed, because no entry of an earlier term
-// can follow that entry.
+// Adds the tasks for committed records. A pending proposal fails only when an entry of a later term is committed,
+// because only then can the proposal never be committed. Being dropped from this log is not enough: the proposal may
+// still be committed from another member's log.
 void Agenda::apply(std::vector<raft::Record> records) {
   if (records.empty()) return;
   tasks_.reserve(tasks_.size() + raft::count_entries(records));

@@ -245,9 +245,9 @@ Bytes encode_write(const RepeatedFields& repeated, const Snapshot* snapshot, std
   return bytes;
 }
 
-// Replays the newest complete write that has a snapshot, and the writes that follow it without a gap. Ignores the
-// writes after a gap, because the member has promised nothing that depends on them. But if any header shows that the
-// missing write was reported as stored, the result is `corrupt`.
+// Replays the stored writes, from the newest complete write that has a snapshot up to the first missing write. Later
+// writes are ignored, because the member has promised nothing that depends on them. Fails with `corrupt` if a header
+// shows that the missing write had been reported as stored.
 Result<Stored> decode_writes(const std::vector<Bytes>& files) {
   const std::string advice = ". Restore the missing bytes, or delete all writes of this member and call join()";
   Survey survey;

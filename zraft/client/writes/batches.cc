@@ -35,8 +35,8 @@ void Proposer::send_again_from(std::uint64_t sequence) {
   send_soon();
 }
 
-// If the session has ended, opens the next one only when no attempt is in flight. The writes of such an attempt may
-// have to be repeated in the new session before any later write.
+// If the session has ended, waits for all attempts in flight before opening a new session. The writes in those attempts
+// may have to be repeated in the new session, ahead of all later writes.
 void Proposer::flush() {
   if (writes_.empty() || next_to_send_ > last_sequence_) return;
   Ended ended;
@@ -48,9 +48,9 @@ void Proposer::flush() {
   tell(ended);
 }
 
-// Sends the waiting writes that fit into the window, which begins at the oldest write without an outcome. The window
-// limits the answers that the group must store, because the group keeps all answers from that write on. Before version
-// 11 the group does not enforce an order, so ordered writes are then sent one at a time.
+// Sends the waiting writes that fit into the window. The window begins at the oldest write without an outcome. The
+// group stores every answer from that write on, so the window bounds the group's memory. Before version 11, the group
+// does not enforce an order, so ordered writes are sent one at a time.
 void Proposer::send_waiting(Instant now, Ended& ended) {
   if (session_->is_starting() || is_backing_off(now)) return;
   is_ordered_ |= options_.keeps_order && client_.group_version() >= versions::v11;
@@ -94,9 +94,9 @@ bool Proposer::may_share(const Write& write) const {
          !write.is_unwanted && !write.traits.is_single && !writes_singly_ && client_.group_version() >= versions::v11;
 }
 
-// True if two writes with these deadlines may share a request. The request gets the later deadline, and a leader with a
-// busy state machine may refuse it only then. A write with a much earlier deadline would have ended before, with an
-// unknown outcome. Sent alone, it would have got the refusal in time.
+// True if two deadlines are close enough for their writes to share a request. The request gets the later deadline, and
+// a busy leader may hold back its refusal until that deadline. A write with a much earlier deadline would miss the
+// refusal, and end with an unknown outcome.
 bool Proposer::are_close(Instant deadline, Instant other, Instant now) const {
   const auto [earlier, later] = std::minmax(deadline, other);
   return later - earlier <= same_deadline || (limit_.window() == SIZE_MAX && later - earlier <= earlier - now);
@@ -197,9 +197,8 @@ net::RequestBody Proposer::request_for(const Attempt& attempt, std::size_t bytes
 }
 
 // Returns how many consecutive writes directly before `sequence` have ended. The request carries this number, so that
-// the group does not wait for those writes. Otherwise, in an ordered session, a write that has timed out or was refused
-// would block all later writes until the client reports it as ended. Those writes would time out too, and the session
-// would never catch up.
+// the group does not wait for those writes. Without the number, a failed write in an ordered session would block later
+// writes until they time out too, and the session would never catch up.
 std::uint16_t Proposer::ended_before(std::uint64_t sequence) const {
   const auto before = writes_.before(sequence);
   const std::uint64_t open = before == writes_.end() ? acknowledged() : (*before).first + (*before).second.count() - 1;
@@ -253,8 +252,8 @@ void Proposer::on_results(const Attempt& attempt, Repeated&& answer) {
     send_alone_again(attempt.first + at, may_be_applied);
     is_whole = false;
   }
-  // After a failed ordered write, the group refuses all later writes too. So back off: the attempts of those writes
-  // must end before new attempts start.
+  // After an ordered write has failed, the group refuses all later writes too. So send nothing until the attempts in
+  // flight have ended.
   if (!is_whole && is_ordered_ && !backoff_.until) {
     backoff_.until = attempt.sent;
     backoff_.has_refusal = true;

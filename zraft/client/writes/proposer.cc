@@ -85,8 +85,8 @@ bool Proposer::write_all(const raft::Commands& commands, Instant deadline, DoneA
 }
 
 // Splits each Write::run up to `sequence` into single writes, which can then end one by one. A run is one queue item
-// that stands for all writes of a write_all(). Splitting rebuilds the whole queue, so this also splits some later runs
-// in advance. References to writes become invalid.
+// that stands for all writes of a write_all(). Some later runs are split too, because each split rebuilds the whole
+// queue. References to writes become invalid.
 void Proposer::unpack(std::uint64_t sequence) {
   if (packed_ == 0 || sequence <= unpacked_to_) return;
   unpacked_to_ = std::min(last_sequence_, sequence + session_window);
@@ -183,9 +183,9 @@ void Proposer::abandon(const std::string& why) {
   tell(ended);
 }
 
-// Fails a write. Every failure passes through here. A refusal concerns only one attempt: if an earlier attempt may have
-// applied the write, the error becomes timeout_unknown_outcome. The callback may do anything, so it waits in `ended`
-// until this object is consistent again.
+// Fails a write. Every failure passes through here. If an earlier attempt may have applied the write, `error` is
+// replaced by timeout_unknown_outcome. The write's callback is only added to `ended`. The caller runs it when this
+// object is consistent again.
 void Proposer::end_with(std::uint64_t sequence, Error error, Ended& ended) {
   Write& write = *writes_.find(sequence);
   if (write.may_be_applied && error.code != Code::timeout_unknown_outcome) {
@@ -246,9 +246,9 @@ void Proposer::forget_session() {
   send_again_from(0);
 }
 
-// Replaces the session. For a client inside a node, the first write opens the new session. But if the group has just
-// refused such an opening, as it can when the local member lags, a separate request opens the session. Requires: no
-// attempt is in flight.
+// Replaces the session. If the client is inside a node, the first write normally opens the new session. The group can
+// refuse that, for example when the local member lags. After such a refusal, a separate request opens the session.
+// Requires: no attempt is in flight.
 void Proposer::renew_session(Ended& ended) {
   std::vector<std::uint64_t> unknown;
   std::vector<std::uint64_t> late;
@@ -278,9 +278,9 @@ void Proposer::renew_session(Ended& ended) {
   if (options_.rests && rest_timer_ == node::TimerId{}) rest_later();
 }
 
-// Sets a timer that closes the session once no write was sent for `rest_after`. With `keeps_order`, the session stays
-// open while a write has an unknown outcome. Otherwise, if the request to close were lost, that write could take effect
-// after the writes of the next session.
+// Sets a timer that closes the session after `rest_after` without writes. With `keeps_order`, the session stays open
+// while a write has an unknown outcome. The reason: the close request could get lost, and that write could then take
+// effect after the writes of the next session.
 void Proposer::rest_later() {
   const Instant due = writes_.empty() ? sent_at_ + rest_after : loop_.now() + rest_after;
   rest_timer_ = loop_.wake_at(due, [this] {

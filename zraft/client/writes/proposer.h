@@ -34,7 +34,7 @@ constexpr std::uint64_t session_window = 1'024;
 // For a Proposer that opens its sessions by itself.
 struct ProposerOptions {
   bool keeps_order = false;  // writes take effect in order or not at all, also across sessions
-  // If true, an overload refuses a write only if it would wait for half of its timeout (WriteLimit::be_patient).
+  // If true, a write is refused in an overload only if its expected wait is at least half of its timeout.
   bool is_patient = false;
   // If true, the session closes after ten seconds without writes. Otherwise its keep-alives keep an idle group awake.
   bool rests = false;
@@ -49,7 +49,7 @@ struct WriteTraits {
 
 class Proposer final : private SessionLease::Owner {
  public:
-  // A larger command is sent alone, from its own buffer.
+  // The size limit for a command in a batch. A larger command gets a request of its own.
   static constexpr std::size_t batched_command_max = std::size_t{1} << 10;
   // Receives the outcome of `count` commands, starting at the offset `at`: their results, or one error for all.
   using DoneAll = std::function<void(std::size_t at, std::size_t count, Error error, std::span<node::Settled> results)>;
@@ -90,23 +90,23 @@ class Proposer final : private SessionLease::Owner {
   // write_as(): this object was constructed for a single session.
   std::uint64_t reserve();
   // Like write(), but with a sequence number from reserve() or from SessionOptions::Known::unanswered. An earlier
-  // process may have sent a write of the second kind, so that write gets either its answer or timeout_unknown_outcome.
+  // process may have sent an unanswered write, so such a write gets its answer or timeout_unknown_outcome.
   // Errors, besides those of write(): bad_request (the number was not reserved).
   void write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral, Instant deadline, Done done);
-  // Ends a write soon: with timeout_unknown_outcome if it may be applied, otherwise with `cancelled`. Does nothing if
-  // it has ended.
+  // Ends a write soon. The error is timeout_unknown_outcome if the write may have been applied, otherwise `cancelled`.
+  // Does nothing if the write has already ended.
   void cancel(std::uint64_t sequence);
-  // Ends a write with `cancelled` once it is certain that the group has not applied it. While the group may have
-  // applied it, the write is retried as usual.
+  // Cancels a write as soon as the write is known not to be applied. It then ends with `cancelled`. While its outcome
+  // is unknown, the write is retried as usual.
   void cancel_unless_applied(std::uint64_t sequence);
-  // Ends all writes now: with timeout_unknown_outcome if they may be applied, otherwise with `stopped`.
+  // Ends all writes now. Those that may have been applied get timeout_unknown_outcome, and the others get `stopped`.
   void abandon(const std::string& why);
 
   // Makes later writes use a new session. Call it when the group was created again, because before version 12 the new
   // group reuses the session ids of the old one.
   void forget_session();
-  // Closes the session. Writes in progress may still be applied before it ends. A Proposer that opens its sessions by
-  // itself closes the session only if no write is in progress. Errors: see SessionLease.
+  // Closes the session. Writes in progress may still be applied before the session ends. If this Proposer opens its own
+  // sessions, the call does nothing while a write is in progress. Errors: see SessionLease.
   void close(Instant deadline, MoveOnlyFunction<void(Result<>)> done);
 
   [[nodiscard]] SessionLease& session() const { return *session_; }  // Requires: constructed for a single session
@@ -119,18 +119,19 @@ class Proposer final : private SessionLease::Owner {
     DoneAll done;
   };
   struct Write {
-    Bytes command;  // empty after the write was first sent alone; `shared` then has the command
+    Bytes command;  // moved to `shared` when the write is first sent in a request of its own
     Instant deadline;
     Done done;
     WriteTraits traits = {};
     bool was_sent = false;        // true once the write was sent in the current session
     bool may_be_applied = false;  // an unanswered attempt or an earlier process may have applied it; see end_with()
-    bool goes_alone = false;      // a batch has returned no result for this write, so it is retried alone
+    bool goes_alone = false;      // retry this write in a request of its own, because its batch gave it no result
     std::uint64_t attempt = 0;    // the number of the attempt in flight; 0 while the write waits
     Instant not_before = {};
-    SharedBytes shared = nullptr;                        // the command, once it was sent alone; retries reuse it
+    SharedBytes shared = nullptr;                        // if set, replaces `command`; retries share this buffer
     std::shared_ptr<const Failures> failures = nullptr;  // why earlier attempts failed; null if none has failed
-    // If set, this Write stands for all writes of one write_all() until unpack(), and `command` and `done` are unused.
+    // If set, this Write stands for all writes of one write_all(), and `command` and `done` are unused. unpack() splits
+    // such a Write into single writes.
     std::unique_ptr<Run> run = nullptr;
     bool is_unwanted = false;  // cancel_unless_applied() was called for this write
 
@@ -151,11 +152,11 @@ class Proposer final : private SessionLease::Owner {
   struct Backoff {
     std::optional<Instant> until;
     std::size_t attempts_max = SIZE_MAX;  // limit for the attempts in flight
-    // True if a write or an attempt has ended since the last backoff. The next backoff then does not wait for `until`.
+    // If true, sending resumes without waiting for `until`. Set when a write or an attempt ends.
     bool has_progress = false;
-    // True if a command was refused since the last backoff. The next backoff then does not lower `attempts_max`.
+    // If true, sending resumes with no limit in `attempts_max`. Set when the group refuses a command.
     bool has_refusal = false;
-    // Why the write that caused the backoff has failed. The writes that it blocks report this. A success clears it.
+    // The failures that caused the backoff. A write that times out reports them, until some write succeeds.
     std::shared_ptr<const Failures> failures;
   };
   using Ended = std::vector<std::pair<Done, Error>>;
@@ -213,7 +214,7 @@ class Proposer final : private SessionLease::Owner {
   const std::size_t writes_max_;
   const std::function<void(const Error&)> on_ending_;
   NumberedQueue<Write> writes_;  // the writes without an outcome, by sequence number
-  // How many more writes there are than items in `writes_`, because an item with a Write::run stands for several.
+  // The number of writes minus writes_.size(). The two differ because a Write with a `run` stands for several writes.
   std::size_t packed_ = 0;
   NumberedQueue<Attempt> attempts_;
   WriteLimit limit_{loop_, writes_max_};
@@ -222,7 +223,7 @@ class Proposer final : private SessionLease::Owner {
   std::uint64_t last_attempt_ = 0;
   std::uint64_t next_to_send_ = 0;  // sending resumes at this sequence number; no earlier write can be sent now
   std::uint64_t window_ = session_window;
-  std::uint64_t unknown_ = 0;    // the last write with an unknown outcome; reset to 0 when a later write succeeds
+  std::uint64_t unknown_ = 0;    // sequence number of the last write with an unknown outcome; 0 after a later success
   bool is_ordered_ = false;      // the group enforces the order of this session's writes
   bool writes_singly_ = false;   // a host has refused a batch as unsupported
   bool has_requesters_ = false;  // true once any write has had WriteTraits::requesters

@@ -24,8 +24,8 @@ namespace {
 
 // The minimum pause between two scans for writes whose deadline has passed.
 constexpr Duration deadline_scan_interval = Duration::milliseconds(5);
-// An attempt in flight may exceed its deadline by this much, so that a prompt refusal still arrives and the outcome is
-// not unknown.
+// How long after its deadline an attempt still waits for a reply. If a refusal arrives in this time, the write is known
+// not to be applied.
 constexpr Duration answer_grace = Duration::milliseconds(4);
 // The most writes past their deadline that one turn of the loop ends. Inside a node, the same loop may also have to
 // send Raft heartbeats.
@@ -79,8 +79,8 @@ void Proposer::withdraw(std::uint64_t number) {
   count_ended_attempt();
 }
 
-// Takes a write that is about to end out of its attempt. The attempt goes on, so that its other writes get their
-// answers.
+// Detaches a write from its attempt, because the write is about to end. The attempt stays in flight if other writes may
+// still get their answers from it.
 void Proposer::leave_attempt(Write& write) {
   const Attempt& attempt = *attempts_.find(write.attempt);
   if (attempt.count == write.count() || !client_.may_be_done(attempt.request)) return withdraw(write.attempt);

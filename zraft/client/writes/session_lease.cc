@@ -16,8 +16,8 @@ constexpr Duration timeout_most = Duration::milliseconds(UINT32_MAX);
 constexpr Duration attempt_least = Duration::milliseconds(50);
 // The longest pause before a failed keep-alive is retried.
 constexpr Duration keep_alive_pause = Duration::milliseconds(100);
-// The session timeout in the OpenSession that checks the secret of a resumed session. A wrong secret opens a useless
-// new session, so this is the shortest timeout that a group accepts.
+// The session timeout for the OpenSession request that checks the secret on resuming. It is the shortest that a group
+// accepts, because a request with a wrong secret opens a useless new session.
 constexpr Duration proof_timeout = Duration::milliseconds(200);
 constexpr Duration farewell_timeout = Duration::seconds(5);
 

@@ -22,12 +22,12 @@ class SessionLease {
     virtual void on_writable() = 0;                                // may_write() has become true
     // Called before each keep-alive. A keep-alive is sent only when no write was answered for a while.
     virtual void on_keep_alive() = 0;
-    // Called first when the session ends, with the error for requests that were not sent. It may destroy the lease.
+    // The first callback when the session ends. `why` is the error for unsent requests. May destroy the SessionLease.
     virtual void on_ended(const Error& why) = 0;
   };
-  // How the session is opened. With by_write, the first write opens it, if the group's version allows that
-  // (node/opening.h). id() then returns a random number that the client uses in place of the group's id for the
-  // session. Only a client inside a node can use by_write.
+  // How the session is opened. With by_write, the first write opens the session, if the group's version allows that
+  // (node/opening.h). id() then returns a random alias for the session, instead of an id that the group has assigned.
+  // Only a client inside a node can use by_write.
   enum class Opens : std::uint8_t { by_request, by_write };
 
   // Requires: the references outlive this object. `on_state` may be null. `random` must have a different seed in every
@@ -36,7 +36,7 @@ class SessionLease {
                OnSessionState on_state, Opens opens);
   ~SessionLease();  // the group keeps the session until its timeout
 
-  // Closes the session. If `done` gets any error except session_expired, the group ends the session after its timeout.
+  // Closes the session. If closing fails and the session has not yet expired, the group ends it after its timeout.
   void close(Instant deadline, MoveOnlyFunction<void(Result<>)> done);
   // Call when the group has answered a request of this session. `sent`: when that request was sent.
   void on_renewed(Instant sent);

@@ -23,11 +23,12 @@ constexpr Duration backlog_time_max = Duration::milliseconds(500);
 // In all functions, `backlog` is the number of the session's writes that have no outcome yet.
 class WriteLimit {
  public:
-  // `backlog_max` is the largest possible backlog. An overload shows as a growing backlog, but a backlog near
-  // `backlog_max` cannot grow. So such a backlog always counts as growing.
+  // `backlog_max` is the largest possible backlog. An overload is normally detected by a growing backlog. A backlog
+  // near `backlog_max` has no room to grow, so it is treated as if it were growing.
   WriteLimit(const node::Loop& loop, std::size_t backlog_max) : loop_(&loop), backlog_max_(backlog_max) {}
 
-  // For callers that do not repeat a refused write: in an overload, a write may wait for half of its timeout.
+  // Lets a write wait for up to half of its timeout in an overload. Meant for callers that do not retry a refused
+  // write.
   void be_patient() { is_patient_ = true; }
   // Turns off all refusals, for callers that limit their writes themselves. window() still limits the writes in flight.
   void refuse_none() {
@@ -66,7 +67,7 @@ class WriteLimit {
   std::size_t backlog_max_;
   Period period_;
   Duration cost_;  // the average time per applied write in the last period
-  // The largest backlog since applying the backlog began to take longer than backlog_time_max; 0 while it takes less.
+  // The largest backlog since the state machine fell behind by more than backlog_time_max; 0 if it is not behind.
   std::size_t highest_ = 0;
   // The number of consecutive periods in which the backlog grew and needed more than backlog_time_max to apply.
   int growths_ = 0;
