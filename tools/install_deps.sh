@@ -111,8 +111,9 @@ fi
 
 echo "install_deps: installing ${missing[*]}"
 "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -qq update
-"${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
-  apt-get -qq -y -o Dpkg::Use-Pty=0 install --no-install-recommends "${missing[@]}" >/dev/null || {
+# On a new machine, automatic updates often hold the lock of dpkg.
+"${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o Dpkg::Use-Pty=0 -o DPkg::Lock::Timeout=300 \
+  install --no-install-recommends "${missing[@]}" >/dev/null || {
   echo "install_deps: apt-get could not install ${missing[*]}" >&2
   echo "install_deps: its messages are above. Debian 12 and 13 have all of these packages" >&2
   exit 1
