@@ -27,8 +27,8 @@ using client::Json;
 constexpr Duration verification_notice_pause = Duration::seconds(5);
 constexpr std::uint64_t revision_bump_min = 1'000'000'000;  // the --bump-revision that etcd recommends
 
-// A time range to which a group can be restored, or a gap between such ranges. The table rounds the dates to whole
-// seconds, in the direction that keeps them inside a restorable range.
+// A time range to which a group can be restored, or a gap between such ranges. For display, the dates are rounded to
+// whole seconds, always towards the inside of a restorable range.
 struct Range {
   bool is_gap = false;
   Date from;

@@ -20,8 +20,8 @@ namespace zraft::cli {
 // The state of a group at the point in time that a restore requests, extracted from an archive into temporary files.
 class ArchivedMoment {
  public:
-  // Extracts the requested state from the archive. Prints to stderr the date that it has read from --at, and any
-  // warnings. Errors: those of archive::extract().
+  // Extracts the requested state from the archive. Prints any warnings to stderr, and also the date as parsed from
+  // --at. Errors: those of archive::extract().
   [[nodiscard]] static Result<std::unique_ptr<ArchivedMoment>> extract(const Command& command, const Restore& restore);
 
   [[nodiscard]] const archive::Extracted& extracted() const { return extracted_; }

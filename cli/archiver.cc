@@ -77,14 +77,14 @@ auto until_reachable(Code passing, const Attempt& attempt) {
   }
 }
 
-// Checks that a node answers. Returns whether the archiver must introduce itself as a node or as an outside client.
-// Nodes that run with etcd's flags serve only other nodes on their zraft port, so there the archiver acts as a node,
-// with a member's certificate.
+// Checks that a node answers. Returns the role in which the archiver must connect, normally that of an outside client.
+// But nodes that run with etcd's flags accept only other nodes on their zraft port. With such nodes, the archiver
+// connects as a node, using a member's certificate.
 Result<net::Origin> probe_nodes(Command& command) {
   auto loaded = load_certificates(command);
   if (!loaded) {
-    // If the certificates load when they are checked by address and not by node name, they are meant for nodes that run
-    // with etcd's flags. Those nodes may just be down, so return all_failed, which makes the caller retry.
+    // Try to load the certificates for checks by address instead of node name. If that works, they are meant for nodes
+    // that run with etcd's flags. Those nodes may just be down, so return all_failed, which makes the caller retry.
     Command by_address = command;
     by_address.tls_identity = TlsIdentity::address;
     return fail(load_certificates(by_address) ? Code::all_failed : loaded.error().code, loaded.error().text);

@@ -16,11 +16,10 @@ namespace zraft::cli {
 
 // Loads the TLS context of a command. Returns null without TLS. Errors: bad_request.
 //
-// The usual context checks the node name in each certificate. But nodes that run with etcd's flags identify each other
-// by address, so their certificates may lack a node name. Such nodes serve only a few commands, such as `status`, that
-// transfer no stored keys. For these commands, if the usual context fails, this function tries one that checks the
-// address instead. It returns that context only if all answering nodes report that they run with etcd's flags
-// (`serves_only_peers`).
+// The usual context checks the node name in each certificate. Nodes that run with etcd's flags may have certificates
+// without a node name, so there is a fallback that checks the address instead. The fallback is tried only if the usual
+// context fails, and only for the few commands that such nodes serve, such as `status`. It is returned only if all
+// answering nodes report that they run with etcd's flags (`serves_only_peers`).
 [[nodiscard]] Result<std::shared_ptr<net::TlsContext>> load_certificates(const Command& command);
 
 }  // namespace zraft::cli

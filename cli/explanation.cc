@@ -28,8 +28,8 @@ Error no_member(const std::string& group, const std::vector<client::MemberStatus
   if (rows.empty()) {
     return {Code::not_found, group.empty() ? "the nodes have no groups" : "no node has a member of the group " + group};
   }
-  // If the user has named no group, the message must not claim that no node answered: a node that has no groups
-  // answers, but adds nothing to `rows`.
+  // Without a group name, do not claim that no node answered. A node without groups may have answered, and such a node
+  // adds nothing to `rows`.
   const std::string found = group.empty() ? "no node named a group: " : "no node answered: ";
   return {Code::all_failed, found + rows.front().error.text + "; check --hosts"};
 }

@@ -14,7 +14,7 @@ namespace zraft::cli {
 // exist, or its nodes do not answer. `rows` are the results of the status requests. An empty `group` means any group.
 [[nodiscard]] Error no_member(const std::string& group, const std::vector<client::MemberStatus>& rows);
 
-// Returns a line for each node that does not answer, to warn that a list lacks that node's groups or members.
+// Returns a warning line for each node that does not answer. Such a node's groups are missing from the output.
 [[nodiscard]] std::string silent_nodes(const std::vector<client::MemberStatus>& rows);
 
 // Says which members answer and which do not. Returns an empty text if a member knows a leader, or if none answers.

@@ -50,8 +50,8 @@ Result<> Object::check_absent() const {
               store().place_of(name) + " exists already; choose another name, or remove it first");
 }
 
-// If the bucket denies listing `place` as a folder, this function still tries `place` as a single backup. The
-// credentials may allow reading an object but not listing.
+// If listing the folder `place` is denied, this function still checks whether `place` is a single backup, because the
+// credentials may allow reading but not listing.
 Result<bool> is_archive(const Command& command, const std::string& place) {
   if (std::error_code error; !is_url(place)) return place != "-" && std::filesystem::is_directory(place, error);
   const auto folder = open_folder(command, place);

@@ -15,15 +15,15 @@ namespace zraft::cli {
 // Prints to stderr. Escapes control characters, because names and values in the text can contain any byte.
 void print_problem(std::string_view text);
 
-// The outcome of a command that ends because print() has failed. It has no message if the reader has closed its pipe,
-// as `head` does when it has enough. Requires: called directly after print().
+// Returns the outcome for a command whose print() has failed. The outcome has no message if the reader has closed the
+// pipe, as `head` does. Requires: called directly after print().
 [[nodiscard]] Outcome unprinted();
 
-// Whether this process ignores the signal, as it does SIGHUP under nohup.
+// True if this process ignores the signal. For example, nohup makes it ignore SIGHUP.
 [[nodiscard]] bool is_ignored(int signal);
 
-// Lets signals end this process with `status`, even as the first process of a container, where the system would ignore
-// them. A `status` of -1 means 128 plus the signal.
+// Makes SIGINT, SIGTERM and SIGHUP end this process with `status`, or with 128 plus the signal if `status` is -1. This
+// also works for PID 1 in a container, which ignores signals that have no handler.
 void end_at_signals(int status);
 
 }  // namespace zraft::cli

@@ -181,9 +181,9 @@ Result<S3Settings> S3Client::settings() {
   return settings;
 }
 
-// Returns the URL of the request. The bucket's name normally goes into the path. It goes into the host name only on
-// AWS, and only if it consists of lower-case letters, digits and dashes. AWS's certificates do not cover a bucket name
-// with a dot, and other servers rarely have a host name for each bucket.
+// Returns the URL of the request. On AWS, the bucket's name goes into the host name if it has only lower-case letters,
+// digits and dashes; AWS's certificates do not cover names with a dot. In all other cases the bucket's name goes into
+// the path, because other servers rarely have a host name for each bucket.
 std::string S3Client::url_of(const S3Request& request, const S3Settings& settings) const {
   const std::string aws =
       std::format("s3.{}.amazonaws.com{}", settings.region, settings.region.starts_with("cn-") ? ".cn" : "");

@@ -23,8 +23,8 @@ namespace {
 
 using By = kv::Retention::By;
 
-// The smallest size that an option accepts. A smaller number probably lacks its unit, and as a quota it would stop all
-// writes.
+// The smallest value that a size option accepts. With a smaller value, the user has probably forgotten the unit, and
+// such a tiny quota would stop all writes.
 constexpr std::uint64_t size_min = std::uint64_t{1} << 20;
 
 std::string size_text(std::uint64_t bytes) {
@@ -178,9 +178,8 @@ Outcome run_store(const Command& command, const ConfigureStore& store, client::C
   if (const client::MemberStatus* leader = client::leader_of(rows)) {
     const net::PeerStatus& led = leader->status;
     if (status->settings.chosen_quota == 0) quota = led.quota_bytes;
-    // Add a note if the leader refuses writes, or if a resource of some node will be full before the quota is reached.
-    // `condition.next` names that resource. Leaders before version 14 do not report it, so they get only the first
-    // note.
+    // Add a note if the leader refuses writes, or if some node will run out of a resource before the quota is reached.
+    // Leaders before version 14 do not report that resource (`condition.next`).
     if (!led.condition.can_write) {
       note = "zraft: " + led.peer + ": " + led.condition.why + "\n";
     } else if (led.condition.next != node::Resource::none && led.quota_bytes != 0 && led.quota_bytes < quota) {

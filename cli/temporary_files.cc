@@ -18,8 +18,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// True if the entry's name begins with `prefix`. If `prefix` ends in a dash, the entry must also be a regular file with
-// only digits after the prefix, because other such names may belong to the user.
+// True if the entry's name begins with `prefix`. A prefix that ends in a dash matches only regular files named with the
+// prefix and a number. That protects the user's files with similar names.
 bool has_prefix(const fs::directory_entry& entry, const std::string& prefix) {
   const std::string name = entry.path().filename().string();
   if (!name.starts_with(prefix)) return false;

@@ -136,8 +136,8 @@ class Inbox {
   // Returns an eventfd that is readable while events wait. Requires: no request uses this inbox yet.
   [[nodiscard]] int open_signal() const { return events->signal = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK); }
 
-  // Waits up to `timeout_seconds` for events, appends them to `all`, and returns `all`. The caller owns that list, so
-  // it loses no event if a signal interrupts it.
+  // Waits up to `timeout_seconds` for events, appends them to `all`, and returns `all`. The caller supplies the list,
+  // so that no event is lost if a signal interrupts the caller.
   [[nodiscard]] nb::list take(nb::list all, double timeout_seconds) const {
     if (timeout_seconds > 0) {
       PyThreadState* const thread = PyEval_SaveThread();
@@ -209,8 +209,8 @@ zraft_code call_machine(void* machine, const char* method, zraft_bytes data, zra
   });
 }
 
-// Stores the object that a Python call has returned in `*to`, or returns an error. `made` is a str if the call has
-// failed, and None if there is no such method.
+// Stores `made`, the result of a Python call, in `*to`. Returns an error instead if `made` is a str (the call has
+// failed) or None (there is no such method).
 zraft_code take_object(PyObject* made, PyObject** to, zraft_answer* answer) {
   if (made == nullptr || made == Py_None || PyUnicode_Check(made)) return answer_with(made, ZRAFT_BAD_REQUEST, answer);
   *to = made;
@@ -344,8 +344,8 @@ struct Node {
     handle = zraft_node_start(options_of(options).data(), pointers.data(), on_log, lines, inbox.callback(token));
   }
   Node(const Node&) = delete;
-  // Does not free a node that still runs. That happens if Python exits while a state machine hangs, or in a forked
-  // child.
+  // Frees nothing in a forked child, or if the node still runs. The node still runs if Python exits while a state
+  // machine hangs.
   ~Node() {
     if (!*has_stopped || process != ::getpid()) return;
     for (zraft_member* const member : members) zraft_member_free(member);
@@ -434,7 +434,7 @@ void add_member(nb::module_& module) {
       .def("upgrade", with_timeout<zraft_member_upgrade>);
 }
 
-// The callbacks of a client never take the GIL, so the destructor may wait for them while it holds the GIL.
+// A client's callbacks never take the GIL, so the destructor can hold the GIL while it waits for the callbacks.
 struct Remote {
   Remote(To to, const nb::list& options) : handle(zraft_remote_connect(options_of(options).data(), to.callback(0))) {}
   Remote(const Remote&) = delete;

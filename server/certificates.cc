@@ -29,8 +29,8 @@ std::vector<std::string> hosts_in(const std::vector<std::string>& urls) {
   return hosts;
 }
 
-// Generates a self-signed certificate unless a valid one exists. This may create the data directory, which the rest of
-// the node assumes to be durable. So it creates directories through RealFiles, which syncs them.
+// Generates a self-signed certificate unless a valid one exists. Creates directories through RealFiles, which syncs
+// them. One of them may be the data directory, and the rest of the node assumes that directory to be durable.
 Result<> make_automatic(const Settings& settings, const std::string& name, const std::vector<std::string>& urls,
                         net::TlsFiles& files) {
   const std::string directory = settings.host.data_dir + "/certs";

@@ -31,8 +31,8 @@ namespace {
 constexpr const char* etcd_group = "kv";
 constexpr const char* origin_file = "etcd_origin";
 constexpr std::size_t origin_bytes_max = 4096;
-// A node that waits for the migration from etcd to begin runs a dry run of the migration after this delay. Without the
-// delay, the dry run would slow down a migration that begins promptly.
+// How long a node waits for the migration from etcd to begin, before it starts a dry run of the migration. An immediate
+// dry run would slow down a migration that begins promptly.
 constexpr Duration wait_before_rehearsal = Duration::seconds(3);
 
 std::string places_of_zraft(const host::EmbedOptions& host) {
@@ -105,8 +105,8 @@ Result<> check_origin(const Settings& settings, bool is_beside_etcd = false) {
   });
 }
 
-// Moves etcd's old files aside, and deletes the fingerprint that this node has saved of them. If the same files appear
-// again, an operator has restored them. With the fingerprint still saved, check_origin() would not notice that.
+// Moves etcd's old files aside. Also deletes their saved fingerprint, so that check_origin() notices if an operator
+// later restores the same files.
 void set_files_of_etcd_aside(const Settings& settings, const LogSink& log) {
   const etcd::DataDirectory directory = etcd_directory_of(settings.cluster);
   const Result<bool> has_moved = etcd::set_old_files_aside(directory);
@@ -151,10 +151,10 @@ Result<etcd::Candidacy> candidacy_in_directories(const Settings& settings, const
     Result<> good = cluster.etcd_data.empty() ? Result<>() : check_origin(settings);
     if (good && cluster.is_forced_alone) good = force_alone(settings, etcd_group, log);
     if (!good) return fail(good);
-    // This node already has a member, so it usually needs no Candidacy (the facts for founding or joining a cluster).
-    // It needs one only if the group can never elect a first leader: the node then deletes its member and starts over.
-    // In that case, a node with etcd data may only join, and must not found an empty group. Errors in initial_cluster
-    // are ignored, because that setting may be outdated by now.
+    // This node already has a member, but still returns a Candidacy (the facts for founding or joining a cluster). If
+    // the group can never elect a first leader, the node deletes its member and starts over with that Candidacy. A node
+    // with etcd data may then only join, and must not found an empty group. Errors in initial_cluster are ignored,
+    // because that setting may be outdated by now.
     const auto first = etcd::parse_initial_cluster(cluster.initial_cluster, cluster.initial_token);
     etcd::Candidacy own = etcd::candidacy_of(cluster, settings.host.host.name)
                               .value_or(etcd::Candidacy{.node = settings.host.host.name,
@@ -193,8 +193,8 @@ etcd::MemberReconciler::StoreSettings store_settings_of(const Settings& settings
   kv::Configure wanted{.retention = settings.cluster.retention, .is_of_etcd = true};
   if (chosen != 0 || settings.cluster.is_quota_off) wanted.chosen_quota = chosen;
   if (chosen != 0 && !wanted.retention) wanted.retention = {.by = kv::Retention::By::off};
-  // `earlier` holds the settings for a group before version 11, whose only quota limits its memory. If the operator
-  // turns the retention off and sets no quota, `earlier` stays empty, so such a group keeps its present settings.
+  // `earlier` is for groups before version 11, which have a single quota, on memory. If the operator turns the
+  // retention off and sets no quota, `earlier` is left empty, which keeps the group's present settings.
   kv::Configure earlier{.retention = wanted.retention};
   if (chosen != 0) earlier.chosen_quota = store_memory_max == 0 ? chosen : std::min(chosen, store_memory_max);
   if (chosen == 0 && wanted.retention && wanted.retention->by == kv::Retention::By::off) earlier.retention.reset();

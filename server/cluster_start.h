@@ -30,7 +30,7 @@ namespace zraft::server {
 // Fails if the data to import from etcd needs more memory than this node allows for stores. `store_memory` is the
 // memory that the data needs, from DirectorySurvey. Errors: no_space.
 [[nodiscard]] Result<> check_memory_for(std::uint64_t store_memory, const Settings& settings);
-// Returns a phrase for messages that names the parts of a store that stay in memory.
+// Returns a phrase that lists what a store keeps in memory. Used in messages.
 [[nodiscard]] std::string what_stays_in_memory();
 
 // Fails if files from an earlier run of zraft would prevent the start. Only reads, so etcd may still be running.
@@ -57,7 +57,8 @@ class ClusterThread {
     std::function<void(const net::PeerStatus& member)> on_ready = {};
     LogSink log = {};
   };
-  // If the node must stop, the thread makes host.wait() return. Requires: the host outlives the result. Errors: io.
+  // Starts the thread. If the node must stop, the thread makes host.wait() return. Requires: `host` outlives the
+  // returned object. Errors: io.
   static Result<std::unique_ptr<ClusterThread>> start(const Settings& settings, etcd::Candidacy own,
                                                       host::EmbeddedHost& host, Callbacks callbacks);
   ~ClusterThread() { static_cast<void>(stop()); }

@@ -19,8 +19,8 @@
 namespace zraft::server {
 namespace {
 
-// Returns true if another member's node reports that a recovery has replaced this member's group with a new group.
-// Nodes that do not answer are assumed to be lost, and are ignored.
+// Asks the other members' nodes whether a recovery has replaced the group of `copy` with a new group. Returns true if
+// any node says so. Nodes that do not answer are assumed to be lost, and are ignored.
 bool was_left_behind(Settings settings, const directories::GroupCopy& copy, net::EventLoop& loop) {
   // A certificate error is ignored here, because the node reports it later in its start.
   if (!prepare_certificates(settings, [](LogLevel, std::string_view) {})) return false;

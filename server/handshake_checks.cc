@@ -59,9 +59,9 @@ Bytes get_request(const std::string& path, const std::string& body) {
   return "GET http://peer" + path + " HTTP/1.0\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
 }
 
-// Tells zraft, etcd and an HTTP proxy apart by their response to question_for_any_peer(). Most proxies have their own
-// error response, but a proxy written in Go sends the same one as etcd. The response to GET /version then decides: etcd
-// sends Date before Content-Length, while a Go proxy sorts the headers.
+// Classifies a peer as zraft, etcd or an HTTP proxy, from its `answer` to question_for_any_peer(). A proxy written in
+// Go sends the same error as etcd. To tell those two apart, this function sends GET /version: etcd puts Date before
+// Content-Length, while a Go proxy sorts the headers.
 PeerKind kind_of_answer(const host::EmbedOptions& host, const net::Url& url, BytesView answer) {
   constexpr BytesView refusal_of_go =
       "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n";

@@ -47,11 +47,11 @@ std::optional<std::uint64_t> bytes_in_meminfo(const ReadFile& read, std::string_
   });
 }
 
-// Calls `visit` with the folder of each memory cgroup of this process, and of all its parents. `is_old` is true for
-// cgroup version 1.
+// Calls `visit` with the folder of each memory cgroup of this process, and with each parent folder. `is_old` is true
+// for cgroup version 1.
 //
-// A line of /proc/self/cgroup is "0::/path" in version 2, and "7:memory:/path" in version 1. The parents matter in a
-// container: the line may show the path that the machine sees, while the container finds its limit in the root folder.
+// A line of /proc/self/cgroup is "0::/path" in version 2, and "7:memory:/path" in version 1. In a container, that path
+// may be valid only on the host. The container's limit is then in the root folder, which is visited as a parent.
 void visit_cgroups(const ReadFile& read, const std::function<void(const std::string& folder, bool is_old)>& visit) {
   std::istringstream lines(read(own_cgroups));
   for (std::string number, kinds, path;
@@ -64,8 +64,8 @@ void visit_cgroups(const ReadFile& read, const std::function<void(const std::str
   }
 }
 
-// Returns the memory limit of one cgroup, or UINT64_MAX if it has none. A container cannot read the cgroups above its
-// root, but with version 1 their limit appears in memory.stat.
+// Returns the memory limit of one cgroup, or UINT64_MAX if it has none. With cgroup version 1, also reads the inherited
+// limit from memory.stat, because a container cannot see the cgroups above its root.
 std::uint64_t limit_in(const ReadFile& read, const std::string& folder, bool is_old) {
   const std::string first = read(folder + (is_old ? "/memory.limit_in_bytes" : "/memory.max"));
   const std::string second =
@@ -73,7 +73,7 @@ std::uint64_t limit_in(const ReadFile& read, const std::string& folder, bool is_
   return std::min(number_in(first).value_or(UINT64_MAX), number_in(second).value_or(UINT64_MAX));
 }
 
-// Returns the memory that one cgroup uses, without the page cache that no process has mapped.
+// Returns the memory that one cgroup uses. Page cache counts only if a process has mapped it.
 std::uint64_t use_in(const ReadFile& read, const std::string& folder, bool is_old) {
   const std::string stat = read(folder + "/memory.stat");
   const auto count = [&](const char* name, const char* old_name) {

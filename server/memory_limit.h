@@ -15,13 +15,13 @@ namespace zraft::server {
 using ReadFile = std::function<std::string(const std::string& path)>;
 
 // Returns the smallest memory limit of this process's cgroups and their parents (version 1 or 2), or nullopt if there
-// is none. `memory.high` counts as a limit, because the kernel throttles a process above it. So does MemTotal in
-// /proc/meminfo.
+// is none. MemTotal in /proc/meminfo also counts as a limit. So does `memory.high`, above which the kernel throttles a
+// process.
 [[nodiscard]] std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read);
 // Returns the memory that the process `pid` may use. 0 means this process.
 [[nodiscard]] std::uint64_t usable_memory(int pid = 0);
-// Like usable_memory() for this process, but returns nullopt if a file could not be read for lack of descriptors or
-// memory, because a limit could then be missed.
+// Like usable_memory() for this process. Returns nullopt if a lack of descriptors or memory prevented reading a file,
+// because that file might have set a lower limit.
 [[nodiscard]] std::optional<std::uint64_t> usable_memory_if_readable();
 // Returns how much more memory this process can take without harming others: the minimum of the machine's available
 // memory and of what is left in each of its cgroups. A tenth of each cgroup's limit is reserved for its other

@@ -26,10 +26,10 @@ constexpr std::chrono::milliseconds usual_interval{1'000};
 // The interval between measurements if the memory limit is below `little_memory`. On such a node, a burst of requests
 // can fragment the heap within a second.
 constexpr std::chrono::milliseconds short_interval{100};
-// The monitor measures this many times as often while the memory that the node tracks (MemoryAccount) is changing.
+// Measurements become more frequent by this factor while the usage in the MemoryAccount is changing.
 constexpr std::int64_t busy_measurements = 10;
-// How long heap memory may stay unused before it is returned to the system. Such memory appears, for example, when a
-// snapshot frees a part of the log, and a quiet node refills the log only slowly.
+// How long heap memory may stay unused before it is returned to the system. For example, a snapshot frees a part of the
+// log, and a quiet node does not need that memory again for a long time.
 constexpr std::chrono::seconds period{2};
 constexpr std::chrono::seconds limit_interval{2};
 // The interval between calls of MemoryAccount::end_period(). Untracked memory that stays in use for a whole interval,
@@ -115,8 +115,8 @@ bool MemoryMonitor::run_with_limit(std::int64_t limit) {
   return false;
 }
 
-// Reports the process's memory to the MemoryAccount, without the unused part of the heap. That part still occupies
-// physical memory, so it is returned to the system as soon as the process holds more than three quarters of the limit.
+// Reports the process's memory, minus the free heap memory, to the MemoryAccount. Free heap memory is still resident,
+// so this function returns it to the system if the process holds more than three quarters of the limit.
 void MemoryMonitor::measure() {
   const std::uint64_t held = anonymous_bytes(sizes_);
   const std::size_t unused = free_heap_bytes();

@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::uint64_t mebibyte = std::uint64_t{1} << 20;
 constexpr std::uint64_t memory_min = 16 * mebibyte;
-// Queue limits scale with the node's memory. A node with less memory than this gets the limits for this amount.
+// Queue limits scale with the node's memory, but stop shrinking below this amount of memory.
 constexpr std::uint64_t small_memory = 256 * mebibyte;
 constexpr std::uint64_t plenty_of_memory = 4'096 * mebibyte;
 constexpr std::uint64_t quota_share = 3;
@@ -37,7 +37,7 @@ class Fitting {
     value = static_cast<Number>(most);
   }
 
-  // Like limit(), but caps a default value at `usual`, and a value that the operator has set at twice `usual`.
+  // Calls limit(). The cap is `usual` if `value` is the default, and twice `usual` if the operator has changed `value`.
   template <class Number>
   void lower(std::string_view name, Number& value, Number by_default, std::uint64_t usual) const {
     limit(name, value, by_default, value == by_default ? usual : 2 * usual);
@@ -48,8 +48,8 @@ class Fitting {
   std::vector<std::string>& notes_;
 };
 
-// Fits the limits of the log into `log_bytes`. Half of that may be appended between two snapshots. The rest is for the
-// entries that arrive while a snapshot is written.
+// Lowers the log's limits so that the log fits into `log_bytes` of memory. Half of `log_bytes` is for the entries
+// between two snapshots. The rest is for the entries that arrive while a snapshot is written.
 void fit_log(host::Options& options, std::uint64_t log_bytes, const Fitting& fit) {
   const host::Options usual;
   const std::uint64_t command = options.command_bytes_max;
@@ -60,8 +60,8 @@ void fit_log(host::Options& options, std::uint64_t log_bytes, const Fitting& fit
             std::max(std::min(4 * command, 16 * mebibyte), log_bytes / 2));
   const std::uint64_t needed =
       options.snapshots.bytes / 2 * 3 + options.uncommitted_bytes_max + options.log_bytes_retained;
-  // If snapshots.bytes is 0, a snapshot begins only when the logs take a quarter of the node's free memory (see
-  // MemoryAccount). The log can then grow beyond `log_bytes`, so it gets four times that limit.
+  // If snapshots.bytes is 0, allow four times `log_bytes`. The log then needs more room, because a snapshot begins only
+  // when the logs take a quarter of the node's free memory (see MemoryAccount).
   fit.lower("log_bytes_max", options.log_bytes_max, usual.log_bytes_max,
             options.snapshots.bytes == 0 ? 4 * log_bytes : std::max(needed, log_bytes));
 }
@@ -77,9 +77,9 @@ void fit_links(host::Options& options, std::uint64_t memory, const Fitting& fit)
   if (memory < plenty_of_memory) options.query_queue_bytes_max = 2 * part;
 }
 
-// Raises the log and network limits in `fitted` until a command of the maximum size in `configured` fits. A node with
-// little memory may refuse large commands from its own clients. But it must still accept and replicate every command
-// that another leader has admitted.
+// Raises the log and network limits in `fitted`, so that the largest command that `configured` allows still fits. A
+// node with little memory may refuse large commands from its own clients. But it must still replicate every command
+// that a leader on another node has accepted.
 void raise_limits_for_peers(host::EmbedOptions& fitted, const host::EmbedOptions& configured) {
   host::Options& own = fitted.host;
   const std::size_t command = std::min(configured.host.command_bytes_max, net::frame_body_max);
@@ -94,8 +94,8 @@ void raise_limits_for_peers(host::EmbedOptions& fitted, const host::EmbedOptions
 
 std::uint64_t memory_for_store(std::uint64_t bytes) { return bytes * quota_share; }
 
-// Among the lowered settings is max_segment_size. Although it is a size on disk, it costs memory: at the start, each
-// shard reads one whole log segment at a time.
+// Also lowers max_segment_size, although that is a size on disk: at startup, each shard reads one whole log segment at
+// a time into memory.
 Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory, std::vector<std::string>& notes) {
   if (memory < memory_min) {
     return fail(Code::bad_request, "this node may use " + mebibytes_of(memory) + " of memory, and needs at least " +

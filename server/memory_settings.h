@@ -16,9 +16,9 @@
 
 namespace zraft::server {
 
-// Returns the settings fitted to `memory`, with limits that allow the requests of etcd clients, a default quota, and a
-// MemoryAccount. Adds a line to `notes` for each value that the operator has set and that is lowered. Errors:
-// bad_request (`memory` is too small for any node).
+// Returns the settings with their limits adjusted to `memory` and to the request sizes of etcd clients. Also sets a
+// default quota and a MemoryAccount. Adds a line to `notes` whenever it lowers a value that the operator has set.
+// Errors: bad_request (`memory` is too small for any node).
 [[nodiscard]] Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory,
                                                std::vector<std::string>& notes);
 [[nodiscard]] http::AdminLimits admin_limits_of(const std::shared_ptr<node::MemoryAccount>& account);

@@ -35,9 +35,9 @@ constexpr std::uint64_t log_space_bytes = std::uint64_t{128} << 20;
 // Disk space needed, as a multiple of the store's size (docs/capacity.md).
 constexpr std::uint64_t snapshots_on_disk = 3;
 
-// Estimates how long the migration stops writes. Every member surveys its etcd files, imports them and writes a
-// snapshot. Then the first member verifies and loads its snapshot, and after it the others do. The factors are measured
-// with bench/swap_pause.py, with three members on one disk.
+// Estimates how long the migration stops writes. In that time, every member scans its etcd files (`survey`), imports
+// them and writes a snapshot. Then one member verifies and loads its snapshot, followed by the other members. The
+// factors were measured with bench/swap_pause.py, with three members on one disk.
 Duration expected_pause(Duration survey, Duration import, std::uint64_t bytes, Duration election_timeout) {
   constexpr std::uint64_t verified_per_millisecond = 250'000;
   const auto verifying = Duration::milliseconds(static_cast<std::int64_t>(bytes / verified_per_millisecond));
@@ -272,8 +272,8 @@ class Rehearsal {
     return fits.has_value();
   }
 
-  // Requests etcd's hash at `revision` from each member, and returns the responses by URL. Does so only in the first
-  // call, because hashing pauses etcd's writes, and the operator has agreed to one pause.
+  // Requests etcd's hash at `revision` from each member, and returns the responses by URL. Later calls return nothing,
+  // because hashing pauses etcd's writes, and the operator has agreed to only one pause.
   [[nodiscard]] std::map<std::string, std::string> ask_for_hashes(std::int64_t revision) {
     if (!options_.asks_for_hashes || std::exchange(has_asked_for_hashes_, true)) return {};
     const std::string question = R"({"revision":)" + std::to_string(revision) + "}";
@@ -300,9 +300,9 @@ class Rehearsal {
     say(Kind::good, "expect about " + seconds_of(pause) + " without writes, from the end of etcd on a majority");
   }
 
-  // Reports how the imported data compares with the hash of each etcd member. The migration copies one member's data to
-  // all, so it would spread a silent corruption. etcd pauses writes while it hashes. The import time is an upper bound
-  // for that pause, because etcd hashes faster than this process imports.
+  // Reports whether the imported data matches the hash of each etcd member. This matters because the migration copies
+  // one member's data to all others, including any silent corruption. If no hashes were requested, tells the operator
+  // how long hashing would pause etcd's writes. The import time is an upper bound for that pause.
   void check_hashes(const etcd::TrialImport& trial) {
     std::string same;
     std::string different;

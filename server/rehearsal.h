@@ -28,7 +28,7 @@ struct RehearsalOptions {
   // with it. etcd pauses writes while it hashes.
   bool asks_for_hashes = false;
   std::function<bool()> is_stopped = nullptr;  // if it returns true, the rehearsal ends without a verdict
-  // Optional. Called if the only problems are failed handshakes with other members, before each retry of them. It
+  // Optional. If the only problems are failed handshakes with other members, this is called before each retry. It
   // should wait a moment, and return true to retry or false to give up.
   std::function<bool()> wait_for_peers = nullptr;
 };

@@ -91,10 +91,9 @@ int stat_at(int folder, const std::string& path, std::uint64_t resolve, struct s
   return error;
 }
 
-// Returns true if `path` names the same file for etcd and for this process. A relative path without symbolic links
-// always does, because this process has entered etcd's working directory and so sees etcd's mounts. A link to an
-// absolute path may not, because each process resolves it from its own root. Following such a link from etcd's root
-// requires openat2(), which kernels before 5.6 lack.
+// Returns true if `path` names the same file for etcd and for this process. That is always so for a relative path
+// without symbolic links, because this process has entered etcd's working directory. Any other path may depend on the
+// root directory, so it is resolved from etcd's root. For symbolic links that needs openat2() (Linux 5.6).
 bool is_same_file(const RunningEtcd& etcd, const std::string& path) {
   struct stat ours{};
   struct stat theirs{};

@@ -22,8 +22,8 @@ struct RunningEtcd {
 };
 
 // Gives this process the environment, the working directory, the network namespace and the user of the etcd process
-// `pid`. Keeps this process's ZRAFT_* variables, because zraft will get them although etcd does not have them. Errors:
-// bad_request, with advice.
+// `pid`. Keeps this process's ZRAFT_* variables, because the real zraft node will run with them too.
+// Errors: bad_request, with advice.
 [[nodiscard]] Result<RunningEtcd> imitate_process(const std::string& pid);
 
 // Fails if a path in the flags or settings names different files for etcd and for this process. Errors: bad_request.

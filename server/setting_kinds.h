@@ -37,8 +37,8 @@ struct Choice {
 [[nodiscard]] std::string toml_string(std::string_view text);
 [[nodiscard]] std::string show_bytes(std::size_t size);
 [[nodiscard]] Result<std::int64_t> parse_number(std::string_view text, std::int64_t least, std::int64_t most);
-// Parses a plain number, or a time with a unit such as 500ms or 7d. A plain number, `least`, `most` and the result all
-// count units of `unit_ms` milliseconds.
+// Parses a time such as 500ms or 7d, or a plain number. Returns the time in units of `unit_ms` milliseconds. `least`,
+// `most` and a plain number are in that unit too.
 [[nodiscard]] Result<std::int64_t> parse_time(std::string_view text, std::int64_t unit_ms, std::int64_t least,
                                               std::int64_t most);
 [[nodiscard]] Setting setting(const Words& words, Setting::Kind kind);

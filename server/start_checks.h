@@ -19,8 +19,8 @@ namespace zraft::server {
 
 [[nodiscard]] std::vector<std::string> check_log_files(const Settings& settings);
 
-// Checks that no directory of zraft is a dangling link, and that this user can read and write all files that an earlier
-// run of zraft has left there. Returns only the first problem.
+// Checks that none of zraft's directories is a dangling link, and that this user can read and write all files in them.
+// Returns only the first problem.
 [[nodiscard]] std::optional<std::string> check_directories(const Settings& settings);
 
 // Returns the log outputs that are files. Omits /dev/null, and outputs such as stderr that name a descriptor, because

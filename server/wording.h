@@ -20,8 +20,8 @@ namespace zraft::server {
 // Returns the name by which the operator knows this setting.
 [[nodiscard]] std::string name_of_setting(const Settings& settings, std::string_view setting);
 
-// Replaces each word of the text with `replacement(word)`. A word excludes an opening parenthesis and trailing
-// punctuation. It includes slashes and double quotes, so a path or a quoted word never equals the name of a setting.
+// Replaces each word of the text with `replacement(word)`. Opening parentheses and trailing punctuation are not part of
+// a word. Slashes and double quotes are, so that a path or a quoted word is never mistaken for the name of a setting.
 [[nodiscard]] std::string with_words_replaced(std::string_view text,
                                               const std::function<std::string(std::string_view)>& replacement);
 

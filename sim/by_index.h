@@ -13,8 +13,7 @@ namespace zraft::sim {
 template <class T>
 class ByIndex {
  public:
-  // `base` is the index before the first entry of the log, 0 by default. The container starts with one value, at
-  // `base`.
+  // Starts with one value, at the index `base` (0 by default). `base` is the index before the log's first entry.
   ByIndex() : ByIndex(raft::Index{}) {}
   explicit ByIndex(raft::Index base, T value = {}) : base_(base), values_{std::move(value)} {}
 

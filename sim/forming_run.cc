@@ -31,11 +31,11 @@ constexpr Duration forming_timeout = Duration::milliseconds(150);
 constexpr Duration forming_poll_interval = Duration::milliseconds(5);
 constexpr Duration write_pause = Duration::milliseconds(25);
 constexpr Duration idle_time = Duration::seconds(2);
-// A node can start on the wrong one of its two disks. The simulated operator waits this long before repairing that.
+// How long the simulated operator waits before repairing a node that has started with the wrong disk.
 constexpr Duration operator_delay = Duration::seconds(8);
 
-// A client in a simulated process. It may be destroyed after the process has ended. With `own_host`, the client reaches
-// that host without the network, as a LocalMember does.
+// A client in a simulated process. This object may outlive the process. If `own_host` is set, the client reaches that
+// host without the network, as a LocalMember does.
 struct ClientProcess {
   ClientProcess(World& world, Fabric& fabric, Process own, std::vector<std::string> hosts,
                 host::Host* own_host = nullptr)
@@ -157,9 +157,9 @@ class FormingRun {
     ensure(*program);
   }
 
-  // Sets `may_need_operator_` if `host` has just deleted a member of a group that never committed a command. A host
-  // does that when the group's creation is undone, or when another group of the same name wins. An operator may be
-  // needed because, if the creating client dies during the undo, nobody learns which members remain.
+  // Sets `may_need_operator_` if `host` has just deleted a member of a group that never committed a command. That
+  // happens when the group's creation is rolled back, or when another group of the same name wins. If the creating
+  // client dies during a rollback, some members may be left behind, and only an operator can clean them up.
   void note_deleted(SimHost& host) {
     std::set<directories::PeerKey> now;
     for (const host::Group* member : members_at(host)) now.emplace(member->entry().group_id, member->entry().self);
@@ -182,8 +182,7 @@ class FormingRun {
           world_.narrate(program.process.host, "ensure_group: " + (ensured ? "done" : ensured.error().text));
           // The call never succeeds on the twin, a second machine that runs with the settings of another node.
           if (twin_ != nullptr && program.process.host == twin_->id()) return;
-          // Once the faults are healed, retry a failed call. If its node was paused, the call may never have reached
-          // it.
+          // After the faults are healed, retry a failed call: the call may never have reached a node that was paused.
           if (!ensured && ensured.error().code != Code::not_found && is_healed_) ensure(program);
           if (!ensured) unsure_.insert(program.process);
         },
@@ -301,7 +300,7 @@ class FormingRun {
   }
 
   // Gives one node a second disk, empty at first, and swaps its two disks at random times. Before the first election,
-  // the node that founded the group is never chosen, because it could found a second group on the empty disk.
+  // this skips the node that founded the group, because on the empty disk that node could found a second group.
   void unmount_later() {
     after(draw_exponential(random_, plan_.unmount_every), [this] {
       if (is_healed_) return;
@@ -539,7 +538,7 @@ class FormingRun {
   std::uint64_t last_key_ = 0;
   SimHost* dead_ = nullptr;
   SimHost* twin_ = nullptr;
-  SimHost* unmounted_ = nullptr;  // the host with two disks; `other_volume_` is the one not in use
+  SimHost* unmounted_ = nullptr;  // the host that has two disks; its unused disk is `other_volume_`
   Disk::Volume other_volume_;
   bool have_programs_ = false;
   bool image_runs_ = false;
@@ -590,8 +589,8 @@ FormingPlan draw_forming_plan(std::uint64_t seed) {
                  .stale_names_length = ms(100, 2'000)};
   plan.unmount_every = plan.members >= 3 ? maybe(ms(200, 2'000)) : Duration{};
   plan.idle_every = maybe(ms(200, 3'000));
-  // A twin is a second machine with the settings of a node. It is allowed only if founding the group takes all members:
-  // otherwise the twin and one empty node could form a majority.
+  // A twin is a second machine that runs with the same settings as one of the nodes. Allow a twin only if all members
+  // are needed to found the group. If a majority were enough, the twin and one empty node could form that majority.
   plan.has_twin =
       plan.members >= 2 && !plan.founds_with_majority && plan.faults.swap_every == Duration{} && random.below(4) == 0;
   plan.edits_settings = random.below(3) == 0;

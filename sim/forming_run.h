@@ -41,7 +41,7 @@ struct FormingPlan {
   bool has_twin = false;
   bool has_image = false;
   bool edits_settings = false;
-  // The operation with which an operator competes against the hosts while they form the group.
+  // An operation that a simulated operator runs concurrently, while the hosts form the group.
   Rival rival = Rival::none;
   Duration rival_timeout;
   Duration rival_lifetime;  // the operator's process ends after this time

@@ -19,8 +19,8 @@ const kv::KeyRange all_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 constexpr std::uint64_t ample_quota = std::uint64_t{1} << 40;
 constexpr Duration unhealthy_max = Duration::seconds(3);
 constexpr Duration give_up_mean = Duration::milliseconds(50);
-// A write whose caller has left must end within twice this time. Twice this time exceeds the longest time for which a
-// write waits for the local member of the group.
+// Half of the time in which a write must end after its caller has left. The whole time must exceed the longest time
+// that a write can wait for the group's local member.
 constexpr Duration time_to_end_write = Duration::milliseconds(1'100);
 
 }  // namespace
@@ -185,7 +185,7 @@ void FrontEnd::write_and_give_up() {
     if (!*has_ended) ++counts_["writes given up"];
     caller->end_call();
     life_->loop.wake_at(life_->loop.now() + time_to_end_write, [this, has_ended, value] {
-      // Waits again: timers due during a pause fire together, before the tasks that they post have run.
+      // Wait again: after a process pause, all overdue timers fire at once, before the write has a chance to end.
       life_->loop.wake_at(life_->loop.now() + time_to_end_write, [this, has_ended, value] {
         if (!*has_ended) broken_.push_back("I63: the write " + value + " goes on after its caller has left");
       });
@@ -216,9 +216,9 @@ void FrontEnd::compact() {
   life_->group.write(nullptr, kv::Compact{revision}, [](const auto&) {});
 }
 
-// Sets a random quota and retention for the store. With the retention off, the checker cannot predict when the store is
-// full, so such a store gets no quota or one that is never reached (`ample_quota`). After the faults, the quota is
-// always `ample_quota`, because the writes of all clients must succeed.
+// Sets a random quota and retention for the store. If the retention is off, the checker can predict a full store only
+// with `fills_etcd_quota`. Without that option, such a store gets no quota, or the unreachable `ample_quota`. After the
+// faults, the quota is always `ample_quota`, because all writes must then succeed.
 void FrontEnd::configure() {
   using By = kv::Retention::By;
   const auto by = lifts_quota_ ? By::quota : static_cast<By>(random_.below(static_cast<std::uint64_t>(By::last) + 1));
@@ -236,8 +236,8 @@ void FrontEnd::configure() {
     wanted.chosen_quota = quota == 0 || (by == By::off && options_.has_default_quota) ? 0 : ample_quota;
     wanted.is_of_etcd = true;
   } else if (by == By::off && options_.has_default_quota) {
-    // Keep the retention on. Without it, the history would grow to the memory limit that the hosts' default quota sets,
-    // and no quota that this front end sets can remove that limit.
+    // Keep the retention on, or the history would fill the store's memory limit. That limit comes from the hosts'
+    // default quota, so this front end cannot lift it.
     wanted.retention = kv::Retention{};
   }
   life_->group.write(nullptr, wanted, [](const auto&) {});

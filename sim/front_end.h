@@ -39,7 +39,7 @@ struct FrontEndOptions {
   std::size_t followers = 2;  // the number of watchers; the first watches all keys
   std::size_t holders = 1;
   LeaseHolderOptions lease;
-  // Shares of the actions, in parts per million. The rest are reads of old revisions.
+  // How often the front end takes each action, in parts per million. All remaining actions are reads of old revisions.
   std::uint64_t compact_ppm = 20'000;
   std::uint64_t crash_ppm = 5'000;
   std::uint64_t pause_ppm = 5'000;
@@ -124,7 +124,7 @@ class FrontEnd {
   std::vector<std::unique_ptr<Follower>> followers_;
   std::unique_ptr<Life> life_;
   std::size_t node_ = 0;  // index of the current node in `options_.addresses`
-  // The highest revision that each node's member has shown; survives restarts of the front end.
+  // For each node, the highest revision that local reads have seen there. Survives restarts of the front end.
   std::map<std::size_t, kv::Revision> shown_by_member_;
   std::set<Bytes> never_sent_;  // the values of abandoned writes that were reported as not sent
   std::uint64_t last_value_ = 0;

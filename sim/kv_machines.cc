@@ -13,8 +13,8 @@ namespace zraft::sim {
 
 namespace {
 
-// Wraps the store `Kv` to behave like many state machines of users: a command takes time, and a restore that fails half
-// way leaves wrong contents. If a node uses the machine after that, its state differs from that of the other members.
+// Wraps the store `Kv`, and adds two traits of real state machines: a command takes time, and a failed restore leaves
+// wrong contents. A node that keeps using those contents thus diverges from the other members.
 template <class Kv>
 class FragileKv final : public Kv {
  public:
@@ -81,9 +81,8 @@ std::function<void()> KvMachines::begin_machine(Process process, const std::stri
   return [this, life = lifetime_.watch(), process, group, which] {
     if (life.is_over() || !world_.is_alive(process)) return;
     if (!world_.is_on_worker()) broken_.push_back(which + " is destroyed on the loop");
-    // Record the end after three quarters of the closing time, and leave the last quarter as a margin. The margin is
-    // needed because the worker waits in simulated real time, while the end is compared with the process's clock, which
-    // may run slower.
+    // Record the end a quarter of the closing time early, as a margin for clock drift. The worker waits in simulated
+    // real time, but the end is compared with the process's clock, which may run slower.
     world_.spend_on_worker(options_.closing_time * 3 / 4);
     ends_[{process, group}] = world_.local_now(process);
     world_.spend_on_worker(options_.closing_time / 4);

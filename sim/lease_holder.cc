@@ -101,8 +101,8 @@ void LeaseHolder::on_renewed(std::int64_t lease, Instant called, std::int64_t se
   ++counts_["leases lost"];
   say("has lost");
   const Duration age = world_.now() - renewed_;
-  // A lost lease is a violation if no fault can explain it, which means that the last renewal was sent after the faults
-  // ended. It is not enough that the answer arrived after the faults: it may have been delayed until the lease expired.
+  // Losing a lease is a violation if its last renewal was sent after the faults ended. The time of sending counts, not
+  // the time of the answer, because a fault may have delayed the answer until the lease expired.
   const bool had_no_fault = is_kept_ && calm_since_ <= renewed_;
   if (had_no_fault || age < time_to_live_ - time_to_live_ / 1'000) {
     broken_.push_back("I54: " + name_ + " lost lease " + std::to_string(lease) + " of " +

@@ -44,7 +44,7 @@ class Ledger final : public Machines {
   // first applied.
   void on_outcome(std::uint64_t write, const client::Outcome& outcome, std::optional<Duration> answer_limit);
 
-  // Returns how long ago any member first applied an entry after `applied`, or 0 if no member has.
+  // Returns the time since the entry after `applied` was first applied on any member, or 0 if no member has applied it.
   [[nodiscard]] Duration lag_after(raft::Index applied) const;
   [[nodiscard]] std::uint64_t writes() const { return writes_.size(); }
   // The size of all applied entries, including repeated writes.
@@ -63,8 +63,8 @@ class Ledger final : public Machines {
     std::optional<std::size_t> handle;
     bool is_for_term = false;
   };
-  // For one LocalMember, the numbers of its latest applied writes since the group was last created. Writes that are
-  // bound to a term are tracked separately. check_order() uses this to detect writes that are applied out of order.
+  // The numbers of one LocalMember's latest applied writes since the group was last created. Writes that are valid only
+  // in a given term are tracked separately. check_order() uses these numbers to detect reordering.
   struct Newest {
     std::uint64_t for_any_leader = 0;
     std::uint64_t for_a_term = 0;

@@ -21,9 +21,9 @@ namespace zraft::sim {
 
 class LocalCaller final : public Caller {
  public:
-  // If `mixes` is true, the writes vary in two ways. While the member leads, a third of them are valid only in the
-  // current term. And a third of all writes ask to be told of an error at once, without waiting for the results of
-  // earlier writes. Requires: the host outlives this object.
+  // If `mixes` is true, the writes get random options. A third of the writes on a leader are valid only in the current
+  // term. A third of all writes use Errors::at_once, so their errors may overtake the results of earlier writes.
+  // Requires: the host outlives this object.
   LocalCaller(World& world, Ledger& ledger, SimHost& host, std::string group, bool mixes)
       : Caller(world, ledger, host.id()), own_host_(host), group_(std::move(group)), mixes_(mixes) {}
   ~LocalCaller() override;

@@ -74,8 +74,8 @@ void Lockers::unlock() {
   const kv::DeleteOperation deletion{.keys = {.key = held_->key}};
   group_.write_patiently(nullptr, etcd::if_created(held_->key, held_->create_revision, deletion),
                          [this](const auto& outcome) {
-                           // After an error, the lock's key may or may not be deleted later. So leave `is_unlocking_`
-                           // set, which keeps this client from ever locking again.
+                           // After an error, the deletion may still take effect later. So leave `is_unlocking_` set,
+                           // which keeps this client from ever locking again.
                            if (!outcome) return;
                            held_.reset();
                            is_unlocking_ = false;

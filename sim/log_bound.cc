@@ -12,12 +12,11 @@ namespace zraft::sim {
 namespace {
 
 constexpr Duration log_check_interval = Duration::milliseconds(100);
-// The number of segments that any log may have beyond its size limit. It covers three delays: the next segment is
-// created in advance, the removal of a segment waits for another segment, and a member may free its entries only at the
-// second request.
+// The number of segments that any log may have beyond its size limit. This slack is needed because the next segment is
+// created in advance, and because old segments are freed and removed with a delay.
 constexpr std::uint64_t spare_segments = 6;
-// For each segment's worth of entries that members still need, a log may have this many extra segments. A host copies
-// such entries out of old segments only when that frees twice their size, and the copies take space too.
+// A log may exceed its size limit by this multiple of the size of the entries that members still need. A host rewrites
+// such entries only when that frees twice their size in old segments, and the rewritten entries take space too.
 constexpr std::uint64_t segments_for_one_of_entries = 4;
 constexpr std::uint64_t overdue_segments_max = 8;
 // A log may stay over its limit for this long, because the tasks that remove its files take time.

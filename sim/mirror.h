@@ -25,9 +25,9 @@ class Mirror {
 
   // Returns the path of the twin: the real directory that mirrors the simulated `directory`. Errors: io.
   Result<std::string> lend(const Disk& disk, const std::string& directory);
-  // Adds to the simulated `directory` the files and folders that exist only in its real twin. Errors: io.
+  // Finds the files and folders that exist only in the real copy of `directory`, and adds them to `disk`. Errors: io.
   Result<> take_back(Disk& disk, const std::string& directory);
-  // Deletes the twin of `path`. Call this when the simulated file or directory is removed or renamed.
+  // Deletes the real copy of the simulated `path`. Call this when `path` is removed or renamed.
   void forget(const std::string& path);
   void on_end_of_process();
 

@@ -19,8 +19,8 @@ namespace zraft::sim {
 
 namespace {
 
-// Returns a checksum of the changes that an entry has made. It omits the command's result, which the leader has already
-// handed to the client.
+// Returns a checksum of the changes that an entry has made. The checksum omits the command's result, because the leader
+// has already handed that result to the client.
 std::uint32_t checksum_of(const node::Outcome& outcome) {
   std::uint32_t sum = 0;
   for (const node::Change& change : outcome.changes) {
@@ -116,9 +116,9 @@ bool RevisionChecker::fits_database(std::uint64_t bytes) const {
   return bytes + leases_.size() * machines::lease_database_bytes <= settings_.chosen_quota;
 }
 
-// Since group version 11, there are two limits. The operator's quota (`chosen_quota`) limits the total size, and
-// `default_quota` limits the memory. The memory limit doubles if `chosen_quota` is set. A `chosen_quota` that follows
-// etcd's rules counts as not set here.
+// Since group version 11, there are two limits. `chosen_quota`, which the operator sets, limits the total size.
+// `default_quota` limits the memory, and counts double if `chosen_quota` is set. Under etcd's quota rules, this
+// function ignores `chosen_quota`.
 std::array<RevisionChecker::Level, 2> RevisionChecker::levels() const {
   machines::Growth used{std::ssize(leases_) * machines::lease_bytes, std::ssize(leases_) * machines::lease_bytes};
   for (const auto& [key, stored] : keys_)
@@ -130,9 +130,9 @@ std::array<RevisionChecker::Level, 2> RevisionChecker::levels() const {
           Level{static_cast<std::uint64_t>(used.memory), settings_.default_quota * (chosen == 0 ? 1 : 2)}};
 }
 
-// Advances `retained_` to the newest revision that automatic compaction may have reached. The store measures the size
-// of its history only at intervals. So as soon as the history may exceed its size limit, this model accepts a
-// compaction up to any revision.
+// Advances `retained_` to the newest revision that automatic compaction may have reached. Compaction by size is not
+// predictable, because the store measures its history only at intervals. So if the history may have exceeded its size
+// limit, the checker accepts a compaction up to any revision.
 void RevisionChecker::retain(ClusterTime now) {
   using By = kv::Retention::By;
   const auto& [by, amount] = settings_.retention;
@@ -253,8 +253,8 @@ void RevisionChecker::on(const kv::Compact& compact, kv::Renewal, Instant) {
   compacted_ = compact.revision;
 }
 
-// Applies the changes of one entry. If the store counts revisions as etcd does (`is_counted_`) and the entry ends
-// several leases, it takes one revision for each lease whose keys it deletes.
+// Applies the changes of one entry. An entry normally takes one revision. But with etcd's numbering (`is_counted_`), an
+// entry that ends several leases takes one revision for each lease that has keys.
 void RevisionChecker::change_all(raft::Index index, const std::vector<node::Change>& changes) {
   std::optional<std::uint64_t> last_lease;
   for (const node::Change& one : changes) {

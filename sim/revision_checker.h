@@ -48,10 +48,10 @@ class RevisionChecker {
 
   // The revision of the last change that some member has applied; at least 1.
   [[nodiscard]] kv::Revision revision() const { return revision_; }
-  // The newest revision up to which a client or the retention may have compacted. A member that has applied this
-  // revision can still read it. -1 if nothing can have been compacted yet.
+  // The newest revision up to which a client or the retention may have compacted, or -1 if there is none. Compaction
+  // keeps this revision itself readable.
   [[nodiscard]] kv::Revision compacted() const { return std::max(compacted_, retained_); }
-  // The revision of the newest compaction by a client. A member that has applied all entries cannot read earlier ones.
+  // The revision of the newest compaction by a client. On an up-to-date member, earlier revisions are unreadable.
   [[nodiscard]] kv::Revision compacted_by_clients() const { return compacted_; }
   [[nodiscard]] const kv::StoreSettings& settings() const { return settings_; }
   [[nodiscard]] std::uint64_t memory_quota() const;
@@ -103,7 +103,7 @@ class RevisionChecker {
   std::map<Bytes, std::map<kv::Revision, std::optional<kv::MvccKeyValue>>> past_;
   std::map<kv::Revision, std::vector<kv::ChangeOfKey>> changes_;
   std::map<std::int64_t, Lease> leases_;
-  std::set<std::uint64_t> ended_;  // the leases that the current entry has ended, as owner ids of keys
+  std::set<std::uint64_t> ended_;  // the leases that the current entry has ended, in the form of MvccKeyValue::owner
   kv::Revision revision_ = 1;
   kv::Revision compacted_ = -1;
   kv::Revision retained_ = -1;  // the newest revision up to which the retention may have compacted

@@ -117,7 +117,8 @@ void ServiceCluster::raise_program_version() {
   expect(is_raised(), "creation: the version of the program is not raised");
 }
 
-// Tries twice: a link to a host that has lost power fails at its first use, and the error advises a second attempt.
+// Tries twice, as the error message advises an operator to do. If a host has lost power, the first request on the old
+// connection to that host fails.
 void ServiceCluster::destroy_group() {
   const auto attempt = [this] {
     operator_->destroy(group_name, "", recovery_timeout(), [this](const Result<>& result) { answer_ = result; });
@@ -322,8 +323,8 @@ void ServiceCluster::on_sent(SimHost& sender, const raft::Message& message) {
 }
 
 // Checks that the leader does not hand over to a member whose state machine is far behind (invariant I69). A slow state
-// machine that is only a few entries behind is allowed: it applies them soon, and some entries are not commands. Just
-// after a fault nothing is checked, because the leader learns of a member's restart only from the next heartbeat.
+// machine passes if it is only a few entries behind. The check is skipped just after a fault, because the leader learns
+// of a member's restart only at the next heartbeat.
 void ServiceCluster::check_successor(raft::NodeId successor) {
   if (world_.now() < inflicted_at_ + timeout()) return;
   for (const auto& host : hosts_) {

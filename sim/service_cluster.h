@@ -59,7 +59,7 @@ class ServiceCluster {
   // Requires: the host has no fault. With slow_machine, the host restarts and replays its log.
   void inflict(SimHost& host, Harm harm);
   void cure(SimHost& host);
-  // Gives a host without a member an empty disk.
+  // Replaces the host's disk with an empty one. Meant for a host that has no member.
   void wipe(SimHost& host);
   // change() and transfer() send a request of the operator, and wait for its end.
   Result<> change(client::MemberChange change, Duration time_limit);
@@ -80,7 +80,7 @@ class ServiceCluster {
   bool settle();
   // Makes `caller` write and read until both succeed. If that takes longer than `limit`, reports `law` as violated.
   bool demand_service(Caller& caller, Duration limit, const std::string& law);
-  // Does the same for each of callers(), with the limit recovery_timeout().
+  // Calls the overload above for each of callers(), with recovery_timeout() as the limit.
   bool demand_service();
   void expect(bool is_met, const std::string& law);
 
@@ -89,7 +89,7 @@ class ServiceCluster {
   [[nodiscard]] World& world() { return world_; }
   [[nodiscard]] const Ledger& ledger() const { return ledger_; }
   [[nodiscard]] Duration timeout() const { return options_.host.longest_timeout(); }  // the longest election timeout
-  // A time limit that is long enough to detect a fault, and to hold a few elections and handovers of which one fails.
+  // A time limit for recovery: enough to detect a fault, and for a few elections and handovers, even if one fails.
   [[nodiscard]] Duration recovery_timeout() const { return timeout() * 25 + Duration::seconds(5); }
   [[nodiscard]] Harm harm_of(const SimHost& host) const { return harms_[host.id().value - 1]; }
   [[nodiscard]] bool is_old(const SimHost& host) const;
@@ -129,7 +129,7 @@ class ServiceCluster {
   std::unique_ptr<Operator> operator_;
   std::optional<Result<>> answer_;  // the answer to the operator's last request
   std::vector<std::unique_ptr<Caller>> callers_;
-  // One caller inside each host. They suffer the faults of their hosts, so no invariant requires that they are served.
+  // One caller inside each host. Such a caller fails with its host, so no invariant requires that it is served.
   std::vector<std::unique_ptr<Caller>> residents_;
   raft::GroupId group_;
   SimHost* leader_ = nullptr;

@@ -18,7 +18,7 @@ using Hosts = ServiceCluster::Hosts;
 
 constexpr std::uint64_t half = 500'000;
 constexpr std::size_t voters_max = 5;
-// How soon an applied write must be answered: the time for ten batches of commands, which take 50 ms each on a worker.
+// A write must be answered within this time after it is applied. That allows for ten batches of commands of 50 ms each.
 constexpr Duration answer_limit = Duration::milliseconds(500);
 
 Hosts without(Hosts hosts, const SimHost* one) {
@@ -69,8 +69,8 @@ class Steps {
     return has_lost;
   }
 
-  // Pauses the leader's disk, and checks that the leader does not step down, because no other member could lead
-  // (invariant I74). Runs only with one or two voters. With more voters, the leader cannot know whether the others
+  // Pauses the leader's disk in a group of one or two voters. Checks that the leader stays in office, since no other
+  // member could be elected (invariant I74). Skips larger groups, where the leader cannot know whether the other voters
   // could elect a leader.
   bool pause_needed_disk() {
     if (cluster_.voters().size() > 2 || !calm_down()) return false;
@@ -117,9 +117,9 @@ class Steps {
     return true;
   }
 
-  // Removes a random voter. If the remaining voters would lack a quorum because some are unreachable, the group must
-  // refuse. If they would lack a quorum because of a hung log or state machine, the step is skipped: the group cannot
-  // know whether such a member will work again.
+  // Tries to remove a random voter. The group must refuse if too few of the remaining voters are reachable for a
+  // quorum. The step is skipped if that quorum depends on a voter with a hung log or state machine, because the group
+  // cannot know whether such a voter will recover.
   bool remove() {
     SimHost* host = draw_voter(cluster_.voters());
     const Hosts rest = without(cluster_.voters(), host);
@@ -151,8 +151,8 @@ class Steps {
     return (!is_member || demand({.gone = {peer_of(*added)}}, "remove it again")) && retire(*added);
   }
 
-  // Destroys the group and creates it again. New clients open their sessions as the old clients did, so they may get
-  // the same session ids and sequence numbers.
+  // Destroys the group and creates it again. Then starts new clients, which may get the same session ids and sequence
+  // numbers as the clients of the old group.
   bool create_again() {
     for (SimHost* host : cluster_.voters()) cluster_.cure(*host);
     if (!cluster_.settle()) return false;
@@ -173,8 +173,8 @@ class Steps {
 
   // --- load ---
 
-  // Sends a burst of which the state machines can apply only about half before the timeout. A second client must not
-  // wait behind that backlog.
+  // Sends about twice as many writes as the state machines can apply before the writes time out. Checks that a second
+  // client does not wait behind that backlog.
   bool burst() {
     const std::unique_ptr<Caller> caller = begin_load();
     const std::unique_ptr<Caller> light = cluster_.make_caller();
@@ -229,8 +229,8 @@ class Steps {
     return true;
   }
 
-  // Ends a step: checks that clients are served, and waits until the group has settled. With the option `is_idle`, half
-  // of the steps skip the check, because a group must elect a leader and repair members without any writes too.
+  // Ends a step: checks that clients are served, and waits until the group has settled. The check sends writes, so with
+  // `is_idle` half of the steps skip it. That tests whether elections and repairs also work without writes.
   void end_step() {
     if (random_.chance(half)) cluster_.pass(draw_between(random_, {}, cluster_.timeout() * 8));
     if (!cluster_.options().is_idle || random_.chance(half)) cluster_.demand_service();
@@ -272,7 +272,7 @@ class Steps {
     return let_notice();
   }
 
-  // Lets time pass: the other hosts need an election timeout to detect a fault, so no invariant may require it sooner.
+  // Waits until the other hosts can have detected a fault, which takes an election timeout.
   bool let_notice() {
     cluster_.pass(cluster_.timeout() * 2);
     return true;
@@ -324,8 +324,8 @@ class Steps {
            cluster_.settle();
   }
 
-  // Makes all state machines slow, and returns a client whose session is open. Returns null on failure, or if the state
-  // machines run on the loop, where they must not be slow.
+  // Makes all state machines slow, and returns a client with an open session. Returns null on failure. Also returns
+  // null if the state machines run on the event loop, because slow ones would block it.
   std::unique_ptr<Caller> begin_load() {
     if (!cluster_.options().has_blocking_machines || !calm_down()) return nullptr;
     set_command_time(draw_between(random_, Duration::milliseconds(10), Duration::milliseconds(20)));

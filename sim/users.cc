@@ -42,8 +42,8 @@ Users::~Users() {
   fabric_.on_end(process_, Ending::killed);
 }
 
-// Prefers the nodes that know a leader, as clients do. At a node that has never joined, write_patiently() would retry
-// for ever.
+// Picks a node, preferably one that knows a leader. Avoids nodes that have never joined the group, because
+// write_patiently() would retry there for ever.
 etcd::GroupClient& Users::choose_node() {
   const std::size_t first = draw_index(random_, nodes_.size());
   for (std::size_t tried = 0; tried < nodes_.size(); ++tried) {
@@ -62,8 +62,8 @@ raft::NodeId Users::member() const {
   return used_->status().has_member() ? used_->status().member().self : raft::NodeId{};
 }
 
-// Probes each node periodically, to detect dead connections. A real etcd front end dies with its node. These simulated
-// clients outlive their nodes, and without probes would wait for ever on a node that has lost power.
+// Probes each node periodically, so that a simulated client does not wait for ever on a node that has lost power. A
+// real etcd front end needs no such probes, because it runs inside the node and dies with it.
 void Users::probe_nodes() {
   loop_.wake_at(loop_.now() + pause_between_probes, [this] {
     for (const auto& node : nodes_) node->client().probe(node->options().own_address);

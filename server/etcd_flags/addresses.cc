@@ -63,9 +63,9 @@ void translate_peer_urls(Translator& to) {
   to.set("unix_sockets", first.is_unix ? "true" : "false");
 }
 
-// Sets advertise_peer_urls to `own`. Leaves it unset if an advertised URL and --listen-peer-urls disagree on TLS,
-// because peers could not connect to that URL. The mismatch is also an error, except in two cases: the member has data
-// already, or the URL is the default, which never has TLS.
+// Sets advertise_peer_urls to `own`, provided that the advertised URLs agree with --listen-peer-urls on TLS. Otherwise
+// peers could not connect, so the setting stays unset and the flag is refused. The flag is only ignored, not refused,
+// if the member already has data or if the flag has its default value.
 void translate_own_urls(Translator& to, const std::vector<std::string>& own) {
   constexpr std::string_view flag = "initial-advertise-peer-urls";
   const bool has_tls = to.urls("listen-peer-urls").front().has_tls;

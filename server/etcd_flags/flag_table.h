@@ -31,11 +31,11 @@ struct Flag {
 // Flags that zraftd treats in the same way.
 struct FlagGroup {
   Fate fate = Fate::honoured;
-  // If `fate` is `honoured`: the names of the zraftd settings that `flags` become, in the same order. If there are more
-  // settings than flags, the extra ones come from the first flag. Otherwise: why the flags are ignored or refused.
+  // For ignored or refused flags: the reason. For honoured flags: the names of the zraftd settings that they become, in
+  // the order of `flags`. Any further names belong to the first flag.
   std::string_view text = {};
   std::vector<Flag> flags = {};
-  // True if the flags matter only at a member's first start. They are refused then, and ignored once it has data.
+  // True if the flags matter only at a member's first start. zraftd refuses them at that start, and ignores them later.
   bool is_for_first_start = false;
 };
 
@@ -44,7 +44,7 @@ struct FlagGroup {
 [[nodiscard]] const Flag* find_flag(std::string_view name);
 // Returns the etcd flag from which this setting of zraftd gets its value, or "" if there is none.
 [[nodiscard]] std::string_view flag_of_setting(std::string_view setting);
-// True if --feature-gates accepts this name. Only LeaseCheckpoint has an effect in zraftd; AllAlpha turns it on too.
+// True if --feature-gates accepts this name.
 [[nodiscard]] bool is_feature_gate(std::string_view name);
 
 [[nodiscard]] std::string help_text();

@@ -66,8 +66,8 @@ void translate_side(Translator& to, const TlsSide& side) {
   to.set(side.setting + "cert", path_of(cert));
   to.set(side.setting + "key", key);
   to.set(side.setting + "ca", ca.empty() && given.is_on(side.flag + "client-cert-auth") ? "system" : path_of(ca));
-  // Without a CA, whoever connects sends no certificate, so the flags that restrict certificates have no effect on
-  // incoming connections. On outgoing connections to peers, etcd still checks the allowed names.
+  // Without a CA, incoming connections carry no certificate, so the flags that restrict certificates do not affect
+  // them. But etcd still checks the allowed names when it connects to a peer.
   const bool has_no_ca = ca.empty() && !given.is_on(side.flag + "client-cert-auth");
   const bool checks_servers =
       !(given.text(side.allowed + "cn") + given.text(side.allowed + "hostname")).empty() && side.urls == "peers";

@@ -46,8 +46,8 @@ void translate_directories(Translator& to) {
   if (!given.text("wal-dir").empty()) to.set("log_dir", given.text("wal-dir") + "/zraft");
 }
 
-// A plain number means hours, or revisions in the mode `revision`. As in etcd, that mode reads a duration as a number
-// of revisions: one for each nanosecond.
+// Translates --auto-compaction-retention. A plain number means hours, unless the mode is `revision`. In that mode a
+// number means revisions, and a duration means one revision for each nanosecond, as in etcd.
 void translate_retention(Translator& to) {
   constexpr std::int64_t amount_max = 1'000'000'000'000;
   constexpr std::int64_t hours_max = 1'000'000;
@@ -101,7 +101,8 @@ struct Range {
   std::int64_t most;
 };
 
-// Clamps the flag's value to the range, so that a node starts wherever etcd would. 0 keeps the default of zraftd.
+// Sets `setting` to the flag's value, clamped to `range`. Clamping lets a node start with any value that etcd accepts.
+// A value of 0 keeps the default of zraftd.
 void set_within(Translator& to, std::string_view flag, std::string_view setting, Range range) {
   const bool is_time = find_flag(flag)->type == Type::duration;
   const std::int64_t wanted = is_time ? to.given().duration(flag).to_milliseconds() : to.given().number(flag);
@@ -117,7 +118,7 @@ void translate_limits(Translator& to) {
   constexpr std::int64_t calls_max = 1'000'000'000;
   set_within(to, "snapshot-count", "max_log_count", {1, 1'000'000'000'000});
   set_within(to, "max-request-bytes", "etcd_request_bytes_max", {1 << 10, 32 << 20});
-  // As in etcd, a key may fill a whole request. with_limits_for_etcd() raises this limit if requests may be larger.
+  // As in etcd, a key may be as large as a request. For larger requests, with_limits_for_etcd() raises this limit too.
   to.set("key_bytes_max", std::to_string(etcd::PortLimits().request_bytes));
   set_within(to, "max-txn-ops", "etcd_operations_max", {1, 100'000});
   set_within(to, "watch-progress-notify-interval", "etcd_progress_interval", {100, hour_ms});
@@ -176,8 +177,8 @@ void translate_log(Translator& to) {
   if (!outputs.empty()) to.set("log_output", net::join_list(outputs));
 }
 
-// Only the gate LeaseCheckpoint has an effect in zraft, and AllAlpha turns it on by default. Other gates are only
-// validated.
+// Validates all feature gates. Only LeaseCheckpoint has an effect in zraft. If that gate is not given, AllAlpha=true
+// turns it on.
 void translate_feature_gates(Translator& to) {
   std::map<std::string, bool> gates;
   for (const std::string& gate : net::split_list(to.given().text("feature-gates"))) {

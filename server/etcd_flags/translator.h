@@ -28,8 +28,8 @@ class Translator {
   void copy(std::string_view flag, std::string_view setting);
   void refuse(std::string problem) { asked_.problems.push_back(std::move(problem)); }
   void note(std::string text) { asked_.notes.push_back(std::move(text)); }
-  // Notes that `flags`, which say where to find the cluster, are ignored. Sets initial_cluster_state to `existing`,
-  // because without them the node must not found a cluster.
+  // Adds a note that `flags` are ignored. These flags say where to find the cluster, and without them the node must not
+  // found a new one. So this function also sets initial_cluster_state to `existing`.
   // Requires: has_data, and initial_cluster_state is not set again afterwards.
   void ignore_for_member(const std::string& flags);
 

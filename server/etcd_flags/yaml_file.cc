@@ -49,8 +49,8 @@ constexpr std::string_view peer_section = "peer-transport-security";
 constexpr std::string_view socket_section = "socket-options";
 
 constexpr std::string_view discovery_section = "discovery-config";
-// etcd also accepts these two section names. They are the Go names of two fields of its Config struct that have no YAML
-// name. In these sections, only the key CRLFile has an effect.
+// etcd also accepts the next two section names, which are the Go names of untagged fields in its Config struct. In
+// these sections, only the key CRLFile has an effect.
 constexpr std::string_view client_fields = "clienttlsinfo";
 constexpr std::string_view peer_fields = "peertlsinfo";
 

@@ -10,7 +10,7 @@
 
 namespace zraft::server::etcd_flags {
 
-// Returns the flags in the file. Adds any problems to `asked`, and a note for keys that are unknown to etcd too.
+// Returns the flags in the file. Adds any problems to `asked`. Keys that etcd does not know cause only a note.
 [[nodiscard]] GivenFlags read_yaml_file(const std::string& path, CommandLine& asked);
 
 }  // namespace zraft::server::etcd_flags

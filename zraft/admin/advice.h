@@ -20,7 +20,7 @@ using CommandWords = std::vector<std::string>;
 // the command needs no node, or if the operator has just given --hosts.
 [[nodiscard]] CommandWords command_of(const std::string& host, const std::string& verb, const CommandWords& arguments,
                                       const CommandWords& options = {});
-// Returns the command that gives the node of `peer` a working member again. The command skips a member that works.
+// Returns the command that recreates the member of `peer`. The command does nothing if that member is running.
 [[nodiscard]] CommandWords renewal_of(const std::string& host, const std::string& group, const std::string& peer);
 // Returns the command that deletes one member's data, provided that the group does not need the data.
 [[nodiscard]] CommandWords deletion_of(const std::string& host, const std::string& group, const std::string& peer,
@@ -32,16 +32,16 @@ using CommandWords = std::vector<std::string>;
 // Requires: the member was not removed.
 [[nodiscard]] std::string problem_of(const net::PeerStatus& member);
 
-// Describes a member that the group lists, but that is missing from its running node.
+// Describes this problem: the group lists `peer`, and the peer's node runs, but the node has no such member.
 [[nodiscard]] std::string problem_of_lost(const std::string& group, const std::string& peer, bool has_leader);
 // Describes a member whose node has too little memory for the store. `needed` is net::PeerStatus::memory_needed.
 [[nodiscard]] std::string problem_of_small(const std::string& peer, std::uint64_t needed);
-// Describes a node whose groups' quotas exceed its memory (net::PeerStatus::lacks_reserve).
+// Describes this problem: the quotas of the groups on `node` exceed its memory (net::PeerStatus::lacks_reserve).
 [[nodiscard]] std::string problem_of_reserve(const std::string& node);
 
 // --- progress of a snapshot transfer ---
 
-// Rounded down: 100 means that all bytes have arrived.
+// Returns the percentage of the snapshot that has arrived. Rounds down, so 100 means complete.
 [[nodiscard]] inline std::uint64_t percent_of(const net::SnapshotProgress& progress) {
   if (progress.bytes >= progress.bytes_total) return progress.bytes_total == 0 ? 0 : 100;
   return static_cast<std::uint64_t>(100.0 * static_cast<double>(progress.bytes) /

@@ -37,8 +37,8 @@ void create_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instan
 // Builds the initial membership of the group. `id_of` returns the id for each peer. Errors: bad_request, too_large.
 [[nodiscard]] Result<raft::Membership> membership_of(const NewGroup& group,
                                                      const std::function<raft::NodeId(const net::PeerName&)>& id_of);
-// Returns a random group id other than 0. All other values must be possible, because a host picks a group's shard by
-// the id modulo the number of shards.
+// Returns a random group id other than 0. The low bits must stay random, because a host picks a group's shard by the id
+// modulo the number of shards.
 [[nodiscard]] inline raft::GroupId draw_group_id(Random& random) { return {std::max<std::uint64_t>(random.next(), 1)}; }
 
 // Checks that all `hosts` ("host:port") belong to one cluster. Nodes of different clusters refuse each other, so they
@@ -50,20 +50,21 @@ void create_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instan
 void ensure_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instant deadline, Random random,
                   MoveOnlyFunction<void(Result<>)> done, std::string node = {});
 
-// Starts the first peer of a group with an initial state. Calls `done` when the peer is durable, or with an error if
-// the start has failed and left nothing of the peer behind.
+// A function that starts the first peer of a restored group, and gives it the initial state. It calls `done` when the
+// peer is durable. After a failure, it leaves nothing of the peer behind, and calls `done` with the error.
 using Bring = MoveOnlyFunction<void(const net::RestorePeer& first, MoveOnlyFunction<void(Result<>)> done)>;
 
-// Creates a group with an initial state. `bring` starts the first peer; the others start empty and receive the state
-// from it. `timeout` excludes the time that `bring` takes. `term` is the term of the state's last entry. `digest` is a
-// digest of the state; unless it is 0, it becomes the upper half of the group id. Errors: those of create_group().
+// Creates a group with an initial state. `bring` starts the first peer, and the other peers fetch the state from that
+// peer. `timeout` excludes the time that `bring` takes. `term` is the term of the state's last entry. `digest` is a
+// hash that identifies the restore; unless 0, it becomes the upper half of the group id.
+// Errors: those of create_group().
 void restore_group(node::Loop& loop, AsyncClient& session, NewGroup group, Bring bring, Duration timeout, Random random,
                    MoveOnlyFunction<void(Result<>)> done, raft::Term term = {}, std::uint32_t digest = 0);
 
 // --- gather_status.cc ---
 
-// A host whose member was removed from the group may name a current member in its reply. This enum says whether
-// gather_status() ignores that hint (is_the_end) or also queries the named member (leads_on).
+// Whether gather_status() follows a redirect from a former member of the group to a current member. `is_the_end`
+// ignores the redirect, and `leads_on` follows it.
 enum class Former : std::uint8_t { is_the_end, leads_on };
 
 // Errors: bad_request (the name is empty).
@@ -87,15 +88,15 @@ void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::stri
 struct NodeReport {
   std::string name = {};
   net::NodeStatus status = {};
-  std::set<std::string> deleted = {};  // leaderless groups whose member on this node an operator has deleted
+  std::set<std::string> deleted = {};  // leaderless groups for which an operator has deleted this node's member
 };
 struct ClusterStatus {
   std::vector<MemberStatus> members = {};
   std::map<std::string, NodeReport> nodes = {};  // the report of each node, by address; filled only with Reach::cluster
   std::vector<std::string> hosts = {};           // the addresses that the caller has named
 };
-// Which nodes a status request reaches. `cluster` adds the spares listed in the nodes' settings, because a spare may
-// have the newest data. A spare that does not answer gets a row, like a member.
+// Which nodes a status request queries. `cluster` means the members and also the spare nodes from the nodes' settings,
+// because a spare may have the newest data. A spare that does not answer still appears in the result.
 enum class Reach : std::uint8_t { members, cluster };
 
 // Collects the status of one group or of all groups, repeatedly. Remembers the hosts that have answered, in case the
@@ -114,8 +115,8 @@ class StatusReader {
   std::set<std::string> met_;
 };
 
-// Repeats reader.gather() until no node is silent or the deadline has passed. A single round gives up on a silent node
-// after about a second, but that node may only be slow. `before` is the result of the previous round.
+// Repeats reader.gather() until all nodes have answered or the deadline has passed. One call is not enough for a slow
+// node, because gather() waits only about a second. `before` is the result of the previous call.
 // Requires: `reader` lives until `done` was called.
 void gather_patiently(node::Loop& loop, AsyncClient& session, StatusReader& reader, Instant deadline,
                       MoveOnlyFunction<void(ClusterStatus)> done, ClusterStatus before = {});

@@ -51,8 +51,8 @@ bool is_expected(const ChangePlan& plan, const std::vector<std::string>& old, co
   return std::ranges::all_of(now.members, is_named) && std::ranges::all_of(old, is_there);
 }
 
-// Guesses whether an earlier attempt has already removed `peer`, which the change is to remove but which is not a
-// member. The other explanation is a typo. A typo is assumed if the group has never removed a member, or if a current
+// The change is to remove `peer`, but `peer` is not a member. Returns true if an earlier attempt has probably removed
+// it, and false if `peer` is probably a typo. Signs of a typo: the group has never removed a member, or a current
 // member has the same name or address as `peer`.
 bool was_removed_before(const ChangePlan& plan, const raft::Membership& now, const std::string& peer) {
   const auto is_similar = [&](const raft::Member& member) {
@@ -122,8 +122,8 @@ void find_renewals(ChangePlan& plan, const raft::Membership& now) {
     plan.renewed.emplace(peer, old == nullptr ? raft::NodeId{} : old->id);
     if (old == nullptr) continue;
     change.priorities.try_emplace(peer, old->priority);
-    // The new member inherits the old member's metadata (Membership::notes), except in a group that serves etcd's API.
-    // There, the new member publishes its own metadata. Such a group is recognized by its entry under the id 0.
+    // The new member inherits the old member's note, unless the group serves etcd's API: there, each member publishes
+    // its own note. Only such a group has a note under the id 0.
     if (now.notes.contains(old->id) && !now.notes.contains({})) change.notes.try_emplace(peer, now.notes.at(old->id));
   }
   std::erase_if(change.gone, [&plan](const std::string& peer) { return plan.renewed.contains(peer); });
@@ -148,7 +148,7 @@ Result<ChangePlan> plan_of(MemberChange change) {
                                        " bytes: give 1 to " + std::to_string(raft::note_bytes_max));
   }
   ChangePlan plan{.change = std::move(change)};
-  // A peer to remove and a peer to add with the same name are one node whose address may have changed.
+  // If the change removes and adds peers with the same node name, treat that as a change of the node's address.
   for (const std::string& old : plan.change.only_if.value_or(plan.change.gone)) {
     if (!net::parse_peer(old) || plan.is_to_stay(old)) continue;
     for (const std::string& peer : staying_in(plan.change)) {
@@ -266,7 +266,7 @@ bool is_successor(raft::NodeId id, raft::NodeId old, bool is_to_vote) {
 
 raft::Membership with_successor(raft::Membership now, raft::NodeId lost, raft::Member successor) {
   const raft::NodeId id = successor.id;
-  // If the membership is joint because `lost` was being promoted, the surviving voter undoes that promotion.
+  // The membership may be joint because `lost` was being promoted. Cancel that promotion.
   now.outgoing.clear();
   if (is_to_vote(now, now.find(lost))) let_catch_up(now, id);
   successor.priority = now.find(lost)->priority;

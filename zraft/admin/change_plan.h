@@ -17,11 +17,11 @@ namespace zraft::client {
 using IdsOfPeers = std::map<std::string, raft::NodeId>;
 
 struct ChangePlan {
-  // The requested change. begin_plan() rewrites its lists of peers according to its options `only_if` and
-  // `keeps_kinds`. It also moves each peer that is to be both removed and added from `change.gone` to `renewed`.
+  // The requested change. begin_plan() applies `change.only_if` and `change.keeps_kinds` by rewriting the lists of
+  // peers. If a peer is to be both removed and added, begin_plan() moves it from `change.gone` to `renewed`.
   MemberChange change = {};
   std::map<std::string, std::string> moves = {};  // old peer -> new peer, for each node whose address changes
-  // Peers whose member is deleted and recreated empty, with the old member's id, or 0 if the peer is not a member.
+  // The peers whose member is to be deleted and recreated empty. The value is the old member's id, or 0 if none exists.
   IdsOfPeers renewed = {};
   raft::Membership first = {};  // the membership that begin_plan() saw
 
@@ -30,7 +30,8 @@ struct ChangePlan {
 
 // Checks the arguments. Errors: bad_request.
 [[nodiscard]] Result<ChangePlan> plan_of(MemberChange change);
-// Checks the change against the membership at its start, and completes `plan`. Errors: bad_request, peers_changed.
+// Checks the change against `now`, the membership before the first step, and completes `plan`.
+// Errors: bad_request, peers_changed.
 [[nodiscard]] Result<> begin_plan(ChangePlan& plan, const raft::Membership& now);
 
 // Returns `now` with the peers in `started` added, and with the priorities and notes of `change`.
@@ -52,22 +53,22 @@ struct ChangePlan {
 [[nodiscard]] const raft::Member* member_at(const raft::Membership& membership, const std::string& peer);
 void erase_member(raft::Membership& membership, raft::NodeId id);
 
-// Returns the id for the successor of `old`: the member that replaces it on the same node. No membership can list both,
-// so the steps are: start the successor, demote `old`, and replace it. After the demotion, the membership no longer
-// shows whether `old` was a voter. So the id encodes `is_to_vote`, from which a later attempt learns whether to promote
-// the successor. Part of the id is random, so that no two data directories get the same id.
+// Returns an id for the successor of `old`, that is, for the member that replaces `old` on the same node. The id
+// encodes `is_to_vote`. A retry of an interrupted replacement needs that fact: `old` is demoted before it is replaced,
+// so the membership no longer shows whether `old` was a voter. Part of the id is random, so that no two data
+// directories get the same id.
 [[nodiscard]] raft::NodeId successor_of(raft::NodeId old, bool is_to_vote, std::uint64_t random);
 [[nodiscard]] bool is_successor(raft::NodeId id, raft::NodeId old, bool is_to_vote);
-// Returns `now` with the member `lost` replaced by `successor`, as a learner. The successor inherits the priority and
-// the note of `lost`, and also its vote once it has caught up.
+// Returns `now` with the member `lost` replaced by `successor`, which inherits the priority and the note. The successor
+// starts as a learner. If `lost` was a voter, the successor is promoted when it has caught up.
 [[nodiscard]] raft::Membership with_successor(raft::Membership now, raft::NodeId lost, raft::Member successor);
-// Detects that a voter that `plan` replaces was already replaced, either by another change or automatically by the
-// leader with a spare node. Returns the peer of that other replacement, or nullopt if there is none.
+// Checks whether another change, such as an automatic repair with a spare node, has already replaced a voter that
+// `plan` was going to replace. Returns the peer that took the voter's place, or nullopt.
 [[nodiscard]] std::optional<std::string> rival_of(const ChangePlan& plan, const raft::Membership& now);
 // Returns `now` without the new voters and the promotions that this change has added.
 [[nodiscard]] raft::Membership without_new_voters(const ChangePlan& plan, raft::Membership now);
-// Returns `now` with pending promotions added. A learner is added to `promoting` if `rows` show that its replacement
-// has been started and is meant to be a voter. The replacement's id encodes that (see successor_of()).
+// Returns `now` with a learner added to `promoting` if the learner's successor is meant to be a voter. Finds the
+// successors in `rows`, by their ids (see successor_of()).
 [[nodiscard]] raft::Membership with_promised_votes(raft::Membership now, const std::vector<net::PeerStatus>& rows);
 
 template <class T>

@@ -24,7 +24,7 @@ bool has_no_writes(const net::PeerStatus& copy, const Reports& rows, raft::Posit
   // The member has founded the group and is still in the term of the founding, so no election has begun.
   if (copy.self == founder_id_of(copy.group_id, copy.peer, copy.term)) return true;
   if (!has_no_log_to_lead(copy) || rows.empty()) return false;
-  // An empty voter may still be needed to give a majority to another voter that has a log.
+  // This voter has no data, but a voter with data may still need its vote to win an election.
   const auto has_log = [&copy](const auto& row) { return row.group_id == copy.group_id && !has_no_log_to_lead(row); };
   return copy.is(MemberRole::incomplete) || std::ranges::none_of(rows, has_log);
 }
@@ -101,15 +101,15 @@ bool is_beyond_recovery(const net::PeerStatus& copy, const Reports& rows) {
 
 bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row) {
   if (row.group_id != copy.group_id) return raft::continues(row.membership, copy.group_id);
-  // The removal must be committed. A joint membership proves that even while it is uncommitted itself: it removes
-  // nobody, and only repeats the removals of the committed membership before it.
+  // The removal must be committed. A joint membership never adds a removal, so every removal that it lists is already
+  // committed.
   return (row.membership_index <= row.commit || row.membership.is_joint()) &&
          raft::was_removed(row.membership, copy.self);
 }
 
 bool is_left_over(const net::PeerStatus& copy, const Reports& rows) {
-  // A recovered group may lack writes that this member has. To rule that out, the member's status must show all its
-  // writes. The status may be incomplete if the member is not running, or if it has a leader, which may send more.
+  // A recovered group may lack writes that `copy` has. Ruling that out requires a complete and final status of `copy`.
+  // So `copy` must not be loading or damaged, and must not have a leader, which could send it more entries.
   const bool shows_all_writes = copy.leader.empty() && !copy.is(MemberRole::loading, MemberRole::damaged);
   const auto has_left_out = [&](const net::PeerStatus& row) {
     return was_left_out(copy, row) && (row.group_id == copy.group_id || shows_all_writes);
@@ -135,8 +135,8 @@ Result<> check_deletion(const net::PeerStatus& copy, const Reports& rows, raft::
   }
   const net::PeerStatus* const best = best_informed(rows, copy.group_id);
   const auto remains = [&](raft::NodeId id) { return id != copy.self && is_working(rows, copy.group_id, id); };
-  // `best` is the most up-to-date member that has answered. If it takes itself for the only voter, while `copy` has a
-  // newer membership with more voters, then `best` was restored from an old disk image.
+  // Detect that `best`, the most up-to-date member that has answered, was restored from an old disk image. The sign is
+  // that `best` lists only one voter, while `copy` has a newer membership with more voters.
   const bool is_outdated = best != nullptr && best->membership.voters.size() == 1 &&
                            best->membership_index < copy.membership_index && copy.membership.voters.size() > 1;
   if (best != nullptr && !is_outdated && raft::is_quorum(best->membership, remains)) {

@@ -38,28 +38,29 @@ namespace zraft::client {
 // Returns null if no row of the group has a membership.
 [[nodiscard]] const net::PeerStatus* best_informed(const std::vector<net::PeerStatus>& rows, raft::GroupId group);
 
-// True if the member `copy` may hold writes that a recovery has lost. That is so if another status in `rows` shows that
-// the group was recovered from a log that is older or shorter than the log of `copy`. Length matters even if the last
-// term of `copy` is lower: if the other members were restored from old disk images, its extra entries may be
-// acknowledged writes.
+// True if the member `copy` may hold writes that a recovery has lost. That is so if `rows` show that the group was
+// recovered from a log that is older or shorter than the log of `copy`. A longer log counts even if its last term is
+// lower. Its extra entries may be acknowledged writes, which the other members lost by a restore of old disk images.
 [[nodiscard]] bool is_beyond_recovery(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
-// True if `row` shows a committed removal of `copy`, or belongs to a group that was recovered from the group of `copy`.
+// True if `row` shows that the group continues without the member `copy`: either the removal of `copy` is committed, or
+// a recovery has replaced the group with a new one.
 [[nodiscard]] bool was_left_out(const net::PeerStatus& copy, const net::PeerStatus& row);
-// True if another row shows that the group continues without the member `copy`, and has all writes of that member.
+// True if `rows` show that the group continues without the member `copy`, and that the group has all writes of `copy`.
 [[nodiscard]] bool is_left_over(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows);
 // True if `row` shows a recovered group whose log provably includes all writes of `copy`. The proof needs the position
 // at which the recovered log ended. Recoveries before release 0.6.0 did not record that position.
 [[nodiscard]] bool is_within_recovery(const net::PeerStatus& copy, const net::PeerStatus& row);
 // True if the group cannot need the data of the member `copy`. That is so in three cases:
-// - The member has never taken a write. A member that is not past `first` has taken none, because only an election
-//   raises the term beyond `first.term`. `first` is the position at which the group's log began, if the caller knows.
-// - The group continues without the member, and has all its writes (is_left_over()).
+// - The member has never accepted a write, for example because its term and its log are not past `first`. `first` is
+//   the position at which the group's log began. A write requires an election, which raises the term.
+// - The group continues without the member, and has all the member's writes (is_left_over()).
 // - The member has the role `removed`, and its own membership no longer lists it. The role alone proves nothing,
-//   because a recovery may have stopped the member.
+//   because a member that was stopped by a recovery has that role too.
 [[nodiscard]] bool is_needless(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows,
                                raft::Position first = first_entries);
-// Allows the deletion of `copy` if is_needless() holds, or if a majority of the voters works without it, because that
-// majority has every acknowledged write. `rows` include `copy`, or are empty if no node was queried. Errors: conflict.
+// Succeeds if the member `copy` may be deleted: either is_needless() holds, or a majority of the voters works without
+// `copy`. Such a majority has every acknowledged write. `rows` must include `copy`, unless no node was queried.
+// Errors: conflict.
 [[nodiscard]] Result<> check_deletion(const net::PeerStatus& copy, const std::vector<net::PeerStatus>& rows,
                                       raft::Position first = first_entries);
 
