@@ -23,12 +23,12 @@ const Error needs_root{Code::denied,
 
 }  // namespace
 
-// Destroys a member. Records the deletion on disk first, so that after a crash the node does not mistake the member for
-// one that was lost by accident. The caller's rights are checked only before that record is written. The later steps
-// run with the node's own rights.
+// Destroys a member. The deletion is first recorded on disk, so that after a crash the node knows that the member was
+// destroyed on purpose. The caller's rights are checked before that record is written. The later steps run with the
+// node's own rights.
 void Host::destroy(net::Request request, const roles::Caller& caller, Answer answer) {
   const auto body = std::get<net::DestroyPeer>(request.body);
-  // Refuses an empty name: clients before version 13 used it to mean all groups, and sent it to each member.
+  // Refuses an empty group name, which clients before version 13 sent to mean "all groups".
   if (const Result<> named = client::check_group_name(body.group); !named) return answer(reply_of(named));
   formations_->hold(body.group);
   auto go_on = [this, caller, own = net::Request{.timeout_ms = request.timeout_ms, .body = body},
@@ -59,8 +59,8 @@ void Host::destroy(net::Request request, const roles::Caller& caller, Answer ans
   check_user(std::move(request), caller, std::move(check_copy));
 }
 
-// Checks that the caller, as a user of etcd, may destroy the member. Only the shard knows these users, so it gets a
-// DestroyPeer with a condition that never holds: the shard checks the user, and deletes nothing.
+// Checks that the caller's etcd user may destroy the member. Only the shard knows the etcd users. So this function
+// sends the shard a DestroyPeer whose condition never holds: the shard checks the user, and deletes nothing.
 void Host::check_user(net::Request request, const roles::Caller& caller, MoveOnlyFunction<void(const Result<>&)> then) {
   auto& body = std::get<net::DestroyPeer>(request.body);
   body.only_at = raft::Index{UINT64_MAX};
@@ -85,8 +85,8 @@ void Host::mark_as_being_destroyed(directories::PeerKey key, bool is_marked) {
   });
 }
 
-// Marks the member as being destroyed before it queries the other members. So if two members are destroyed at the same
-// time, at least one of the two checks sees the other deletion.
+// Marks the member as being destroyed, and only then queries the other members. So if two members are destroyed at the
+// same time, at least one of the two checks sees the other member's mark.
 void Host::check_deletion(const net::DestroyPeer& body, std::uint32_t timeout_ms,
                           MoveOnlyFunction<void(const Result<>&)> then) {
   const directories::PeerKey key{body.group_id, body.self};
@@ -107,9 +107,9 @@ void Host::check_deletion(const net::DestroyPeer& body, std::uint32_t timeout_ms
               [this, timeout_ms, end](const auto& copy) { copy ? ask_about(*copy, timeout_ms, end) : end({}); });
 }
 
-// Decides whether `copy`, this node's member, may be deleted, by querying the other members. If the answers allow it,
-// queries the members a second time, and tells them of the deletion in that query. So either the replies show a
-// concurrent membership change, or the member that makes the change knows of this deletion.
+// Asks the other members whether `copy`, this node's member, may be deleted. If so, a second round of queries announces
+// the deletion, and its answers are checked again. This guards against a concurrent membership change: either the
+// second answers show the change, or the member that makes the change has heard of the deletion.
 void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
                      const std::function<void(const Result<>&)>& then) {
   if (client::is_needless(copy, {})) return then({});
@@ -125,10 +125,9 @@ void Host::ask_about(const net::PeerStatus& copy, std::uint32_t timeout_ms,
   const auto judge = [copy](Survey survey, const std::set<std::string>& silent) {
     survey.others.push_back(copy);
     net::PeerStatus& own = survey.others.back();
-    // A member in the state `removed` is not always safe to delete: a recovery of the group may have stopped it, and
-    // lost its newest writes. But if all nodes answer and the group still runs on them, the replies would show such a
-    // recovery. In that case the member's membership is cleared below, which makes check_deletion() trust the state
-    // `removed`.
+    // A member in the state `removed` may still hold the only copy of some writes, if the group was recovered from an
+    // older copy. The answers would reveal such a recovery, provided that all nodes answer and one of them still runs
+    // the group. Only then is the membership cleared below, which makes check_deletion() trust the state `removed`.
     const bool is_found = std::ranges::any_of(survey.others, [&own](const net::PeerStatus& row) {
       const bool is_same = row.group_id == own.group_id || raft::continues(row.membership, own.group_id);
       return is_same && !row.is(net::MemberRole::removed);

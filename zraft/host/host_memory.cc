@@ -32,7 +32,7 @@ std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAcc
   memory->events = {account, {.kind = node::MemoryKind::events, .eighths = 2}};
   memory->connections = {account,
                          {.kind = node::MemoryKind::connections, .eighths = 6, .least = client_links_least_bytes}};
-  // Sessions get only two eighths of the free memory, because writing a snapshot needs a second copy of them.
+  // Sessions get only two eighths of the free memory, because they are copied while a snapshot is written.
   memory->sessions = {account, {.kind = node::MemoryKind::stores, .eighths = 2}};
   memory->watches = {account, {.kind = node::MemoryKind::watches, .eighths = 6}};
   memory->requests = {account, {.kind = node::MemoryKind::requests, .eighths = 2}};
@@ -40,9 +40,9 @@ std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAcc
   return memory;
 }
 
-// The first `members_least` members always fit. A further member fits if it takes the place of one that has ended
-// (`vacancies`), or if more than an eighth of the memory is free. So many empty members cannot take the memory that
-// data and clients need.
+// Keeps a large number of empty members from using up the memory that data and clients need. The first `members_least`
+// members always fit. A further member fits if it replaces one that has ended (`vacancies`), or if more than an eighth
+// of the memory is free.
 bool HostMemory::has_room_for_member() const {
   return account == nullptr || members < members_least || vacancies > 0 ||
          account->free_for_long_lived() > account->limit() / 8;
@@ -93,8 +93,8 @@ raft::Index MemberMemory::last_saved() const {
   return std::clamp(node_.core().snapshot().last.index, log.base().last.index, log.last().index);
 }
 
-// Returns the memory that a snapshot at `up_to` would free: the entries from the last snapshot to `up_to`, plus what
-// the state machine holds until those entries are in a snapshot.
+// Returns the memory that a snapshot at `up_to` would free. That is the entries from the last snapshot to `up_to`, plus
+// the state machine's memory that only a snapshot releases.
 std::size_t MemberMemory::unsaved_bytes(raft::Index up_to) const {
   const raft::LogWindow& log = node_.core().log();
   const raft::Index first = last_saved();
@@ -102,9 +102,9 @@ std::size_t MemberMemory::unsaved_bytes(raft::Index up_to) const {
   return memory_after(log, first) - memory_after(log, last) + node_.saver().copied_bytes();
 }
 
-// The log memory has three parts: the entries that a snapshot covers, the history for watches, and the entries that
-// need a new snapshot. A part is freed only if it exceeds a quarter of the total. Smaller parts stay, because lagging
-// members need the entries before the snapshot, and watches need the recent changes.
+// The log memory has three parts: entries that are already in a snapshot, entries that are not, and the history for
+// watches. Each part is freed only if it exceeds a quarter of the total. A smaller part is worth keeping: lagging
+// members need old entries, and watches need the history.
 bool MemberMemory::relieve(bool may_save) {
   if (node_.stopped()) return false;
   const std::size_t quarter = log_.bytes() / 4;
@@ -123,9 +123,9 @@ bool MemberMemory::relieve(bool may_save) {
   return true;
 }
 
-// A follower's limit is 1.5 times the leader's, because a follower with a full log drops all new entries, even
-// deletions. A follower also counts only its committed entries. It may need further entries to learn that earlier ones
-// are committed, so uncommitted entries must not make it refuse those.
+// A follower's log fills up later than the leader's, in two ways. Its limit is 1.5 times as high, because a follower
+// with a full log drops all new entries, even deletions. And its uncommitted entries do not count, because it may have
+// to accept more entries before it learns that these are committed.
 bool MemberMemory::is_log_full() const {
   const raft::Core& core = node_.core();
   const std::size_t used = all_->logs.used();

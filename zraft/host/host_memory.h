@@ -29,7 +29,7 @@ struct HostMemory {
   node::Allowance stores = {};
   node::Allowance reserve = {};
   node::Allowance logs = {};
-  // Only gives the limit for the watch events of one log entry. The memory of events is charged to `connections`.
+  // The size limit for the watch events of one log entry. Nothing is charged here: events count against `connections`.
   node::Allowance events = {};
   node::Allowance connections = {};  // this and the next three allowances are for clients
   node::Allowance sessions = {};
@@ -37,10 +37,10 @@ struct HostMemory {
   node::Allowance requests = {};
   node::Allowance waiting_writes = {};  // writes queued at leaders, including forwarded ones
   std::atomic<std::size_t> members = 0;
-  // How many members have ended without a new one starting, up to 16. That many may start even if the memory is full.
+  // How many members have ended and not been replaced, up to 16. That many may start even if the memory is full.
   std::atomic<int> vacancies = 0;
-  // The size of the largest command that another node may replicate to this one. A node with the same settings but more
-  // memory accepts commands that this node would refuse from a client.
+  // The size of the largest command that another node may replicate to this one. It can exceed this node's own limit,
+  // because a node with more memory accepts larger commands.
   std::size_t command_bytes_of_peers = 0;
 
   [[nodiscard]] bool are_logs_long() const { return logs.used() > logs.size() / 2; }
@@ -62,7 +62,7 @@ constexpr std::uint64_t command_bytes_for(std::uint64_t memory) {
 // Charges one member's memory to the host's allowances, and shortens its log when needed. Runs on the member's loop.
 class MemberMemory {
  public:
-  // Requires: the loop, the node, its machine, the usage of its store and the watches outlive this object.
+  // Requires: all arguments that are passed by reference outlive this object.
   MemberMemory(std::shared_ptr<HostMemory> all, node::Loop& loop, node::Node& node,
                const session::SessionMachine& machine, const kv::StoreUsage& usage, session::Watches& watches);
   ~MemberMemory();
@@ -73,8 +73,7 @@ class MemberMemory {
   [[nodiscard]] std::size_t excess() const { return log_.bytes() > fair_bytes() ? log_.bytes() : 0; }
   // Frees most of the log's memory, or starts a snapshot that will. Returns true if it has requested a snapshot.
   bool relieve(bool may_save);
-  // True if the log uses too much memory, and must accept no new commands for now. A snapshot ends this state, so no
-  // further command is needed for that.
+  // True if the log uses too much memory to accept new commands. A snapshot frees the log again, and needs no command.
   [[nodiscard]] bool is_log_full() const;
   // The bytes that the events of one entry may take, summed over all watches.
   [[nodiscard]] std::size_t room_for_events() const { return all_->events.size(); }

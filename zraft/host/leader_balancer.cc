@@ -15,7 +15,7 @@ namespace {
 
 constexpr Duration balancing_interval_min = Duration::seconds(1);
 constexpr Duration pause_after_failed_transfer = Duration::seconds(60);
-// A node transfers leaderships only to a node whose count of leaderships is more than 1/16 below its own.
+// A node transfers leaderships only to a node that leads fewer than 15/16 as many groups.
 constexpr std::uint32_t tolerated_part = 16;
 // One balancing step moves only 1/16 of the difference between the leader counts of two nodes. A larger step could
 // overshoot, because several nodes may choose the same target before it reports its new count.
@@ -27,8 +27,8 @@ bool is_clearly_less(std::uint32_t other, std::uint32_t own) {
   return other < own && own - other > std::max<std::uint32_t>(own / tolerated_part, 1);
 }
 
-// True if the balancer may transfer this group's leadership. The group must have version 14 or later. An older member
-// does not learn that a client has chosen it as the leader, so the balancer could undo that choice.
+// True if the balancer may transfer this group's leadership. Groups before version 14 are left alone. Their leader
+// cannot tell whether a client has chosen it, so the balancer could undo the client's choice.
 bool may_move(Group& group) {
   const raft::Core& core = group.node().core();
   const auto* const role = std::get_if<raft::Leader>(&core.role());
@@ -39,8 +39,8 @@ bool may_move(Group& group) {
          core.log().membership_index() <= core.commit();
 }
 
-// True if the follower could lead at once. The target of a transfer must be able to, because the group accepts no
-// writes during the transfer.
+// True if the follower could take over as the leader at once. Only such a follower is chosen for a transfer, because
+// the group accepts no writes until the transfer ends.
 bool is_up_to_date(const raft::Core& core, const raft::Progress& progress) {
   return progress.state() == raft::Progress::State::replicate && core.commit() <= progress.match() &&
          !progress.is_full() && (core.is_quiesced() || progress.pace().keeps_up());

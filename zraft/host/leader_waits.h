@@ -17,8 +17,8 @@ namespace zraft::host {
 
 class LeaderWaits {
  public:
-  // The longest wait. It is short, because a client searches for the leader itself if a reply is slow
-  // (client::Settings::attempt_timeout).
+  // The longest wait for a leader. It is short, because a client that gets no reply soon gives up on this node, and
+  // searches for the leader itself (client::Settings::attempt_timeout).
   static constexpr Duration wait_max = Duration::milliseconds(100);
   // The limit on waiting requests per member. If it is exceeded, all of them resume at once.
   static constexpr std::size_t requests_max = 10'000;

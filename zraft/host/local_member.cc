@@ -44,8 +44,8 @@ std::future<Result<T>> future_of(std::stop_token stop, Code after_stop, const au
 LocalMember::LocalMember(std::shared_ptr<MemberHub> hub, std::shared_ptr<State> state)
     : hub_(std::move(hub)), state_(std::move(state)) {}
 
-// A child of fork() does not have the node's threads. So the child leaks the hub on purpose, and the leaked hub keeps
-// `state_` alive.
+// A child of fork() cannot close the handle, because it does not have the node's threads. So the child leaks the hub on
+// purpose, which also keeps `state_` alive.
 // NOLINTNEXTLINE(bugprone-exception-escape): shared_from_this() has an owner
 LocalMember::~LocalMember() {
   if (hub_ == nullptr) return;

@@ -57,13 +57,13 @@ struct Proposed {
   raft::Index index;
 };
 
-// Each callback may be null. New programs set only `on_change`. The other three are older forms, which report changes
-// of the same view. `on_leadership_end` is called once after each `on_leadership_start`, also if the term changes or
-// the handle stops. `on_failed` is not called again for a repeated failure with the same reason.
+// Each callback may be null. New programs need only `on_change`; the other three are older ways to learn of the same
+// changes. Each `on_leadership_start` is followed by exactly one `on_leadership_end`, even if the term changes or the
+// handle stops. `on_failed` is not called again for a repeated failure with the same reason.
 struct MemberCallbacks {
   std::function<void(raft::Term)> on_leadership_start = {};  // GroupView::leads has become true
   std::function<void(raft::Term)> on_leadership_end = {};    // GroupView::leads has become false again
-  std::function<void(const Error&)> on_failed = {};          // a new GroupView::failure
+  std::function<void(const Error&)> on_failed = {};          // GroupView::failure has a new error
   // Called with the current view when the handle is created, and then with each later view, in order. The last view has
   // the state `stopped`.
   std::function<void(const GroupView&)> on_change = {};
@@ -74,16 +74,16 @@ class LocalMember {
   // Receives the result of a request.
   template <class T>
   using Done = MoveOnlyFunction<void(Result<T>)>;
-  // Takes a std::stop_token. It has no default constructor, so that `{}` as the last argument is a null callback.
+  // Wraps a std::stop_token. It has no default constructor, so `{}` as a last argument always means a null callback.
   struct Stop {
     Stop(std::stop_token given) : token(std::move(given)) {}  // converts implicitly
     std::stop_token token;                                    // internal
   };
 
-  // Limits of the requests whose callback has not started yet. A request that exceeds them gets `busy`, ahead of the
+  // The limit on requests in flight (those whose callback has not started). A further request gets `busy`, ahead of the
   // results of earlier requests. A proposal can also get `busy` while the group is overloaded.
   static constexpr std::size_t requests_max = 100'000;
-  // Of all commands and queries; a single one may be larger.
+  // The same kind of limit for the total size of the commands and queries in flight. A single request may exceed it.
   static constexpr std::size_t bytes_max = std::size_t{64} << 20;
 
   // Ends the requests in progress: proposals that may have been applied end with timeout_unknown_outcome, and all other
@@ -96,34 +96,33 @@ class LocalMember {
   // `on_change` has received.
   [[nodiscard]] GroupView view() const;
 
-  // After this call, a write or read does not get `busy` for the limits above, or for an overload. It waits until
-  // earlier requests have ended, in the order of the calls. Errors then reach their callbacks at once, ahead of the
+  // Makes later writes and reads wait, instead of getting `busy` for the limits above or for an overload. They start in
+  // the order of the calls, as earlier requests end. In this mode an error reaches its callback at once, ahead of the
   // results of earlier requests. Waiting requests stay in memory, so the program must bound how many it makes.
   void wait_for_room();
 
   // --- writes and reads ---
 
   // Sends a command to the leader, wherever it is, and retries until the timeout. The group applies it at most once.
-  // Commands take effect in the order of the calls or not at all, and their callbacks run in that order. So a callback
-  // gets a timeout only after the results of earlier commands; the other two forms get an error at once. An error of
-  // one command does not stop later commands. If the group refuses a command, the handle sends the later ones again.
-  // The local member may apply the command after `done` has run. When a follower forwards the command, the leader
-  // checks the rights of the follower's node. In a group of a version below 11, commands are sent one at a time.
+  // Commands take effect in the order of the calls, or not at all. A failed command does not stop later commands.
+  // Callbacks run in the order of the calls too, so even a timeout reaches `done` only after the earlier results. The
+  // blocking form and the future report an error at once. The local member may apply the command after `done` has run.
+  // A forwarded command has the rights of the forwarding node. Before group version 11, commands go one at a time.
   // Errors: timeout_unknown_outcome (the command may have been applied, or may still be, but never after a later
   // command). All other errors mean that the command is not applied: timeout, busy, too_large, not_found (no such group
   // here), the errors of StateMachine::admit, ...
-  // One exception: if the answer has 64 MiB or more, the command is applied but can get too_large. The text says so.
+  // One exception: an applied command can get too_large if its answer has 64 MiB or more. The error text says so.
   [[nodiscard]] Result<Proposed> propose(Bytes command, Duration timeout, Stop stop = std::stop_token());
   [[nodiscard]] std::future<Result<Proposed>> begin_propose(Bytes command, Duration timeout,
                                                             Stop stop = std::stop_token());
   void propose(Bytes command, Duration timeout, Done<Proposed> done);
 
-  // Proposes a command that is valid only while this member is the leader that the view `seen` shows. The command
-  // enters the log only in that term of that group, and is never forwarded or retried. So it takes effect before any
-  // command of a later leader, or not at all. Such commands keep their order among themselves, but may overtake
-  // commands of propose() that have no result yet. This member's apply() gets `context` as Command::context. `context`
-  // may be null, and any thread may release it. The callbacks of propose() and propose_in_term() together run in the
-  // order of the calls. Errors: not_leader (the command is not applied), and the errors of propose().
+  // Proposes a command only if this member is still the leader, in the group and term that the view `seen` shows. The
+  // command is never forwarded or retried, so it takes effect before any command of a later leader, or not at all.
+  // Commands of this function keep their order, but may overtake commands of propose() that have no result yet. The
+  // callbacks of both functions still run in the order of the calls.
+  // This member's apply() gets `context` as Command::context. `context` may be null, and any thread may release it.
+  // Errors: not_leader (the command is not applied), and the errors of propose().
   [[nodiscard]] Result<Proposed> propose_in_term(const GroupView& seen, Bytes command, std::shared_ptr<void> context,
                                                  Duration timeout, Stop stop = std::stop_token());
   [[nodiscard]] std::future<Result<Proposed>> begin_propose_in_term(const GroupView& seen, Bytes command,
@@ -147,16 +146,16 @@ class LocalMember {
 
   // --- administration; after `timeout` or `stopped`, a change may still complete ---
 
-  // Makes sure that the group exists; call it at every start. The group's name may be left empty. Either the nodes form
-  // the group, or this node joins the existing group, even after it has lost its disk. The request ends when the group
-  // has a leader and, if the group lists a member on this node, that member exists. It also waits for the vote of a new
-  // member that needs no snapshot. If the group lists none, NewGroup::if_unlisted decides. After a timeout, the node
-  // keeps trying. Errors: those of Client::ensure_group(); the failure of a member whose state machine cannot run;
-  // not_found, at the timeout, if an operator has removed or destroyed the member, or the group before this start.
+  // Forms the group with the other nodes, or joins it, even after a lost disk. Call it at every start. The group's name
+  // may be left empty. The request ends when the group has a leader and this node has its member. It also waits until a
+  // new member has become a voter, unless that member needs a snapshot. If the group does not list this node,
+  // NewGroup::if_unlisted decides what happens. After a timeout, the node keeps trying in the background.
+  // Errors: those of Client::ensure_group(), and the failure of a member whose state machine cannot run. The timeout
+  // gives not_found if an operator has removed or destroyed the member, or destroyed the group before this start.
   [[nodiscard]] Result<> ensure_group(client::NewGroup group, Duration timeout);
   void ensure_group(client::NewGroup group, Duration timeout, Done<void> done);
-  // Changes the members or their notes, like Client::change_members(). The group's name may be left empty. A node that
-  // has no member finds the group through MemberChange::present.
+  // Changes the members or their notes, like Client::change_members(). The group's name may be left empty. If this node
+  // has no member of the group, it contacts the peers in MemberChange::present.
   [[nodiscard]] Result<> change_members(client::MemberChange change, Duration timeout);
   void change_members(client::MemberChange change, Duration timeout, Done<void> done);
   // Like Client::transfer_leadership(). Gives the new leader.
@@ -191,8 +190,8 @@ class LocalMember {
 
   // --- older forms ---
 
-  // Node::metrics() for a node with one group: the pages of two members cannot be joined into a valid one. Errors:
-  // not_found.
+  // Like Node::metrics(), but only for this member. Use it only on a node with one group, because the metrics pages of
+  // several members cannot be concatenated. Errors: not_found.
   void metrics(Done<std::string> done);
   // Makes a request that takes a callback, and blocks until it has ended.
   template <class... Parameters, class... Arguments>

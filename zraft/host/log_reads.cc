@@ -10,9 +10,8 @@ namespace zraft::host {
 namespace {
 
 constexpr std::uint64_t disk_readers_max = 4;  // concurrent disk reads, shared by all connections
-// The size that LogReads claims for the state machine's state. Old entries are read from disk only if that is cheaper
-// than sending a snapshot of the state. A continuous backup needs the entries themselves, and with this size they are
-// always cheaper.
+// A pretended size of the state machine's state, which forces old entries to be read from disk. Normally they are read
+// only if that is cheaper than sending a snapshot, but a continuous backup needs the entries themselves.
 constexpr std::uint64_t unlimited_state_bytes = UINT64_MAX;
 
 net::Reply no_longer_in_log(raft::Index after) {

@@ -36,7 +36,7 @@ class LogReads {
   const raft::Core& core_;
   node::GroupLog& log_;
   node::OldLogReads disk_;
-  // The answers that wait for a read from disk. The key is not a member's id, but the reader's number in `disk_`.
+  // The answers that wait for a read from disk, by the reader's number in `disk_`. The key is not a member id.
   std::map<raft::NodeId, Answer> waiting_;
 };
 

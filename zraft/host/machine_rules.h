@@ -26,8 +26,8 @@ class MachineRules {
     std::function<void()> status_may_differ;
   };
   using Checked = MoveOnlyFunction<void(Result<>)>;
-  // An asynchronous check of a request, which queries the state machine and passes the verdict to `then`. `then` runs
-  // inside a function of the member, so it must not destroy the member.
+  // An asynchronous check of a request. It queries the state machine, and passes the verdict to `then`. The member is
+  // on the call stack while `then` runs, so `then` must not destroy the member.
   using Check = MoveOnlyFunction<void(Instant deadline, Checked then)>;
 
   [[nodiscard]] static std::unique_ptr<MachineRules> of(Member member);
@@ -74,7 +74,7 @@ class MachineRules {
   // --- requests that the member forwards to its leader ---
 
   [[nodiscard]] virtual bool is_urgent(const net::RequestBody& /*request*/) const { return false; }
-  // True if a write is checked against the limits of the node that receives it, instead of those of the leader.
+  // True if a forwarded write is checked against the limits of the forwarding node, instead of those of the leader.
   [[nodiscard]] virtual bool admits_before_forwarding() const { return false; }
   // True if the request may take a right away from a client. The member then passes the replies to on_restricted().
   [[nodiscard]] virtual bool may_restrict(const net::RequestBody& /*request*/) const { return false; }

@@ -24,8 +24,7 @@ constexpr Duration election_time_min = Duration::seconds(10);
 constexpr std::int64_t election_timeouts = 15;
 constexpr Duration disk_warning_pause = Duration::seconds(60);
 
-// Returns the words with which a message names the refused writes: those of `bytes` or more, or all that add data if
-// `bytes` is 0.
+// Describes, for an error message, which writes are refused. `bytes` is the smallest refused size, or 0 for any size.
 std::string writes_of(std::uint64_t bytes) {
   return bytes == 0 ? "writes that add data" : "writes of about " + std::to_string(bytes) + " bytes or more";
 }
@@ -57,8 +56,8 @@ void MemberCondition::add_to(net::PeerStatus& status) const {
                .quota = {store.counted_bytes, store.chosen_quota},
                .disk = shortage.disk,
                .memory = {store.counted_memory, member_.rules.memory_limit()}};
-  // The store has a quota and a memory limit. `status.quota_bytes` is the amount of data at which it reaches the first
-  // of the two.
+  // `status.quota_bytes` is the amount of data at which the store hits its quota or its memory limit, whichever is
+  // first.
   const node::Level of_store{status.data_bytes, status.quota_bytes};
   if (condition.disk.left() < of_store.left()) {
     condition.next = Resource::disk;
@@ -210,8 +209,8 @@ void MemberCondition::on_disk_short() {
   member_.shard.say(LogLevel::warning, member_.entry, ": " + found.why);
 }
 
-// Records that the leader's disk is short of space if the reply is no_space. Ignores a no_space reply with a Data body,
-// because that comes from the state machine, not from the disk.
+// If the reply is no_space, records that the leader's disk is short of space. A no_space reply with a Data body is
+// ignored, because it comes from the state machine, not from the disk.
 void MemberCondition::on_forwarded(const net::Reply& reply) {
   if (reply.error.code != Code::no_space || std::holds_alternative<net::Data>(reply.body)) return;
   leaders_refusal_ = {.at = now(), .puts = member_.rules.usage().puts};

@@ -20,10 +20,10 @@
 namespace zraft::host {
 
 // survey_nodes() queries the nodes at `addresses` for their members of a group, and passes the answers to `then`.
-//   - If a member knows a leader, its `peer` gets the address at which it has answered, because a copied data directory
-//     still reports the address of the original.
 //   - `silent` lists the nodes that did not answer in time, or that do not belong to `cluster`.
-//   - If `asker` is this node's hello, an answer from this node itself only adds its address to Survey::own_at.
+//   - For a member that knows a leader, the address in PeerStatus::peer is replaced by the address that was queried. A
+//     member that runs from a copied data directory would otherwise report the original's address.
+//   - `asker` is the hello of this node, if given. An address that leads back to this node goes into Survey::own_at.
 using TakeSurvey = std::function<void(Survey survey, std::set<std::string> silent)>;
 void survey_nodes(node::Loop& loop, client::AsyncClient& client, const net::GetStatus& question,
                   const std::set<std::string>& addresses, const TakeSurvey& then, const std::string& cluster = {},
@@ -33,9 +33,9 @@ class Formations {
  public:
   static constexpr std::size_t count_max = 100'000;
 
-  // A hook that runs before each step, so that the caller of want() can do work of its own. The hook must call `go_on`
-  // on the loop of the host. If it passes an error, the step is not performed. If the group is founded with existing
-  // data, the hook itself starts the first member.
+  // A hook that runs before each step of forming the group. It must call `go_on` on the loop of the host. An error
+  // passed to `go_on` cancels the step. To found a group with existing data, the hook must start the first member
+  // itself.
   using Prepare = std::function<void(const Step& step, MoveOnlyFunction<void(Result<>)> go_on)>;
 
   Formations(const HostParts& parts, directories::Destroyed destroyed);
@@ -60,10 +60,10 @@ class Formations {
   [[nodiscard]] std::optional<directories::PeerKey> destroyed(const std::string& group) const {
     return destroyed_.find(group);
   }
-  // Adds to a GetStatus reply what this node knows of `group` without having a member: that it is a candidate, or that
-  // its member was destroyed. An empty `group` means all groups.
+  // Completes a GetStatus reply for a group that has no member on this node. The reply then shows if this node is
+  // waiting to join, or if its member was destroyed. An empty `group` means all groups.
   void add_status(const std::string& group, net::Reply& reply) const;
-  // Returns, by group name, the status that this node reports for each group in which it waits to get a member.
+  // Returns the groups that this node is waiting to found or join, by name, each with the status that the node reports.
   [[nodiscard]] const std::map<std::string, net::PeerStatus>& announced() const { return announced_; }
 
  private:

@@ -24,8 +24,8 @@ using net::name_in;
 
 bool is_unready(const net::PeerStatus& row) { return row.is(MemberRole::loading, MemberRole::damaged); }
 
-// True if `row` is the status of a founder (the member that has started its group alone) that is still in its first
-// term. Only the founder can begin the first election, so its group has had none.
+// True if `row` describes the group's founder (the member that started the group), still in its first term. The group
+// has then had no election, because only the founder can begin the first one.
 bool is_unelected_founder(const DesiredGroup& desired, const net::PeerStatus& row) {
   return row.last != raft::Index{} && desired.rules->first_term(row) == row.term;
 }
@@ -55,9 +55,8 @@ Wait wait_for_twin(const std::string& address) {
   return {For::answer, "another node with its name answers at " + address, "Stop that node, or rename this one"};
 }
 
-// Returns an id for this node's member. Its low 40 bits are random. Its high bits come from first_id_of(), a hash of
-// the group id and the node's name. If the group later lists the id as removed, the high bits show that this node was a
-// member.
+// Returns an id for this node's member. The low 40 bits are random, and the high bits are a hash of the group id and
+// the node's name. So this node can later recognise its former ids among the group's removed members.
 raft::NodeId id_in(raft::GroupId group, const DesiredGroup& desired, raft::NodeId random) {
   constexpr std::uint64_t random_bits = (std::uint64_t{1} << 40) - 1;
   return {(client::first_id_of(group, desired.node).value & ~random_bits) | (random.value & random_bits)};
@@ -67,8 +66,8 @@ Join join_as(const DesiredGroup& desired, const net::PeerStatus& row, const raft
   return {.start = start_of_joiner(row, self.id, desired.node + "@" + address_in(self.peer)), .through = row};
 }
 
-// Returns the next step towards replacing `lost`, the member that the group lists for this node. The new member gets an
-// id that this node has drawn itself.
+// Returns the next step towards replacing `lost`, a member that the group lists for this node but that this node does
+// not have. The new member gets an id that this node has drawn itself.
 Step step_over(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& row,
                const raft::Member& lost) {
   const raft::Membership& now = row.membership;
@@ -125,8 +124,8 @@ Step step_into(const DesiredGroup& desired, const Survey& survey, const net::Pee
   for (const raft::NodeId id : {id_in(row.group_id, desired, survey.own_id), survey.own_id}) {
     const raft::Member* const own = row.membership.find(id);
     if (own == nullptr) continue;
-    // A learner joins only after the membership that lists it is committed. If that change were rolled back, the
-    // learner would keep the entries of the leader that made it.
+    // A learner joins only after the membership change that adds it is committed. Otherwise the change could be rolled
+    // back, and the learner would be left with a deposed leader's entries.
     const bool is_sure = row.membership.is_voter(own->id) || row.membership_index <= row.commit;
     return is_sure ? Step(join_as(desired, row, *own)) : Wait{};
   }
@@ -143,7 +142,7 @@ Step step_into(const DesiredGroup& desired, const Survey& survey, const net::Pee
                 "To add one, run: " + client::shell_line(adding), row, adding};
   }
   const raft::NodeId id = self->id;
-  // If `survey.destroyed` holds a key of zeros, the group was destroyed here before this node had a member.
+  // An all-zero `survey.destroyed` means that an operator destroyed the group while this node was waiting to join it.
   if (is_among_destroyed(survey.destroyed, {row.group_id, id}) || survey.destroyed == directories::PeerKey{}) {
     return Wait{For::destroyed, "its member of " + desired.group + " was destroyed on purpose",
                 "To get a new one, run: " +
@@ -157,8 +156,8 @@ Step step_into(const DesiredGroup& desired, const Survey& survey, const net::Pee
   return step_over(desired, survey, row, *self);
 }
 
-// Chooses the member through which to join: preferably a leader, then one whose group lists this node, then the longest
-// log. Waits if even that member has an empty log, because it has only just joined.
+// Chooses the member through which to join. Prefers a leader, then a member that lists this node, then the member with
+// the longest log. Waits if the chosen member has only just joined itself, and so has an empty log.
 Step join_one_of(const DesiredGroup& desired, const Survey& survey, const Statuses& members) {
   const net::PeerStatus& best = *std::ranges::max_element(members, {}, [&](const net::PeerStatus& row) {
     const auto is_its_leader = [&row](const net::PeerStatus& any) {
@@ -250,7 +249,7 @@ Step step_of_candidate(const DesiredGroup& desired, const Survey& survey) {
     if (is_candidate(row) && row.group_id.value == desired.cluster_id) candidates.push_back(row);
     if (!row.membership.members.empty() && desired.rules->is_own_group(row)) members.push_back(row);
   }
-  // Waits for a loading or damaged member, unless a leader is known: its log may be newer than those of the others.
+  // If no leader is known, waits for any loading or damaged member, because that member may have the newest log.
   const auto unready = std::ranges::find_if(survey.others, is_unready);
   const auto is_led = [](const net::PeerStatus& row) { return !row.leader.empty(); };
   if (unready != survey.others.end() && std::ranges::none_of(members, is_led)) {
@@ -271,17 +270,17 @@ Step step_of_candidate(const DesiredGroup& desired, const Survey& survey) {
 
 // --- with a member ---
 
-// True if `row` shows that the group continues without `member`. Nobody may ever tell the member so. Returns false if a
-// recovery has replaced the group and `member` is a voter that can campaign, because such a member does find out: when
-// it campaigns, it is told to stop, and its host marks it as removed on disk (raft/lineage.h).
+// True if `row` shows that the group continues without `member`, which may never be told of that. There is one
+// exception: if a recovery has replaced the group, returns false for a voter that can campaign. Such a voter is told to
+// stop when it campaigns, and its host then marks it as removed on disk (raft/lineage.h).
 bool is_left_out(const net::PeerStatus& member, const net::PeerStatus& row) {
   const bool campaigns = member.membership.is_voter(member.self) && !member.is(MemberRole::incomplete);
   return client::was_left_out(member, row) && (row.group_id == member.group_id || !campaigns);
 }
 
-// True if `row` shows that the group has never used `member`, and lists a different member for this node. Returns false
-// if `member` has an id that client::successor_of() derives from the listed member's id, because an operator may then
-// be about to replace the listed member with `member`.
+// True if `row` shows that the group lists a different member for this node, and has never used `member`. Returns false
+// if the id of `member` marks it as the listed member's successor (client::successor_of()), because an operator may be
+// about to swap the two.
 bool is_superseded(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& member,
                    const net::PeerStatus& row) {
   const bool decides = row.is(MemberRole::leader) || is_unelected_founder(desired, row);
@@ -291,9 +290,9 @@ bool is_superseded(const DesiredGroup& desired, const Survey& survey, const net:
          !client::is_successor(member.self, listed->id, true) && !client::is_successor(member.self, listed->id, false);
 }
 
-// True if the client that creates the group has started fewer members than a quorum, and the other nodes are empty. The
-// group is then stuck. Only a leader, or a node that has founded the group by itself, could give the empty nodes
-// members. A group created by a client has no such founder, and without a quorum it cannot elect a leader.
+// True if a client has created the group only in part: fewer members than a quorum exist, and the other nodes are
+// empty. Such a group is stuck. An empty node can join only through a leader or a founder (a node that started the
+// group by itself). This group has no founder, and cannot elect a leader without a quorum.
 bool is_half_created(const DesiredGroup& desired, const Survey& survey, const net::PeerStatus& member) {
   const auto is_unelected = [&desired](const net::PeerStatus& row) {
     return !has_seen_election(*desired.rules, row) && !is_unelected_founder(desired, row);
@@ -339,8 +338,8 @@ Step step_of_member(const DesiredGroup& desired, const Survey& survey, const net
   for (const net::PeerStatus& rival : survey.others) {
     if (rival.group_id == member.group_id || raft::continues(rival.membership, member.group_id)) continue;
     const bool may_yield = is_unused && desired.rules->may_yield(member, rival);
-    // Two nodes may each have founded a group of this name, and neither may have enough nodes for a majority. The group
-    // with the smaller id is then kept.
+    // If two nodes have each founded a group of this name, both groups may lack a majority. To break the tie, the group
+    // with the smaller id is kept.
     const bool is_preferred = is_blank(member) && is_unelected_founder(desired, member) &&
                               is_unelected_founder(desired, rival) && rival.group_id < member.group_id;
     if (may_yield && (!rival.leader.empty() || is_preferred)) return GiveWay{member, address_in(rival.peer)};
@@ -348,9 +347,8 @@ Step step_of_member(const DesiredGroup& desired, const Survey& survey, const net
     return Wait{For::choice, rival.peer + " has begun the cluster again, without the data of this node",
                 "See zraft health", rival};
   }
-  // Destroys this member (GiveWay) if no member has any data. That happens when the node that founded the group has
-  // lost its disk, or has destroyed its own member. Learners are checked too, because after an election a learner may
-  // still have the data.
+  // Destroys this member (GiveWay) if no member of the group, not even a learner, has any data. That happens when the
+  // node that founded the group has lost its disk, or has destroyed its own member.
   const auto is_empty = client::has_no_log_to_lead;
   const auto is_gone = [&survey](const raft::Member& voter) {
     return std::ranges::count(survey.without, voter.peer) != 0 ||
@@ -412,8 +410,8 @@ void note_groups_in_use(const DesiredGroup& desired, const Survey& survey, std::
   }
 }
 
-// The request carries the membership of `through`, without this node. It only tells the new member whose messages to
-// answer. Each priority in it is raised to at least 1, because a membership is valid only if some voter may lead.
+// The request carries the membership of `through`, minus this node, only to tell the new member whose messages to
+// answer. A valid membership needs a voter that may lead, so each priority is raised to at least 1.
 net::StartPeer start_of_joiner(const net::PeerStatus& through, raft::NodeId id, std::string peer) {
   raft::Membership others = through.membership;
   for (const raft::Member& own : through.membership.members) {
@@ -445,8 +443,8 @@ bool has_seen_election(const FormingRules& rules, const net::PeerStatus& member)
   return rules.first_term(member).value_or(first_entries.term) < member.term;
 }
 
-// A longer log also counts as blank if it starts at index 1 and ends in the first term. That term holds no user data,
-// only the membership changes with which the group's first members join.
+// A log with more than the initial entries is still blank if it starts at index 1 and ends in the first term. That term
+// holds no user data, only the membership changes that add the group's first members.
 bool is_blank(const net::PeerStatus& member) {
   return member.last <= first_entries.index ||
          (member.first == raft::Index{1} && member.last_term == first_entries.term);

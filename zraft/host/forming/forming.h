@@ -44,9 +44,8 @@ using Statuses = std::vector<net::PeerStatus>;
 using client::first_entries;
 using client::is_candidate;
 
-// How long a node waits before it takes a step that a slow node's late answer could prove wrong. The delay is longer
-// than a second, because members of an earlier group connect to this node at least once a second. So the node learns of
-// them even if the DesiredGroup does not name them.
+// How long a node delays a step that a late answer from a slow node could prove wrong. If an earlier group still lists
+// this node, its members connect here at least once a second. The delay is longer than that, so this node notices them.
 constexpr Duration forming_delay = Duration::milliseconds(1'100);
 
 // The input of next_step(): what a node knows after one round of queries.
@@ -57,7 +56,7 @@ struct Survey {
   std::vector<std::string> without = {};               // the peers that answered, but have no member
   std::optional<net::PeerStatus> member = {};          // this node's own member, if it has one
   std::optional<directories::PeerKey> destroyed = {};  // the last member that an operator has destroyed here
-  bool may_begin_again = false;  // true if a new group was requested after `destroyed` was recorded
+  bool may_begin_again = false;  // true if a request allows a new group, although `destroyed` is set
   // The address of a node that has connected to reach a member here, but does not answer queries. Empty if there is
   // none.
   std::string silent_caller = {};
@@ -84,8 +83,8 @@ struct Replace {
   net::PeerStatus through = {};  // the member to which `change` is sent
   std::string lost_peer = {};    // the NAME@HOST:PORT under which the group lists this node
   raft::NodeId id = {};          // the id of this node's new member, once the change has succeeded
-  // If true, the node first waits for `forming_delay`, because the client that restores the group may still start the
-  // listed member.
+  // If true, the node first waits for `forming_delay`, because a client that is restoring the group may yet start
+  // `lost_peer` itself.
   bool needs_delay = false;
 };
 struct Join {
@@ -94,25 +93,25 @@ struct Join {
 };
 struct GiveWay {
   net::PeerStatus member = {};
-  // The address of a member of the other group with this name, which this node joins instead. Empty if there is none.
+  // If this node gives way to a rival group with the same name: the address of a member of that group. Otherwise empty.
   std::string address = {};
-  // If true, the node first waits for `forming_delay`, because the client that creates the group may still start the
-  // other members.
+  // If true, the node first waits for `forming_delay`, because a client that is creating the group may yet start the
+  // missing members.
   bool needs_delay = false;
 };
 struct Wait {
   enum class For : std::uint8_t {
     moment,           // a short wait that is not logged
-    answer,           // the answer of a node that is not ready
+    answer,           // another node must answer, or become ready
     nodes,            // more nodes of the initial membership must be running
     founder,          // another node is to found the group
     group,            // other nodes must create the group, because this node never founds it
     addition,         // an operator must add a member for this node
     second_addition,  // like `addition`, but the group has removed an earlier member of this node
-    replacement,      // an operator must replace the member; a leader before version 14 cannot do it
+    replacement,      // an operator must replace the member, because the leader is older than version 14
     leader,           // this node gets no vote until the others have elected a leader
     choice,           // an operator must choose between this member's data and another group
-    // This node's member was removed. A wait with this or a later value is logged without the usual delay.
+    // This node's member was removed. This kind of wait, and the kinds below it, are logged without delay.
     removed,
     twin,  // a copy of this member runs at the member's address, from another directory
     destroyed,
@@ -136,12 +135,12 @@ class FormingRules {
   [[nodiscard]] virtual bool is_own_group(const net::PeerStatus& /*member*/) const { return true; }
   [[nodiscard]] virtual bool is_own_member(const raft::Membership& membership, const raft::Member& member,
                                            const std::string& node) const;
-  // The member of `node` in the membership of `row`. Null: there is none.
+  // Returns the member that the membership in `row` lists for the node named `node`, or null.
   [[nodiscard]] const raft::Member* own_member(const net::PeerStatus& row, const std::string& node) const;
   // Returns the term in which the founder began the group of this member, or nullopt if the status does not show it.
   [[nodiscard]] virtual std::optional<raft::Term> first_term(const net::PeerStatus& member) const;
-  // True if `member` may be destroyed in favour of the group of `rival`, because that group has all the data that
-  // `member` was founded with.
+  // True if `member` may be destroyed so that its node can join the group of `rival`. The rival group must have all the
+  // data with which the group of `member` was founded.
   [[nodiscard]] virtual bool may_yield(const net::PeerStatus& member, const net::PeerStatus& rival) const;
   // Called last in next_step(). Returns the step to perform, which may differ from `step`.
   [[nodiscard]] virtual Step amend(Step step, const Survey& /*survey*/) const { return step; }
@@ -156,7 +155,7 @@ struct DesiredGroup {
   raft::Membership first = {};              // the first membership, if this node founds the group
   raft::NodeId self = {};                   // this node's id in `first`
   std::vector<std::string> addresses = {};  // the addresses of the other nodes
-  // The node founds a group only with nodes that report the same cluster id. 0 if this node never founds one.
+  // The node founds a group only together with nodes that report the same cluster id. 0: it never founds a group.
   std::uint64_t cluster_id = 0;
   // If true, all voters of `first` must be running to found the group. If false, a majority is enough.
   bool needs_all = false;
@@ -168,28 +167,27 @@ struct DesiredGroup {
 
 [[nodiscard]] Step next_step(const DesiredGroup& desired, const Survey& survey);
 
-// Updates `used_at` from one round of answers. The set holds the addresses at which this empty node has seen a group of
-// this name that has had an election. While the set is not empty, the node must not offer to help found another group
-// of that name (rule 6).
+// Updates `used_at`, the addresses at which this node has seen a group of the desired name in use. A group is in use if
+// it has had an election. While `used_at` is not empty, this node must not help to found a second group (rule 6).
 void note_groups_in_use(const DesiredGroup& desired, const Survey& survey, std::set<std::string>& used_at);
 
-// True if `member` is the member that this node has recorded as `destroyed`. If `destroyed` has no member id, it stands
-// for all members of its group.
+// True if `member` matches `destroyed`, this node's record of a destroyed member. A record without a member id matches
+// every member of its group.
 [[nodiscard]] inline bool is_among_destroyed(std::optional<directories::PeerKey> destroyed,
                                              directories::PeerKey member) {
   return destroyed == member || destroyed == directories::PeerKey{member.first, {}};
 }
 
-// Draws a value for Survey::own_id. The name and the time are mixed in, so that the id differs even between nodes and
-// starts that have the same seed.
+// Draws a value for Survey::own_id. The node's name and the time are mixed in, so the id differs between nodes, and
+// between restarts, even if the random seed is the same.
 [[nodiscard]] inline raft::NodeId draw_own_id(Random& random, std::string_view node, Instant now) {
   return {mix(mix(random.next(), node), static_cast<std::uint64_t>(now.ns)) | 1};
 }
 
-// Returns the request that starts an empty member in the group of `through`. Requires: no other data directory has had
-// this id.
+// Returns the request that starts an empty member with the id `id`, in the group of the existing member `through`.
+// Requires: no other data directory has ever used `id`.
 [[nodiscard]] net::StartPeer start_of_joiner(const net::PeerStatus& through, raft::NodeId id, std::string peer);
-// The status that a node without a member reports. `is_founding`: it has decided to found the group.
+// Returns the status that a node reports while it has no member. `is_founding`: the node will found the group itself.
 [[nodiscard]] net::PeerStatus candidate_of(const DesiredGroup& desired, bool is_founding = false);
 // Whether the group of this member has had an election, as far as the member knows.
 [[nodiscard]] bool has_seen_election(const FormingRules& rules, const net::PeerStatus& member);

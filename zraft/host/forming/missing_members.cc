@@ -17,14 +17,14 @@ constexpr Duration survey_pause = Duration::seconds(1);
 constexpr Duration survey_pause_for_each = Duration::milliseconds(2);
 constexpr Duration turned_away_memory = Duration::seconds(30);
 constexpr std::size_t turned_away_max = 100'000;
-// The warning is delayed, because the creator of a group, or a program, may still be starting the members.
+// The delay before a missing member is logged. A client or the embedding program may still be starting that member.
 constexpr Duration warning_delay = Duration::seconds(10);
 constexpr std::size_t names_told_max = 3;
 
 }  // namespace
 
-// Polls the other nodes when this node starts its first member. Skips the poll if `serves_only_peers` is set, as with
-// etcd's flags, because such a node has only the one configured group.
+// Polls the other nodes when this node starts its first member. A node with `serves_only_peers` (one that was started
+// with etcd's flags) does not poll, because it can have only one group.
 void MissingMembers::on_start(const raft::Membership& membership) {
   if (std::exchange(has_started_member_, true) || parts_.host.options.serves_only_peers) return;
   for (const raft::Member& member : membership.members) {
@@ -67,7 +67,7 @@ std::string MissingMembers::silent_peer() const {
   return {};
 }
 
-// Also true while this node is still founding or joining the group, because `formations_` then reports the problem.
+// A group that this node is still founding or joining counts too, because `formations_` already reports that wait.
 bool MissingMembers::has_member_of(const std::string& group) const {
   return parts_.shards.has(group) || formations_.announced().contains(group);
 }
@@ -83,8 +83,8 @@ void MissingMembers::poll() {
                parts_.host.options.cluster);
 }
 
-// Updates `missing_` from a poll. The last report of a node that does not answer stays in effect, unless another node
-// reports on the same group.
+// Updates `missing_` from a poll. If a node does not answer, its earlier reports are kept, except for the groups that
+// another node has reported on in this poll.
 void MissingMembers::take(const Survey& survey, const std::set<std::string>& silent) {
   std::map<raft::GroupId, Statuses> by_id;
   for (const net::PeerStatus& row : survey.others) by_id[row.group_id].push_back(row);
@@ -115,8 +115,8 @@ void MissingMembers::take(const Survey& survey, const std::set<std::string>& sil
       });
 }
 
-// True if `other` lists this node as a voter. Ignores a leaderless member of a group that was destroyed here: a node
-// that was down during the destruction still lists the other members.
+// True if `other` lists this node as a voter. Returns false if the group was destroyed here and `other` has no leader,
+// because `other` may be a leftover on a node that was down when the group was destroyed.
 bool MissingMembers::is_missing(const net::PeerStatus& other) const {
   if (client::is_candidate(other)) return false;
   const std::optional<directories::PeerKey> destroyed = formations_.destroyed(other.group);

@@ -44,12 +44,12 @@ class MissingMembers {
   const HostParts parts_;
   const Formations& formations_;
   node::Loop& loop_ = parts_.host.loop();
-  // For each group in which this node's member is missing, the peer that has reported it. The key is the group's name.
+  // Maps the name of each group whose member is missing here to the peer that still lists this node as a voter.
   std::map<std::string, std::string> missing_;
   std::set<std::string> silent_;     // the addresses that did not answer the last poll
   std::set<std::string> addresses_;  // addresses to poll, besides those of the connected nodes
-  // Groups whose messages found no member here, and so have caused a poll. Each causes only one, until the set is
-  // cleared at `forget_at_`.
+  // The groups that have triggered a poll, by sending a message for a member that this node lacks. A group triggers no
+  // second poll until this set is cleared, at `forget_at_`.
   std::set<raft::GroupId> turned_away_;
   Instant forget_at_;
   bool has_started_member_ = !parts_.shards.is_empty();

@@ -21,7 +21,7 @@ class SparePause {
   // Reads the state from the disk. Blocks. Errors: io.
   [[nodiscard]] Result<> open();
   [[nodiscard]] bool is_paused() const { return is_paused_; }
-  // Pauses or resumes a spare. Requires: the access roles, as far as this node knows them, allow the request.
+  // Pauses or resumes a spare. Requires: the request was checked against the access roles that this node knows.
   void on(const net::PauseSpare& body, const roles::Caller& caller, Answer answer);
 
  private:

@@ -66,8 +66,8 @@ Spares::Spares(const HostParts& parts) : parts_(parts) {
   timer_ = loop_.wake_at(loop_.now(), [this] { poll(); });
 }
 
-// Starts a round, which collects the groups that this host leads and that have a silent member. Forgets each group that
-// the last round did not report: it has no silent member any more, or has another leader.
+// Looks for the groups that this host leads and that have a silent member. First forgets each group that the previous
+// poll did not find, because that group no longer has a silent member, or has a new leader.
 void Spares::poll() {
   timer_ = loop_.wake_at(loop_.now() + std::min(host_.options.spare_after / 8, spare_round_max), [this] { poll(); });
   std::erase_if(led_, [this](const auto& group) { return group.second.round < round_; });
@@ -162,8 +162,8 @@ void Spares::unless_paused(const net::PeerStatus& leader, const std::string& spa
   });
 }
 
-// Starts a member with a new id on the spare, and then adds it to the group. If the leader changes in between, the new
-// leader finds that member and adds it.
+// Starts a member with a new id on the spare, and then adds that member to the group. If the leader changes between
+// these two steps, the new leader finds the member and adds it.
 void Spares::add(const net::PeerStatus& leader, const std::string& spare) {
   const auto then = [this, leader, spare](const net::Reply& reply) {
     const auto* const status = std::get_if<net::Status>(&reply.body);
@@ -214,9 +214,9 @@ void Spares::enlist(const net::PeerStatus& leader, const raft::Member& spare) {
   change(leader, request, "the spare " + spare.peer + " becomes a learner, because a voter is silent");
 }
 
-// Requests the membership change. The leader refuses it if the members have changed, if a new voter has not caught up,
-// or if too few voters have answered lately. The last case is normal in an idle group, which sends no messages. The
-// request itself wakes the group, so a refused request is repeated once, before the group becomes idle again.
+// Requests the membership change, and retries once if the leader refuses it as `not_stable`. That refusal is normal in
+// an idle group: no messages flow, so too few voters have answered lately. The first request wakes the group, and the
+// retry comes before the group is idle again.
 void Spares::change(const net::PeerStatus& leader, const net::ChangeMembers& wanted, const std::string& news,
                     bool may_repeat) {
   changing_.insert(leader.group_id);

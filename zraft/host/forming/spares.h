@@ -26,13 +26,13 @@
 namespace zraft::host {
 
 // Returns the members from which the leader has heard nothing for an election timeout. An idle group sends no messages,
-// so a member also counts as heard if its node answers and it has all entries. Requires: `leader.contacts` is filled
-// in.
+// so a member is not counted as silent if it has all entries and its node is reachable. Requires: `leader.contacts` is
+// filled in.
 [[nodiscard]] std::set<raft::NodeId> silent_members(const net::PeerStatus& leader, Duration election_timeout);
 
 struct Replacement {
   std::vector<std::string> to_add = {};  // the spares to try to add as learners, in order
-  // The memberships in which a spare replaces the silent voter: one for each spare that is a learner and answers.
+  // For each spare that is already a learner and answers: the membership in which that spare replaces the silent voter.
   std::vector<raft::Membership> wanted = {};
 };
 // Returns the possible steps to replace `dead`. Empty if there is no spare, if a membership change is in progress, or

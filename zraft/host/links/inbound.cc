@@ -15,8 +15,8 @@ namespace {
 
 constexpr std::size_t hello_bytes_max = std::size_t{4} << 10;
 
-// Returns the address at which to reach a host that has announced the listen address `told`. If `told` means all
-// interfaces, uses its port with the IP address of `remote`, from which the host has connected.
+// Returns the address at which to reach a host. Normally that is `told`, the listen address that the host has
+// announced. If `told` is a wildcard, its IP address is replaced by that of `remote`, the source of the connection.
 std::string reachable_at(const std::string& told, const std::string& remote) {
   auto address = net::parse_address(told);
   if (!address || address->port == 0) return {};
@@ -126,11 +126,10 @@ Result<> Inbound::route(Result<net::PeerFrame> frame) {
   return {};
 }
 
-// Moves the connection to the shard that its first message or request is for, because the later ones are likely for
-// that shard too:
+// Moves the connection to `shard`, the target of its first message or request. Later ones probably go there too:
 //   - A client of the library works with one group.
-//   - Another host opens one connection for each of its shards. If both hosts have had the same number of shards, the
-//     groups of one shard there are also on one shard here.
+//   - Another host opens one connection for each of its shards. If both hosts have had the same number of shards,
+//     groups that share a shard on that host also share a shard here.
 void Inbound::place(std::size_t shard) {
   is_placed_ = true;
   if (shard == 0) return;
@@ -149,7 +148,7 @@ void Inbound::place(std::size_t shard) {
 Result<> Inbound::greet(const SharedBytes& body) {
   auto theirs = net::decode_hello(*body);
   if (!theirs) return fail(theirs);
-  // Send our hello even if the versions do not match: it shows the other side why.
+  // Send our hello even if the versions do not match, so that the other side can see why it is refused.
   const net::Hello ours = services_.hello();
   link_->send(node::FrameKind::hello, {piece_of(net::encode(ours))});
   const auto version = net::agree(ours, *theirs);
@@ -193,8 +192,8 @@ void Inbound::serve(net::Request&& request) {
   if (const auto* cancel = std::get_if<net::CancelWatch>(&request.body)) return cancel_watch(cancel->watch, id);
   const bool is_logged = is_audited(request.body);
   Result<> allowed;
-  // For an audited request, checks the rights first, so that a refusal is logged only once. Refuses batched writes,
-  // because the audit log records each write separately.
+  // Checks the rights of an audited request early, so that a refusal is not logged a second time as the request's
+  // result. An audited batch of writes is refused, because the audit log needs a record for each write.
   if (is_logged) {
     const auto early =
         host_.guard->admit(remote_.caller, request.body, host_.loop().now(), shards_.keys_of(request.body));
@@ -228,10 +227,10 @@ void Inbound::serve(net::Request&& request) {
 }
 
 // Builds the Caller, the identity whose rights are checked for the requests of this connection.
-//   - If certificates carry no names, a sender that claims to be a node is trusted. Whoever reaches the port can send
-//     Raft messages, and so can get all keys anyway.
-//   - For a front end (a node's HTTP or etcd API), the common name is cleared. It comes from the node's certificate,
-//     which says nothing about the clients behind the front end.
+//   - If the connection has no certificate with a name, a sender's claim to be a node is believed. Nothing is lost by
+//     that: anyone who reaches the port could already get all keys by sending Raft messages.
+//   - For a front end (a node's HTTP or etcd API), the certificate's common name is cleared. That name identifies the
+//     node, not the clients behind the front end.
 roles::Caller Inbound::caller_of(const net::Hello& theirs) const {
   const bool speaks_as_node = remote_.is_host || theirs.origin == net::Origin::node;
   if (link_->principal() == nullptr) {
@@ -285,8 +284,8 @@ void Inbound::watch(net::Request request, std::shared_ptr<const void> memory) {
   });
 }
 
-// Ensures: the client gets no event of the watch after the answer to its cancellation. If the connection has moved to
-// another shard, that shard too cancels the watch before it sends the answer.
+// Ensures: after the client gets the answer to this cancellation, it gets no further event of the watch. That also
+// holds if the connection has moved to another shard, which cancels the watch before it sends the answer.
 void Inbound::cancel_watch(std::uint64_t watch, std::uint64_t request) {
   with_watches([watch](LinkWatches* watches) {
     if (watches != nullptr) watches->cancel(watch);

@@ -32,9 +32,9 @@ class Inbound final : public ServedLink {
   // Returns the watches if they are on the host's loop. Null if the connection is closed, or if it has moved or is
   // about to move to the loop of another shard.
   [[nodiscard]] LinkWatches* watches_here() { return is_open() && shard_ == 0 && !after_move_ ? &watches_ : nullptr; }
-  // Called when the access roles have changed. If the client has lost or gained rights, and has watches or is receiving
-  // a snapshot, closes the connection. The client then requests the watches or the snapshot again, under its new
-  // rights. Also undoes a restore in progress if the client no longer has the right to restore.
+  // Called when the access roles have changed. Closes the connection if the client's rights have changed while it has
+  // watches or is receiving a snapshot. The client then repeats these requests under its new rights. Also undoes a
+  // restore in progress if the client no longer has the right to restore.
   void update_rights();
   // The progress of the snapshot that is being sent over this connection.
   [[nodiscard]] std::optional<snapshots::SnapshotSender::Progress> sending() const;

@@ -40,10 +40,10 @@ LargeAnswers::Asked LargeAnswers::note(const net::Request& request, bool is_of_h
   return asked;
 }
 
-// A connection closes if its send queue overflows, and a connection from another host also carries Raft messages. So a
-// query forwarded by another host gets `busy` if its answer could fill the queue. A write has already happened, so its
-// answer cannot be refused. If too many bytes wait, that answer is not held here but passed to the connection, which
-// enforces its own limit.
+// Large answers must not overflow the send queue of a connection from another host: that would close the connection,
+// which also carries Raft messages. So if the answer to a query could fill the queue, `busy` is sent instead. The
+// answer to a write cannot be refused, because the write has already happened. If that answer could fill the queue, it
+// goes straight to the connection, which enforces its own limit.
 void LargeAnswers::answer(const Asked& asked, net::Reply&& reply) {
   const std::size_t bytes = asked.is_of_host || asked.is_query ? bytes_of_answer(reply) : 0;
   if (bytes <= small_message_bytes) return connection_.end_request(std::move(reply));

@@ -52,8 +52,8 @@ std::unexpected<Error> no_memory(const Options& options) {
   return fail(Code::busy, "node " + options.name + " has no memory for more requests and watches; try again later");
 }
 
-// Reserves `size` bytes from Options::memory. If nothing else is reserved, a request of any size is admitted. To
-// estimate what the connection already holds, assumes that its `in_flight` other requests have the same size.
+// Reserves `size` bytes from Options::memory. If nothing else is reserved, a request of any size is admitted. The
+// memory that the connection already holds is estimated as `in_flight` times `size`.
 Result<std::shared_ptr<const void>> take_from(const Options& options, bool is_watch, std::size_t size,
                                               std::size_t in_flight) {
   const node::Allowance& all = is_watch ? options.memory->watches : options.memory->requests;
@@ -66,8 +66,8 @@ Result<std::shared_ptr<const void>> take_from(const Options& options, bool is_wa
 
 std::size_t memory_of(const net::RequestBody& request) { return request_overhead_bytes + data_bytes_of(request); }
 
-// Watches may use only half of Options::request_memory, because they hold their memory until they end. While at least
-// half is free, any other request is admitted, whatever its size.
+// Watches are long-lived, so they may use only half of Options::request_memory. Any other request is admitted, whatever
+// its size, while at least half of that memory is free.
 Result<std::shared_ptr<const void>> take_memory(const Options& options, const net::RequestBody& request,
                                                 std::size_t in_flight) {
   const std::shared_ptr<Options::RequestMemory>& memory = options.request_memory;

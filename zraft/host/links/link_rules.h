@@ -12,15 +12,15 @@
 
 namespace zraft::host {
 
-// The counters of one connection. The loops of the host and of the shard both update them, so the limits of the
-// connection hold for all its work together.
+// The counters of one connection. The host's loop and the shard's loop share them, so the connection's limits apply to
+// the sum of its work on both loops.
 struct LinkLoad {
   std::atomic<std::size_t> requests = 0;       // requests in flight
   std::atomic<std::size_t> bytes_to_host = 0;  // bytes of frames in transit between the two loops
   std::atomic<std::size_t> bytes_to_shard = 0;
   std::atomic<std::size_t> queued_bytes = 0;  // the size of the connection's send queue, as the shard last published it
   std::atomic<bool> is_closed = false;
-  // True if the host's loop wants to be notified the next time that the shard has sent queued bytes.
+  // True if the shard must notify the host's loop the next time that it sends bytes from the queue.
   std::atomic<bool> is_sending_awaited = false;
 };
 
@@ -31,7 +31,7 @@ constexpr const char* roles_have_changed = "the roles of its client have changed
 [[nodiscard]] bool is_open_to_all(const net::RequestBody& request);
 // True if the member would answer the request from its own state, without asking a leader.
 [[nodiscard]] bool is_local_read(const net::RequestBody& request);
-// True if this client's certificate is that of the member's node.
+// True if `client` has the certificate of the node on which `member` runs.
 [[nodiscard]] bool is_node_of(const raft::Member& member, const node::Principal& client);
 // True for the requests that a running member serves by itself: reads, writes and those of sessions.
 [[nodiscard]] bool is_for_member(const net::RequestBody& request);
@@ -39,9 +39,9 @@ constexpr const char* roles_have_changed = "the roles of its client have changed
 // Estimates the bytes of memory that the request uses until it is answered.
 [[nodiscard]] std::size_t memory_of(const net::RequestBody& request);
 
-// Reserves memory for the request, and returns the reservation. A request holds it until its answer, and a watch until
-// it ends. Returns null if the request is not counted. `in_flight` is the number of other requests on its connection.
-// Errors: busy.
+// Reserves memory for the request, and returns the reservation, or null if the request needs none. Keep the reservation
+// until the request is answered, or until the watch ends. `in_flight` is the number of other requests on the same
+// connection. Errors: busy.
 [[nodiscard]] Result<std::shared_ptr<const void>> take_memory(const Options& options, const net::RequestBody& request,
                                                               std::size_t in_flight);
 

@@ -17,7 +17,7 @@ void LinkWatches::at(std::size_t shard, Shards::Task task) {
   shard == connection_.owning_shard() ? task(*shards.all()[shard]) : shards.post_to(shard, std::move(task));
 }
 
-// The removal is posted, because the group may be iterating over its watches, or may be about to add this watch.
+// Removes the watch in a later task. The group may now be iterating over its watches, or about to add this watch.
 void LinkWatches::unwatch_later(Links& links, Place place, session::WatchId watch) {
   links.parts().shards.post_to(place.shard,
                                [group = std::move(place.group), watch](Shard& shard) { shard.unwatch(group, watch); });

@@ -66,8 +66,8 @@ Result<> Links::admit(std::uint64_t link, const net::Hello& theirs, bool has_tls
   return {};
 }
 
-// Counts the connections from the remote process with the id `run`. When that process opens its first connection or
-// closes its last one, tells each shard's mesh (its connections to the other hosts).
+// Counts the connections from the remote process with the id `run`. Notifies each shard's mesh (the shard's connections
+// to other hosts) when that process opens its first connection or closes its last one.
 void Links::count_link_of(std::uint64_t run, bool is_open) {
   std::size_t& count = links_of_run_[run];
   if (is_open ? count++ > 0 : --count > 0) return;
@@ -116,8 +116,8 @@ Inbound* Links::find(std::uint64_t link) const {
   return found == inbound_.end() ? nullptr : found->second.get();
 }
 
-// Before it replies, asks each shard in turn, from `first_shard` on, whether it has a group that was recovered from the
-// sender's group. If one has, the reason in `told.why` is replaced by a notice of that recovery.
+// First asks each shard, from `first_shard` on, whether a recovery has replaced the sender's group with a group on that
+// shard. If so, the sender is told of the recovery, instead of the reason in `told.why`.
 void Links::turn_away(std::uint64_t link, net::TurnedAway told, std::size_t first_shard) {
   if (first_shard == moved_.size()) {
     access_.role_tracker().on_unknown_sender();
@@ -163,8 +163,8 @@ const Piece& Links::encoded(std::size_t shard, const std::shared_ptr<const std::
   return last.bytes;
 }
 
-// Adds the progress of outgoing snapshots to the followers in `status`. The shards have filled in the leaders and their
-// followers, but only the connections know that progress.
+// Adds the progress of outgoing snapshots to the followers that are listed in `status`. The shards, which fill in the
+// rest of `status`, do not know that progress.
 void Links::add_transfers(net::Status& status) const {
   for (const auto& [id, inbound] : inbound_) {
     const auto sent = inbound->sending();
@@ -190,8 +190,8 @@ Callers Links::callers() const {
   return callers;
 }
 
-// Records that an etcd member has connected, and warns at most once a minute. During a migration, etcd connects dozens
-// of times a second, until the operator has migrated its last member.
+// Records that an etcd member has connected. The warning is logged at most once a minute, because etcd members connect
+// dozens of times a second while their cluster is being migrated to zraft.
 void Links::on_call_of_etcd(const std::string& remote) {
   const Instant now = loop_.now();
   const std::string from = remote.substr(0, remote.rfind(':'));

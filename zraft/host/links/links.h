@@ -27,8 +27,8 @@ class Links {
   void close();  // Requires: the loops of the other shards have stopped
   // Tells the other side of a connection that no member here accepts its message.
   void turn_away(std::uint64_t link, net::TurnedAway told, std::size_t first_shard = 0);
-  // Sends an event over the connection of its watch. Call it on the loop of shard `from`. A client that reads too
-  // slowly loses all its watches, and gets an error for each. So it never slows down the group.
+  // Sends a watch event to its client. Call it on the loop of shard `from`. A slow client never slows down the group:
+  // if it reads too slowly, all its watches end with an error.
   void deliver(std::size_t from, const WatchNotification& told);
   [[nodiscard]] Callers callers() const;
   void on_call_of_etcd(const std::string& remote);
@@ -74,8 +74,7 @@ class Links {
   std::map<std::uint64_t, std::unique_ptr<Inbound>> inbound_;  // oldest first
   // For each shard, the connections that have moved to its loop.
   std::vector<Moved> moved_;
-  // For each shard, the changes that it has last encoded for a watch event. They are cached, because the same changes
-  // often go to many watches.
+  // For each shard, a cache of the last watch event's encoded changes. The same changes often go to many watches.
   std::vector<Encoded> last_encoded_;
   std::uint64_t last_id_ = 0;
   std::set<std::uint64_t> greeting_;  // links without a hello yet

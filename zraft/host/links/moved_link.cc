@@ -133,8 +133,8 @@ bool MovedLink::may_serve(const net::RequestBody& request) {
          shard_.members().running(roles::group_of(request)) != nullptr;
 }
 
-// Posts the frame to the host's loop. The shard keeps reading the socket while that loop is busy, so the bytes of the
-// posted frames need a limit.
+// Posts the frame to the host's loop. The bytes of posted frames are limited, because the shard keeps reading the
+// socket even while the host's loop is busy.
 void MovedLink::pass_on(node::FrameKind kind, const SharedBytes& body) {
   const std::size_t size = body->size() + posted_frame_bytes;
   if (remote_.load->bytes_to_host > host_.options.link_queue_bytes_max) {

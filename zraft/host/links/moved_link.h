@@ -22,8 +22,8 @@ namespace zraft::host {
 
 class MovedLink final : private ServedLink {
  public:
-  // move() and at_shard() run on the host's loop. move() hands the link to the shard and replaces `link` by a proxy, or
-  // returns false if the link cannot move.
+  // Hands the link to the shard, and replaces `link` by a proxy. Returns false if the link cannot move. Call move() and
+  // at_shard() on the host's loop.
   [[nodiscard]] static bool move(Links& links, std::size_t shard, std::unique_ptr<node::Link>& link, Remote remote);
   // Runs the task on the loop of the shard, unless the link is gone.
   static void at_shard(Links& links, std::size_t shard, std::uint64_t id, MoveOnlyFunction<void(MovedLink&)> task);

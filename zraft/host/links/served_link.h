@@ -24,7 +24,7 @@ class ServedLink : protected node::LinkHandler {
     std::uint64_t link = 0;  // the id of the connection
     std::string address;
     bool is_host = false;
-    // True if the other side is a node's HTTP or etcd API, which writes the audit log for its clients' requests itself.
+    // True if the other side is a node's HTTP or etcd API. Such a front end writes its own audit log.
     bool is_front_end = false;
     bool is_in_budget = false;                  // true if its requests count against this node's memory limits
     std::uint16_t version = net::wire_version;  // the wire version that both sides have agreed on

@@ -14,8 +14,8 @@ namespace {
 constexpr Duration callback_check_interval = Duration::milliseconds(100);
 constexpr int callback_checks_max = 20;
 
-// Identifies the callback that is running on this thread. If that callback calls finish(), which runs other callbacks
-// of its queue, this struct still identifies the outer callback.
+// Identifies the callback that is running on this thread. If callbacks of one queue are nested, which finish() can
+// cause, this is the outermost one.
 struct CallbackOfThread {
   const CallbackQueue* queue = nullptr;
   std::uint64_t number = 0;
@@ -43,8 +43,8 @@ void CallbackQueue::start_runner() {
   loop_.post([self = shared_from_this()] { self->check_blocked(0, 0); });
 }
 
-// Picks the callback to run next. While a callback blocks, the results of the requests that it has made come first. An
-// event (a callback that is not the result of a request) never starts while another event runs.
+// Picks the callback to run next. If a callback is blocked, the results of its own requests come first, because it may
+// be waiting for them. Two event callbacks (such as on_change) never run at the same time.
 CallbackQueue::Place CallbackQueue::next() {
   if (running_.empty()) return waiting_.begin();
   const auto is_awaited = [this](const Waiting& one) {
@@ -88,9 +88,9 @@ void CallbackQueue::run(const Place& place, std::unique_lock<std::mutex>& lock) 
   has_run_.notify_all();
 }
 
-// Runs the remaining callbacks of `series`, or only the next one if `runs_all` is false. It is false while another
-// callback blocks: the result that the blocked callback waits for may arrive at any time, and must then run next.
-// Requires: the mutex is not held.
+// Runs the remaining callbacks of `series`, or only the next one if `runs_all` is false. `runs_all` is false while
+// another callback is blocked, so that a result for which that callback waits can run as soon as it arrives. Requires:
+// the mutex is not held.
 void CallbackQueue::run_series(const char* name, Series& series, bool runs_all) {
   const std::uint64_t runner = runners_;
   const std::size_t size = series.size();
@@ -115,7 +115,7 @@ void CallbackQueue::run_all(std::uint64_t runner) {
     }
     run(place, lock);
   }
-  // This runner was replaced because its callback blocked. Events were held back meanwhile, and may need a runner now.
+  // A newer runner took over while this one was blocked. The newer runner may have ended and left events queued.
   if (!has_runner_ && !waiting_.empty()) start_runner();
 }
 

@@ -25,7 +25,7 @@ namespace zraft::host {
 class CallbackQueue : public std::enable_shared_from_this<CallbackQueue> {
  public:
   using Complain = std::function<void(const std::string&)>;
-  // A sequence of callbacks that occupies one slot of the queue. They run without taking the queue's lock in between.
+  // Several callbacks that share one slot of the queue, so that the queue's lock need not be taken for each of them.
   class Series {
    public:
     virtual ~Series() = default;
@@ -41,18 +41,18 @@ class CallbackQueue : public std::enable_shared_from_this<CallbackQueue> {
     node::Task task = nullptr;
     // True if the callback reports an event, such as a new leader. False if it delivers the result of a request.
     bool is_event = false;
-    // For a result: the number of the callback that made the request (see current()), or 0 if no callback made it.
+    // If this is the result of a request that was made inside a callback: that callback's number (current()). Else 0.
     std::uint64_t asked_in = 0;
     std::shared_ptr<Series> series = nullptr;  // if set, runs instead of `task`
   };
 
-  // Requires: the loop runs, and it and the pool outlive all calls.
+  // Requires: the loop is running. The loop and the pool outlive all calls to this queue.
   CallbackQueue(node::Loop& loop, node::Worker& pool, Complain complain)
       : loop_(loop), pool_(pool), complain_(std::move(complain)) {}
 
   void add(Callback callback) { add_all({&callback, 1}); }
   void add_all(std::span<Callback> callbacks);  // moves from the elements of `callbacks`
-  // Returns the number of this queue's callback that is running on this thread, or 0 if there is none.
+  // Returns the sequence number of the callback that this queue is running on the calling thread, or else 0.
   [[nodiscard]] std::uint64_t current() const;
 
   enum class Until : std::uint8_t { earlier_have_run, is_empty };

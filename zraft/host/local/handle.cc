@@ -10,9 +10,9 @@ namespace zraft::host {
 namespace {
 
 constexpr std::chrono::seconds shard_close_timeout{1};  // how long leave() waits for the shard to end the proposals
-// A request that may wait does so once this many are in flight, which is half of the handle's limit. The other half
-// stays free for administrative requests. Waiting early also keeps the Proposer, which submits the proposals, well
-// below its own limit, near which it reports an overload.
+// After wait_for_room(), a read or write waits while this many requests are in flight. This is half of the handle's
+// limit, so the other half stays free for administrative requests. It is also well below the load at which the
+// Proposer, which submits the proposals, reports an overload.
 constexpr std::size_t requests_before_wait = LocalMember::requests_max / 2;
 // The shortest time between two searches for waiting requests whose deadline has passed.
 constexpr Duration late_search_interval = Duration::milliseconds(50);
@@ -44,8 +44,8 @@ LocalMember::State::State(MemberHub& hub, std::string group, MemberCallbacks cal
 
 // --- the view ---
 
-// Takes the group's new state. If the group was destroyed and created again, also ends the Pipeline, which submits the
-// proposals through a client session. In the new group, the id of that session may belong to another session.
+// Stores the group's new state. If the group was destroyed and created again, also ends the Pipeline that submits the
+// proposals. That Pipeline uses a client session of the old group, whose id may mean another session in the new group.
 void LocalMember::State::on_view(MemberHub::View view) {
   const std::lock_guard lock(mutex_);
   if (closed_) return;
@@ -110,8 +110,8 @@ bool LocalMember::State::take_room(std::size_t bytes) {
   return true;
 }
 
-// Stops counting finished requests and their bytes against the limits of the handle. It runs just before the callback
-// of the request. This object still exists then, because leave() waits for that callback.
+// Stops counting finished requests and their bytes against the limits of the handle. Called just before the callback of
+// a request. `this` is still valid at that point, because leave() waits for the callbacks.
 void LocalMember::State::count_out(std::size_t bytes, std::size_t requests) {
   requests_out_ += requests;
   bytes_out_ += bytes;
@@ -186,8 +186,8 @@ void LocalMember::State::refuse_proposals() {
     changed_.notify_all();
   };
   if (waiting_.empty()) return refuse_later_ones({});
-  // Proposals that wait for capacity count as in progress, and must not be refused. So the step that starts refusing
-  // proposals is queued behind them.
+  // Proposals that are already waiting for capacity must still be accepted. So `refuse_later_ones` is queued behind
+  // them.
   waiting_.emplace_back(0, Instant::never(), refuse_later_ones);
 }
 
@@ -228,11 +228,11 @@ void LocalMember::State::finish_closing() {
   changed_.notify_all();
 }
 
-// Waits for the loop of the shard to end the proposals, because only that loop knows which of them have certainly had
-// no effect. The wait has a timeout, to avoid a deadlock: this thread may be that loop. Or it may hold a lock that the
-// loop is waiting for, in a state machine or in a callback of Options.
+// Waits for the shard's loop to end the proposals, because only that loop knows which of them have certainly had no
+// effect. The wait has a timeout, because it could deadlock: this thread may be the shard's loop, or may hold a lock
+// for which a state machine or a callback is waiting on that loop.
 //
-// Destroys the program's callbacks, and whatever they own, on this thread, and not later on a thread of the node.
+// The program's callbacks, and whatever they own, are destroyed here, on the calling thread.
 void LocalMember::State::leave() {
   close("the handle was destroyed");
   std::unique_lock lock(mutex_);

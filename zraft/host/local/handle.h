@@ -44,8 +44,8 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   // is closed or at its limits, `done` gets an error instead.
   template <class T, class Request, class... Arguments>
   void accept(const char* name, std::size_t bytes, Done<T> done, Request request, Arguments... arguments);
-  // Like accept(), but for a read, which may wait until the handle is below its limits. Passes `deadline` to `request`
-  // as the last argument.
+  // Like accept(), but for a read. After wait_for_room(), a read waits at the handle's limits instead of failing.
+  // `deadline` is passed to `request` as the last argument.
   template <class T, class Request, class... Arguments>
   void accept_read(const char* name, std::size_t bytes, Instant deadline, Done<T> done, Request request,
                    Arguments... arguments);
@@ -74,12 +74,12 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
     Bytes data;                              // one command, or several as raft::Commands
     Instant earliest;                        // the earliest deadline of the proposals
     Instant deadline;                        // the latest deadline, which applies to all of them
-    std::unique_ptr<node::Binding> binding;  // ties the proposal to one leadership; null if any leader will do
+    std::unique_ptr<node::Binding> binding;  // ties the proposal to one term; null if any leader will do
   };
   struct Callers {
     std::uint64_t first = 0;
-    // The callback of each proposal. An element is null once the callback has moved to the CallbackQueue, or if the
-    // proposal was refused ahead of the earlier ones.
+    // The callback of each proposal. An element becomes null when its callback moves to the CallbackQueue. That can
+    // happen out of order if the proposal is refused.
     std::vector<Done<Proposed>> each;
     std::size_t bytes = 0;  // the total size of the commands whose callbacks are not queued yet
     // If proposals of this batch were made inside callbacks, the number of the last such callback
@@ -172,8 +172,8 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   raft::GroupId group_id_;  // the id of the group when its member on this node last ran
   Error told_failure_;
   std::optional<Error> closed_;
-  // Set by close(). Holds the callbacks of the requests that are refused from then on, until all earlier requests have
-  // ended.
+  // The callbacks of the requests that are refused after close(). They are held back here until all earlier requests
+  // have ended. nullopt before and after that period.
   std::optional<std::vector<CallbackQueue::Callback>> late_refusals_;
   bool has_others_ = false;  // requests other than proposals were made, and close() has not ended them yet
   std::size_t requests_in_ = 0;
@@ -186,15 +186,15 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   std::vector<Batch> inbox_;  // the newest batches, which the pipeline has not taken yet
   bool is_inbox_posted_ = false;
   bool is_shard_watched_ = false;
-  // While not 0, new proposals collect in `inbox_` to form a larger batch. The value is `first_number_` at the time
-  // when the collecting was last started.
+  // If not 0, new proposals are held back in `inbox_` to form a larger batch. The value identifies the current period
+  // of holding back: it is `first_number_` at the start of that period.
   std::uint64_t gathering_ = 0;
   std::deque<Callers> callers_;
   std::uint64_t first_number_ = 1;  // the number of the first proposal whose callback is not queued yet
   std::uint64_t next_number_ = 1;
   // How many proposals the pipeline last took from `inbox_`. Used to reserve space for the next batch.
   std::size_t batch_size_ = 0;
-  std::multimap<std::uint64_t, Ended> early_;  // results that wait for those of earlier proposals
+  std::multimap<std::uint64_t, Ended> early_;  // results held back until earlier proposals have ended
   std::uint64_t started_ = 0;                  // the callbacks of the proposals up to this number have started
   // Set by refuse_proposals() during shutdown: the number of the last proposal that is still accepted.
   std::optional<std::uint64_t> drained_after_;
@@ -221,8 +221,8 @@ void LocalMember::State::accept_read(const char* name, std::size_t bytes, Instan
   must_wait(bytes) ? add_waiting(name, bytes, deadline, std::move(done), std::move(begin)) : begin(std::move(done));
 }
 
-// Queues a request until the handle is below its limits. If the request is refused instead, its arguments move into its
-// callback. So they are destroyed there, and no destructor of the program runs under the mutex.
+// Queues a request until the handle is below its limits. If the request is later refused, its arguments are destroyed
+// with its callback, on the callback's thread. So no destructor of the program runs under the mutex.
 template <class T, class Begin>
 void LocalMember::State::add_waiting(const char* name, std::size_t bytes, Instant deadline, Done<T> done, Begin begin) {
   auto go = [this, name, done = std::move(done), begin = std::move(begin)](const Result<>& may) mutable {
@@ -235,8 +235,8 @@ void LocalMember::State::add_waiting(const char* name, std::size_t bytes, Instan
   waiting_.emplace_back(bytes, deadline, std::move(go));
   has_waiting_ = true;
   watch_waiting(deadline);
-  // Checks again, because count_out() may have freed capacity just before `has_waiting_` was set, and then starts no
-  // waiting request.
+  // Checks the capacity again. count_out() may have freed some just before `has_waiting_` was set, and so may have
+  // missed this request.
   begin_waiting();
 }
 

@@ -39,8 +39,8 @@ class LocalPort : public std::enable_shared_from_this<LocalPort> {
     std::shared_ptr<roles::Guard> guard;
     // True if each connection identifies its other side (node::Principal), so that access roles are enforced.
     bool names_nodes = false;
-    // The limit on the bytes of requests that one in-process sender (a LocalRoute) may have queued at one shard.
-    // Without it, requests whose callers gave up long ago could pile up there.
+    // The most bytes of requests that one in-process sender (a LocalRoute) may have queued at one shard. Without this
+    // limit, requests could pile up at the shard long after their callers have given up.
     std::size_t posted_bytes_max = std::size_t{64} << 20;
     std::vector<ShardSeams> shards;  // valid until the host ends
   };
@@ -60,7 +60,7 @@ class LocalPort : public std::enable_shared_from_this<LocalPort> {
   [[nodiscard]] std::size_t shard_for(const net::RequestBody& request) const;
   // Runs `call` on the loop of this shard. Returns false if the host has ended.
   bool post(std::size_t shard, Call call);
-  // Serves a request of the node itself. `answer` runs on the loop of any shard.
+  // Serves a request of the node itself. `answer` may run on the loop of any shard.
   void submit(net::Request request, Answer answer);
   // Serves a request at once. Requires: the caller runs on the loop of shard_for(request.body).
   static void serve(Host& host, std::size_t shard, net::Request&& request, const roles::Caller& caller, Answer answer);

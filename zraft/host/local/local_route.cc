@@ -21,9 +21,9 @@ net::Reply too_many_waiting() {
   return {.error = {Code::busy, "too many requests wait for a thread of this node: send less; nothing was changed"}};
 }
 
-// Returns the identity under which a route sends its requests, as a certificate would give it on a network connection.
-// `origin` is set only for the route of a front end (the HTTP or etcd server). If connections have certificates
-// (`names_nodes`), the front end gets the name of its node. Otherwise the identity is nameless or null.
+// Returns the identity under which a route sends its requests, in place of a certificate. Only the route of a front end
+// (the HTTP or etcd server) has an `origin`. A front end gets its node's name if the node identifies senders by their
+// certificates (`names_nodes`). In all other cases the identity is nameless or null.
 std::shared_ptr<const node::Principal> sender_for(const LocalPort::Facts& node, std::optional<net::Origin> origin) {
   if (!origin || (origin == net::Origin::node && !node.names_nodes)) return nullptr;
   if (!node.names_nodes) return std::make_shared<node::Principal>();
@@ -34,8 +34,7 @@ std::shared_ptr<const node::Principal> sender_for(const LocalPort::Facts& node, 
 
 // The state that the shards need to send answers back to the route's loop. It may outlive the route.
 struct LocalRoute::Mailbox {
-  // Posts `reply` to the route's loop. Holds the mutex meanwhile, so the route cannot be destroyed while its loop is
-  // used.
+  // Posts `reply` to the route's loop. Holding the mutex keeps the route from being destroyed during the post.
   void post(const std::shared_ptr<Mailbox>& self, std::shared_ptr<Answer> answer, net::Reply&& reply, bool is_query) {
     std::size_t bytes = is_of_front_end ? bytes_of_answer(reply) : 0;
     if (bytes <= small_message_bytes) bytes = 0;
@@ -88,9 +87,9 @@ bool LocalRoute::has_address(const std::string& address) const {
   return address == port_->facts().address || (is_own_ && is_own_(address));
 }
 
-// Returns a callback with which `shard` delivers replies to `answer` on this route's loop. If the shard runs on that
-// loop, the callback normally calls `answer` directly. But a reply that is ready before run_at() returns is posted.
-// Later replies to the same request are then posted too, to keep their order.
+// Wraps `answer` in a callback that `shard` can call on its own loop. `answer` itself always runs on this route's loop.
+// If the two loops are the same, `answer` is normally called directly. But a reply that is ready before run_at() has
+// returned is posted, and so are all later replies to that request, to keep their order.
 LocalRoute::Answer LocalRoute::way_back(std::size_t shard, Answer answer, bool is_query) {
   return [mailbox = mailbox_, is_near = is_on(shard), is_query, answer = std::move(answer),
           posted = std::shared_ptr<Answer>()](net::Reply&& reply) mutable {
@@ -128,9 +127,9 @@ void LocalRoute::call(std::size_t shard, MoveOnlyFunction<void(Host&, Answer)> c
   run_at(shard, memory_of(net::GetStatus{}), std::move(call), way_back(shard, std::move(answer), /*is_query=*/false));
 }
 
-// Passes the request to its shard. If a front end sends a request that the host serves itself (not a read, write or
-// session request), the request's memory counts against the limit `at_host_`. It counts until the answer, because the
-// host may pass the request on to any shard.
+// Passes the request to its shard. Requests other than reads, writes and session requests are served by the host. If
+// they come from a front end, their memory counts against `at_host_` until they are answered, because the host may
+// queue them at any shard.
 void LocalRoute::serve(net::Request&& request, net::Requesters requesters, Answer answer) {
   const LocalPort::Facts& node = port_->facts();
   const bool is_query = std::holds_alternative<net::Query>(request.body);
@@ -144,7 +143,7 @@ void LocalRoute::serve(net::Request&& request, net::Requesters requesters, Answe
     back = [share = std::move(share), back = std::move(back)](net::Reply reply) mutable { back(std::move(reply)); };
   }
   if (auto* open = std::get_if<net::OpenSession>(&request.body); open && front_end_ && node.names_nodes) {
-    // The session belongs to the client that opens it, which is this node. roles::sign() has the same rule.
+    // A session belongs to the client that opens it. Here that client is this node, as in roles::sign().
     if (open->client.empty()) open->client = node.hello.name;
   }
   roles::Caller caller = front_end_ ? roles::Caller(sender_, std::move(requesters)) : roles::Caller::this_node(handle_);

@@ -22,9 +22,9 @@ namespace zraft::host {
 
 class LocalRoute final : public client::LocalNode {
  public:
-  // `front_end` is set if the route serves a front end (the HTTP or etcd server), and says with whose rights the front
-  // end acts. The requests are then checked, and the size of the answers is limited, as on a network connection.
-  // `front_end` is nullopt if the route serves the node itself, or the program that embeds the node.
+  // Set `front_end` if the route serves a front end (the HTTP or etcd server); its value says whose rights apply. As on
+  // a network connection, requests are then checked, and answers are limited in size. Pass nullopt if the route serves
+  // the node itself, or the program that embeds the node.
   LocalRoute(std::shared_ptr<LocalPort> port, node::Loop& loop, std::optional<net::Origin> front_end = std::nullopt);
   ~LocalRoute() override;
   LocalRoute(const LocalRoute&) = delete;
@@ -36,7 +36,7 @@ class LocalRoute final : public client::LocalNode {
   [[nodiscard]] bool has_address(const std::string& address) const override;
   [[nodiscard]] const net::Hello& hello() const override { return port_->facts().hello; }
 
-  // Like serve(), but runs an arbitrary function of the host instead of a request. `call` runs on the loop of `shard`.
+  // Like serve(), but instead of serving a request, runs `call` with the Host on the loop of `shard`.
   void call(std::size_t shard, MoveOnlyFunction<void(Host&, Answer)> call, Answer answer);
   // Sets the predicate that recognises further addresses of the node, such as its address in the membership.
   void set_own(std::function<bool(const std::string& address)> is_own) { is_own_ = std::move(is_own); }
@@ -59,7 +59,7 @@ class LocalRoute final : public client::LocalNode {
   // The identity under which this route sends its requests (roles::Caller::sender()). May be null.
   const std::shared_ptr<const node::Principal> sender_;
   const std::shared_ptr<Mailbox> mailbox_;
-  // Limits the memory of a front end's unanswered requests, except for reads, writes and session requests.
+  // Limits the memory of a front end's unanswered requests. Reads, writes and session requests do not count.
   const node::Allowance at_host_;
   std::function<bool(const std::string& address)> is_own_;
   std::uint64_t handle_ = 0;

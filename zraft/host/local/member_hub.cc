@@ -82,8 +82,7 @@ Result<> MemberHub::start_threads() {
   made->thread.emplace(std::move(*thread));
   threads_ = std::move(made);
   seams_ = {.loop = threads_->loop.get(), .network = threads_->network.get(), .pool = threads_->pool.get()};
-  // The loop's thread calls the program's log sink. Mark that thread as one of the node's own, on which the program
-  // must not wait for the node.
+  // Marks the loop's thread as one of the node's own. It runs the program's log sink, which must not block on the node.
   seams_.loop->post(node_.adopt_thread);
   return {};
 }
@@ -122,8 +121,8 @@ std::vector<std::shared_ptr<MemberHub::Handle>> MemberHub::all_handles() const {
   return handles;
 }
 
-// Stores the group's new view (its state as the program sees it), and passes it to the group's LocalMembers. A member
-// that does not run reports no program_version, so the program_version of the previous view is kept.
+// Stores the group's new view (its state as the program sees it), and passes it to the group's LocalMembers. While the
+// member is not running, the view keeps the last known program_version.
 void MemberHub::on_view(const std::string& group, GroupView view) {
   const std::lock_guard lock(mutex_);
   auto& [last, handles] = groups_[group];
@@ -160,8 +159,8 @@ void MemberHub::stop() {
     handles = all_handles();
   }
   for (const auto& handle : handles) handle->close("the node has stopped");
-  // close() has posted cleanup tasks to the loops of the shards and of the hub. Waits for these tasks by posting one
-  // more to each loop.
+  // close() has posted cleanup tasks to the loops of the shards and of the hub. To wait for these tasks, posts one more
+  // task to each loop, and waits until it has run.
   for (std::size_t shard = 0; shard < port().facts().shards.size(); ++shard) {
     client::Awaited<bool> done;
     if (port().post(shard, [&done](Host&) { done.give(true); })) static_cast<void>(done.wait());

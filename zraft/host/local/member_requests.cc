@@ -73,8 +73,8 @@ void MemberRequests::end(const std::string& why) {
   while (!open_.empty()) open_.extract(open_.begin()).mapped()({Code::stopped, why});
 }
 
-// Fails the pending calls of ensure_group() if `view` shows that the state machine cannot run. That is so if the member
-// has failed with bad_request, unsupported or stopped. Other failures come from the disk, and the node repairs them.
+// Fails the pending calls of ensure_group() if the member has failed with bad_request, unsupported or stopped. These
+// codes mean that the state machine cannot run. Other failures come from the disk, and the node repairs them.
 void MemberRequests::on_view(const GroupView& view) {
   tell_hosts(view, *client_);
   can_run_ = {};
@@ -200,8 +200,8 @@ void MemberRequests::transfer_leadership(std::string peer, Instant deadline, Don
   client::transfer_leadership(loop_, *client_, client_->group(), std::move(peer), deadline, tracked(std::move(done)));
 }
 
-// Destroys this node's member. The request never goes over the network, because another node may by now have a member
-// with the same name and address.
+// Destroys this node's member. The request is served locally. Over the network it could reach another node, which may
+// by now have a member with the same name and address.
 void MemberRequests::destroy_member(bool is_forced, Instant deadline, Done<void> done) {
   status([this, is_forced, deadline, done = std::move(done)](const Result<net::PeerStatus>& member) mutable {
     if (!member) return done(fail(member));

@@ -28,8 +28,8 @@ namespace zraft::host {
 [[nodiscard]] std::unique_ptr<client::AsyncClient> client_of_handle(node::Loop& loop, node::Network& network,
                                                                     std::shared_ptr<LocalRoute> route,
                                                                     const std::string& group, Random random);
-// Gives the client the addresses of the other members if this node's member has failed. Normally the client learns them
-// from that member.
+// If this node's member has failed, gives the client the addresses of the other members. While the member runs, the
+// client learns these addresses from it.
 void tell_hosts(const GroupView& view, client::AsyncClient& client);
 
 class MemberRequests {
@@ -89,7 +89,7 @@ class MemberRequests {
   std::map<std::uint64_t, MoveOnlyFunction<void(const Error&)>> open_;
   std::uint64_t last_number_ = 0;
   Result<> can_run_;                     // an error if the member's state machine cannot run
-  std::vector<std::uint64_t> ensuring_;  // the keys in `open_` of the calls of ensure_group()
+  std::vector<std::uint64_t> ensuring_;  // the pending calls of ensure_group(), as keys of `open_`
   const std::unique_ptr<client::AsyncClient> client_;
 };
 

@@ -12,15 +12,14 @@
 namespace zraft::host {
 namespace {
 
-// The most proposals in a batch. With, say, 1,024 proposals in flight, four such batches keep more threads busy than a
-// single large batch would.
+// The most proposals in one batch. Several small batches keep more threads busy than a single large batch would.
 constexpr std::size_t batch_count_max = 256;
 constexpr std::size_t batch_bytes_max = std::size_t{32} << 10;
 // Proposals share a batch only if their deadlines differ by at most this time.
 constexpr Duration deadlines_apart_max = Duration::milliseconds(1);
 // The longest time for which new proposals are held back, so that they form a larger batch.
 constexpr Duration gather_time_max = Duration::milliseconds(1);
-// How long after a proposal's deadline end_overdue() still waits for the shard to end the proposal.
+// The shard has this long after a proposal's deadline to end the proposal. After that, end_overdue() ends it.
 constexpr Duration shard_grace = Duration::milliseconds(250);
 constexpr const char* proposal_callback = "the callback of propose()";
 
@@ -189,8 +188,8 @@ void LocalMember::State::show_view_to_pipeline() {
   });
 }
 
-// Ends the pipeline, which submits proposals to the shard, and ends the proposals that it has taken. The proposals that
-// still wait in `inbox_` go to a new pipeline, or fail if this LocalMember is closed.
+// Ends the current pipeline, together with the proposals that it has already taken from `inbox_`. The proposals that
+// are still in `inbox_` go to a new pipeline, or fail if this LocalMember is closed.
 void LocalMember::State::retire_pipeline(const std::string& why) {
   if (pipeline_ != nullptr) {
     std::exchange(pipeline_, nullptr)->post([why](State& handle, Pipeline& old) { handle.end_pipeline(old, why); });
@@ -214,8 +213,8 @@ void LocalMember::State::drop_from_inbox(std::size_t count) {
   queue_->add({.name = proposal_callback, .task = [dropped = std::move(dropped)]() mutable { dropped.clear(); }});
 }
 
-// Ends all proposals with an unknown outcome, because any of them may still be applied. Called after close() if the
-// loop of the shard does not end them in time.
+// Fails every pending proposal with timeout_unknown_outcome, because any of them may still be applied. Called after
+// close() if the shard's loop does not end the proposals in time.
 void LocalMember::State::abandon_proposals() {
   std::vector<Ended> ended{{first_number_, next_number_, unanswered("the handle was destroyed")}};
   pass_on(ended, nullptr);
@@ -230,7 +229,7 @@ void LocalMember::State::watch_shard() {
 }
 
 // Ends the proposals whose deadline passed more than shard_grace ago. Normally the Proposer ends a proposal at its
-// deadline, but the program may block the Proposer's loop while it waits for that very proposal.
+// deadline. But the Proposer cannot run if the program blocks the shard's loop, for example to wait for that proposal.
 void LocalMember::State::end_overdue() {
   const Instant late = hub_.loop().now() - shard_grace;
   const std::lock_guard lock(mutex_);
@@ -367,7 +366,7 @@ void LocalMember::State::end_pipeline(Pipeline& pipeline, const std::string& why
   const std::shared_ptr<State> self = std::exchange(pipeline.handle, nullptr);
   pipeline.loop.cancel(pipeline.gather_timer);
   std::unique_lock lock(mutex_);
-  // Ends the proposals of propose_in_term(), which bypass the Proposer, so abandon() has not ended them.
+  // Ends the proposals of propose_in_term(). abandon() has not ended them, because they bypass the Proposer.
   pipeline.ended.emplace_back(pipeline.first, pipeline.end, unanswered(why));
   pass_on(pipeline.ended, nullptr);
   lock.unlock();
@@ -378,12 +377,11 @@ void LocalMember::State::end_pipeline(Pipeline& pipeline, const std::string& why
 
 // --- on any thread ---
 
-// Queues the callbacks for the outcomes in `ended`, in the order of the proposals. Only the first outcome of a proposal
-// counts.
+// Queues the callbacks for the outcomes in `ended`, in the order of the proposals. If a proposal gets several outcomes,
+// only the first one counts.
 //
-// Callbacks often propose again. If each new proposal woke the shard's loop at once, the batches would become smaller
-// and smaller. So new proposals are held back in `inbox_` until the last of these callbacks has run. A callback may be
-// slow, so they are held back for at most gather_time_max.
+// Callbacks often propose again. If each new proposal woke the shard's loop at once, the batches would keep shrinking.
+// So new proposals wait in `inbox_` until the last of these callbacks has run, but for at most gather_time_max.
 void LocalMember::State::pass_on(std::vector<Ended>& ended, Pipeline* from) {
   std::vector<CallbackQueue::Callback> callbacks;
   const std::uint64_t before = first_number_;
@@ -424,9 +422,9 @@ void LocalMember::State::pass_on(std::vector<Ended>& ended, Pipeline* from) {
   if (closed_) finish_closing();
 }
 
-// Reports the error `why` to the proposal `number` now, without waiting for the results of earlier proposals. If
-// `least` is Errors::at_once, does so only if the proposal was made with that option. If `least` is Errors::in_order,
-// does so for any proposal.
+// Reports the error `why` to the proposal `number` now, without waiting for the results of earlier proposals. `least`
+// selects the proposals to which this applies: Errors::in_order means all of them, and Errors::at_once means only those
+// that were made with Errors::at_once.
 void LocalMember::State::refuse_ahead(std::uint64_t number, Errors least, const Error& why) {
   Callers& callers = *std::prev(std::ranges::upper_bound(callers_, number, {}, &Callers::first));
   Done<Proposed>& done = callers.each[number - callers.first];
@@ -439,8 +437,8 @@ void LocalMember::State::refuse_ahead(std::uint64_t number, Errors least, const 
   });
 }
 
-// Takes the callbacks of the next proposals, up to the number `end` or the end of their batch. Returns them as one item
-// for the CallbackQueue. When that item runs, the bytes of these proposals stop counting as in flight.
+// Returns the callbacks of the oldest pending proposals, as one item for the CallbackQueue. Stops before the proposal
+// `end`, or at the end of a batch. When the item runs, the bytes of these proposals stop counting as in flight.
 CallbackQueue::Callback LocalMember::State::take_callers(Ended& ended, std::uint64_t end) {
   Callers& callers = callers_.front();
   const std::span rest = std::span(callers.each).subspan(first_number_ - callers.first);
@@ -459,8 +457,8 @@ CallbackQueue::Callback LocalMember::State::take_callers(Ended& ended, std::uint
   return series;
 }
 
-// Submits the proposals that pass_on() has held back in `inbox_` to form a larger batch. Also stops holding back new
-// proposals, unless a later call of pass_on() has raised `gathering_` above `number`.
+// Submits the proposals that were held back in `inbox_` to form a larger batch. New proposals are no longer held back
+// either, unless pass_on() has since begun a new period of holding back (`gathering_` is above `number`).
 void LocalMember::State::end_gathering(std::uint64_t number) {
   const std::lock_guard lock(mutex_);
   if (gathering_ <= number) gathering_ = 0;

@@ -24,8 +24,7 @@ class CatalogueSaver {
   // mark_removed() and erase() require that the catalogue has an entry for `log`.
   void mark_removed(raft::GroupId log) { find(log)->is_removed = true; }
   void erase(raft::GroupId log) { catalogue_.erase(find(log)); }
-  // The catalogue is split into numbered files. Saves the entries that belong to the file with the number `file`. If
-  // the write fails, the next save retries it.
+  // Saves one of the numbered files into which the catalogue is split. If the write fails, the next save retries it.
   void save(std::uint32_t file, Saved done);
 
  private:

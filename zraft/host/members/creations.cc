@@ -20,9 +20,8 @@ namespace {
 
 constexpr std::size_t group_name_bytes_max = 128;
 constexpr std::size_t undone_max = 1'000;
-// After an UndoPeer has undone a member's creation, a StartPeer for that member is refused for this long, as a late
-// part of that creation. A still later StartPeer is accepted. It means that the undo has not reached all members, so
-// the group exists, and a node is starting its missing member.
+// For this long after a member's creation was undone, a StartPeer for that member is refused as a delayed message.
+// After that, a StartPeer is accepted again, because the group may have survived on the nodes that the undo missed.
 constexpr Duration undo_memory = Duration::seconds(30);
 // The highest index at which a restored log may start, so that an index never overflows.
 constexpr raft::Index first_index_max{std::uint64_t{1} << 62};
@@ -48,7 +47,7 @@ raft::Recovered first_state(const net::StartPeer& wanted) {
   return first;
 }
 
-// Returns entries that close all sessions in a backup, as the first entries of the restored log. The sessions' clients
+// Returns the first entries of a restored log, which close all sessions that the backup contains. The sessions' clients
 // may have made writes that the backup lacks. Closing the sessions tells these clients of the restore, and releases
 // their locks.
 std::vector<raft::Record> end_of_sessions(raft::GroupId group, const raft::SnapshotMeta& base,
@@ -63,9 +62,9 @@ std::vector<raft::Record> end_of_sessions(raft::GroupId group, const raft::Snaps
   return entries;
 }
 
-// True if the member's creation may be undone, because the member has nothing beyond its initial log. `began` is set
-// for a member that was restored from a snapshot, and is the last index of its initial log. Such a member's term is not
-// checked: no other member can become the first leader, and its own log grows if it becomes the leader.
+// True if the member has nothing beyond its initial log, so that its creation may be undone. For a member that was
+// restored from a snapshot, `began` is the last index of that initial log. The term of such a member is not checked,
+// because its log would show any election: only this member can win the first one, and a winner appends an entry.
 bool may_be_undone(const net::PeerStatus& member, std::optional<raft::Index> began) {
   const raft::Position first = began ? raft::Position{member.term, *began} : client::first_entries;
   return client::check_deletion(member, {}, first).has_value();
@@ -138,7 +137,7 @@ Result<> Creations::check_new(const directories::CatalogueEntry& entry) {
   return {};
 }
 
-// If the member of the request is being started, serves the request afterwards, and returns true.
+// If the member that `body` names is still being created, defers the request until the creation ends, and returns true.
 bool Creations::waits_for_start(const auto& body, Answer& answer) {
   MemberRow* const member = table_.find(key_of(body));
   if (member == nullptr || !member->is<members::Creating>()) return false;
@@ -149,8 +148,8 @@ bool Creations::waits_for_start(const auto& body, Answer& answer) {
 
 void Creations::on(const net::CheckPeer& body, Answer answer) {
   Result<> good = check_new({.group = body.group, .backend = body.backend, .peer = body.peer});
-  // A wrong node name in the request is reported instead of `already_present`, unless the catalogue lists this very
-  // peer.
+  // If the request has the wrong node name, that error takes precedence over `already_present`. The exception is a
+  // request for a peer that the catalogue already lists.
   const bool is_here = std::ranges::count(table_.catalogue(), body.peer, &directories::CatalogueEntry::peer) != 0;
   const bool is_name_checked = good || (good.error().code == Code::already_present && !is_here);
   if (Result<> named = check_peer(body, shard_.options); is_name_checked && !named) good = std::move(named);
@@ -171,8 +170,7 @@ Result<std::optional<directories::CatalogueEntry>> Creations::entry_of(const aut
     return fail(Code::bad_request, "invalid request: the group id or the member id is zero");
   }
   if (Result<> good = body.membership.valid(); !good) return fail(good);
-  // The membership must list this member with both its id and its address. If the member joins later, the membership
-  // must contain neither.
+  // Refuses a membership that lists this member's id with another address, or its address with another id.
   const auto is_other = [&body](const raft::Member& member) {
     return (member.id == body.self) != (member.peer == body.peer);
   };
@@ -197,8 +195,8 @@ Result<std::optional<directories::CatalogueEntry>> Creations::entry_of(const aut
   return entry;
 }
 
-// The creator of a group and the node itself may start the same member at the same time. The second request then waits
-// for the first.
+// Two StartPeer requests for one member may overlap: one from the client that creates the group, and one from this node
+// itself. The second request then waits for the first.
 void Creations::on(const net::StartPeer& body, Answer answer) {
   if (body.is_incomplete)
     return answer(reply_of({Code::unsupported, "an empty disk never continues an earlier member"}));
@@ -212,8 +210,8 @@ void Creations::on(const net::StartPeer& body, Answer answer) {
         [this, first = first_state(body)](MemberRow& member) mutable { start(member, std::move(first)); });
 }
 
-// Creates a member from a snapshot, which `fetch` downloads. During the download, only the group name is reserved, and
-// the catalogue does not list the member. After a crash, the next start therefore removes the member's files.
+// Creates a member from a snapshot, which `fetch` downloads. The member enters the catalogue only after the download;
+// until then just its group name is reserved. So after a crash, the next start removes the incomplete files.
 void Creations::restore(const net::RestorePeer& body, Fetch fetch, Answer answer) {
   if (body.membership.find(body.self) == nullptr) {
     return answer(reply_of({Code::bad_request, "RestorePeer names a peer that is not a member of the group"}));
@@ -230,14 +228,14 @@ void Creations::restore(const net::RestorePeer& body, Fetch fetch, Answer answer
   begin(**entry, body.membership, std::move(answer), std::move(then));
 }
 
-// Adds the member to the table in the state Creating, and calls `then` to continue the creation. Nothing but the
-// creation's own steps ends that state, so these steps may keep a reference to the MemberRow.
+// Adds the member to the table in the state Creating, and calls `then` to continue the creation. The steps of the
+// creation may keep a reference to the MemberRow, because nothing else can take the member out of that state.
 void Creations::begin(const directories::CatalogueEntry& entry, const raft::Membership& membership, Answer answer,
                       MoveOnlyFunction<void(MemberRow&)> then) {
   MemberRow& member = table_.add(entry);
   member.waiting.emplace_back([answer = std::move(answer)](const Error& how) mutable { answer(reply_of(how)); });
-  // A group that is imported from etcd has a note under the id 0 in its membership. Only such a group has a snapshot
-  // that was prepared in advance. Move that snapshot into the member's directory.
+  // A group that is imported from etcd comes with a prepared snapshot, which is moved into the member's directory here.
+  // Such a group is recognised by a note for the member id 0 in its membership.
   if (!membership.notes.contains({})) return then(member);
   const auto adopt = [&files = shard_.seams.snapshot_files, entry] {
     return snapshots::adopt_staged(files, entry.group, entry.group_id, snapshots::snapshot_directory_of(entry.log));
@@ -289,8 +287,8 @@ void Creations::give_up(MemberRow& member, const Error& why) {
 void Creations::on(const net::UndoPeer& body, Answer answer) {
   if (waits_for_start(body, answer)) return;
   MemberRow* const member = table_.find(key_of(body));
-  // The undo is allowed if the member is absent or already ending, or if it runs and has only its initial log. Any
-  // other member that does not run cannot report its log, so the undo is refused.
+  // The undo is allowed if the member is absent, is already ending, or runs and has only its initial log. In all other
+  // states the member cannot report its log, so the undo is refused.
   const bool may_undo =
       member == nullptr || member->is<members::Ending>() ||
       (member->group != nullptr && may_be_undone(member->status(shard_.loop.now()), member->restored_to));

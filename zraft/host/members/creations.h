@@ -24,8 +24,8 @@ namespace zraft::host {
 // Requires: the shard is loaded.
 class Creations {
  public:
-  // A Fetch downloads the first snapshot of a new member into `directory`, a path within the snapshot files. It then
-  // calls its Fetched argument on the shard's loop, once no task uses that directory any more.
+  // A Fetch downloads the first snapshot of a new member into `directory`, a path within the snapshot files. When no
+  // task uses that directory any more, the Fetch calls its Fetched callback on the shard's loop.
   using Fetched = snapshots::SnapshotFetcher::Done;
   using Fetch = MoveOnlyFunction<void(std::string directory, Fetched)>;
 

@@ -32,9 +32,9 @@ void LogReclaimer::free_some() {
   shard_.loop.wake_at(shard_.loop.now() + freeing_pause, while_alive(shard_.lifetime, [this] { free_some(); }));
 }
 
-// Frees a member's entries up to `to` from old segments of the shared log, normally by a snapshot. If no snapshot can
-// free them, writes the member's entries again at the end of the log. It must write all of them, or the member's next
-// write would not continue from its last entry.
+// Makes a member stop needing the old segments of the shared log that hold its entries up to `to`. Normally a snapshot
+// does that. Otherwise the member's entries are copied to the end of the log. All of its entries must be copied, even
+// those after `to`, so that the member's next write continues from the last copied entry.
 void LogReclaimer::free_log(MemberRow& member, raft::Index to) {
   if (Group* const group = member.group.get()) {
     const raft::LogWindow& log = group->node().core().log();

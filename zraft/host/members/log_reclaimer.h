@@ -13,8 +13,8 @@ class LogReclaimer {
  public:
   LogReclaimer(ShardContext& shard, MemberTable& table) : shard_(shard), table_(table) {}
 
-  // `pinned` lists the members whose entries keep old log segments from being removed. Frees the entries of these
-  // members, a few members at a time. Drops what is left of the list from the previous call.
+  // Frees the old entries of the members in `pinned`, a few members at a time. These are the members that keep old log
+  // segments from being removed. `pinned` replaces whatever is left of the list from the previous call.
   void on_pinned(const storage::Pinned& pinned);
 
  private:

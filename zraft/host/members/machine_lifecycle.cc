@@ -76,8 +76,8 @@ void MachineLifecycle::poll_later() {
   });
 }
 
-// Runs the waiting tasks as long as no machine of the group is being created or is ending. A task may call any method,
-// so the group is looked up again after each task.
+// Runs the waiting tasks as long as no state machine of the group is being created or destroyed. The group is looked up
+// again after each task, because a task may change `groups_`.
 void MachineLifecycle::go_on(const std::string& group) {
   for (auto found = groups_.find(group); found != groups_.end(); found = groups_.find(group)) {
     Unsettled& machines = found->second;

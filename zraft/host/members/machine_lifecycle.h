@@ -33,16 +33,16 @@ class MachineLifecycle {
       : loop_(loop), worker_(worker), log_sink_(log_sink) {}
   ~MachineLifecycle();
 
-  // Calls `then` once no machine of the group is being created or is ending, possibly before this function returns.
-  // Tasks keep their order.
+  // Calls `then` as soon as no state machine of the group is being created or destroyed. That may be before this
+  // function returns. Callbacks run in the order of the calls.
   void when_settled(const std::string& group, node::Task then);
   // Records that a worker is creating a state machine for the group. Call it only from a callback of when_settled().
   void begin_opening(const std::string& group);
-  // Records that the worker has finished creating `machine`, which is null if the creation failed. To keep the machine,
-  // call run(). If the caller drops its references without calling run(), this object destroys the machine.
+  // Records that the worker has finished creating a state machine. `machine` is null if the creation failed. The caller
+  // either calls run() next, or drops its references, in which case this object destroys the state machine.
   void end_opening(const std::string& group, Machine machine);
   void run(const std::string& group, const void* machine);
-  // Called when the member of this machine has ended. The machine is destroyed on the worker once no task uses it.
+  // Call when a member has ended. Its state machine is destroyed on the worker as soon as no task uses it.
   void end(const std::string& group, Machine machine);
 
  private:

@@ -62,8 +62,8 @@ Result<> load_members(ShardContext& shard, MemberTable& table, std::map<raft::Gr
       queue->waiting.push_back({member, std::move(log)});
     }
   }
-  // The remaining logs are from creations that did not finish or were undone. Their files are removed before new
-  // members can be created.
+  // The logs that are left in `logs` belong to members whose creation did not finish or was undone. Their files are
+  // removed before new members can be created.
   directories::KnownLogs known{.directory_id = shard.directory_id, .listed = table.catalogue(), .ended = {}};
   for (const auto& [log, recovered] : logs) {
     shard.wal->end_group(log, [](const Result<>&) {});

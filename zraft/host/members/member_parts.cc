@@ -12,8 +12,8 @@ namespace {
 // The largest command that fits into a message to another member. A longer command could never be committed.
 constexpr std::size_t sendable_bytes_max = net::frame_body_max - (std::size_t{64} << 10);
 
-// Lowers the snapshot threshold and the retained bytes if the log would be full before a snapshot is due. Only a
-// snapshot frees the log, so such a log would refuse commands for ever.
+// Makes sure that a snapshot is due before the log is full, by lowering the snapshot threshold and the retained bytes.
+// Otherwise a full log would refuse commands for ever, because only a snapshot frees it.
 void fit_snapshots_to_log(node::Node::Options& options) {
   raft::Config& core = options.core;
   std::uint64_t& due_after = options.snapshots.bytes;
@@ -41,9 +41,9 @@ node::Node::Options node_options(const ShardContext& shard, const directories::C
   fit_snapshots_to_log(options);
   options.core.replication = settings.replication;
   options.core.quiesce_after = std::max(settings.quiesce_after, Duration{});
-  // Members of a group must draw different timeouts, even if their hosts have the same seed. And a member that starts
-  // again must not repeat the random numbers that identify its ReadIndex attempts, because answers to the earlier
-  // attempts may still arrive (P37).
+  // The seed must differ between members, so that they draw different timeouts even on hosts with the same seed. It
+  // must also change when a member restarts. Otherwise the member would reuse the random ids of its ReadIndex requests,
+  // and could accept a late answer to an old request (P37 in test/pitfalls.md).
   options.core.seed = settings.seed + shard.members_ended;
   for (const std::uint64_t mixed_in : {entry.self.value, entry.group_id.value}) {
     options.core.seed = Random(Random(options.core.seed).next() + mixed_in).next();
@@ -104,8 +104,8 @@ std::unique_ptr<Group> start_group(ShardContext& shard, const directories::Catal
                                  std::move(callbacks));
 }
 
-// For a snapshot offer, first records the address from which to fetch. The sender's address in the membership is
-// preferred to its listen address, which may be unreachable or missing from its certificate.
+// For a snapshot offer, first records where to fetch the snapshot. Without a `bulk_address`, the sender's address in
+// the membership is preferred to `address`, which may be unreachable or missing from the sender's certificate.
 void deliver(Group& member, raft::Message message, const std::string& address, const std::string& bulk_address) {
   if (std::holds_alternative<raft::OfferSnapshot>(message.body)) {
     std::string source = bulk_address;

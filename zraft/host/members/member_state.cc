@@ -24,8 +24,8 @@ Transition on(const Creating&, const SaveFailed&) { return {Ending{true}, {unlis
 Transition on(const Loading&, const Ready&) { return {Running{}, {run}}; }
 Transition on(const Loading&, const Failed& event) { return {Damaged{event.why}, {report_failure, repair, tell_view}}; }
 
-// The log still works when a state machine fails, for example because the disk of its database is full. So the member
-// starts again when the failure has passed, as after a restart of the process.
+// A state machine can fail while the log still works, for example if the disk of its database is full. If the failure
+// is transient, the member later starts again from its log, as after a restart of the process.
 Transition on(const Running& state, const Failed& event) {
   return {state, {report_failure, is_transient(event.why.code) ? release_log : drop_fetch}};
 }

@@ -76,7 +76,7 @@ struct Transition {
 
 [[nodiscard]] Transition next(const State& state, const Event& event);
 
-// True if a member with this problem may run again later without help: its disk was full, or had an error.
+// True if the problem may pass by itself, like a full disk or an I/O error, so that the member may run again later.
 [[nodiscard]] inline bool is_transient(Code problem) {
   return problem == Code::io || problem == Code::no_space || problem == Code::busy;
 }

@@ -157,7 +157,7 @@ void MemberTable::post(const MemberRow& member, members::Event event, PreparedPe
   // The event is on the heap, because GCC 12 wrongly warns that a moved variant is uninitialized.
   auto later = [this, event = std::make_unique<members::Event>(std::move(event)),
                 prepared = std::move(prepared)](MemberRow& it) mutable {
-    // After a failure of the log, the host stops, and no member starts again.
+    // If the shard's log has failed, Failed events are ignored: the host is stopping, so no member may be restarted.
     if (!shard_.has_failed || !std::holds_alternative<members::Failed>(*event)) step(it, *event, std::move(prepared));
   };
   shard_.loop.post(with_member(member, std::move(later)));
@@ -327,16 +327,16 @@ void MemberTable::stop(MemberRow& member) {
   forget_roles(name);
 }
 
-// Tells the host that the access roles are unknown, if `group` is `_roles` and no member of it runs here any more. The
-// last known roles cannot be used, because a stopped member does not learn of changes.
+// If `group` is `_roles` and no longer runs here, tells the host that the access roles are unknown. The last known
+// roles cannot be used, because a stopped member does not learn of changes.
 void MemberTable::forget_roles(const std::string& group) {
   if (group != roles::roles_group || (running(group) != nullptr && !running(group)->node().stopped())) return;
   shard_.events.roles_read({.state = roles::KnownRoles::State::unknown});
 }
 
-// Reports the state of `member` to the program, as a GroupView. If a member of the same group runs here, reports the
-// running member's state instead. Reports nothing if `member` was removed and is being destroyed while this node has
-// another member of the group.
+// Reports the GroupView of the group of `member` to the program. The view comes from the group's running member, or
+// from `member` if none runs here. The destruction of a removed member is not reported if this node has another member
+// of the group.
 void MemberTable::tell_view(const MemberRow& member) {
   const std::string& name = member.entry.group;
   if (!shard_.seams.on_view || (member.kept && member.is<members::Ending>() && !ids_of(name).empty())) return;
@@ -366,8 +366,8 @@ void MemberTable::save(MemberRow& member) {
 void MemberTable::delete_data(MemberRow& member) {
   const directories::CatalogueEntry& entry = member.entry;
   if (!member.waiting.empty()) shard_.say(LogLevel::info, entry, " and its data were destroyed");
-  // The group `_roles` holds the access roles. Turn the roles off only if this was the node's last member of that
-  // group, because a new member may already have replaced a removed one.
+  // Deleting this node's last member of the group `_roles` turns the access roles off. The deleted member may not be
+  // the last one: it may be a removed member whose replacement already exists.
   if (entry.group == roles::roles_group && ids_of(entry.group).empty()) {
     shard_.events.roles_read({.group = entry.group_id});
   }

@@ -25,7 +25,7 @@ struct MemberRow {
     raft::Position last_write = {};
     raft::Membership membership = {};  // the newest membership in the log
     raft::Term term = {};
-    // How many clients were redirected so far. Each redirect names the next of the other members.
+    // How many clients this member has redirected. The count makes the redirects rotate through the other members.
     std::size_t hints_given = 0;
   };
 
@@ -44,7 +44,7 @@ struct MemberRow {
   std::optional<MemberEvent> last_failure = {};  // the last failure that was reported to the program
   node::TimerId save_timer = {};
   bool is_being_destroyed = false;  // the host is checking with the other members whether it may destroy this one
-  // True once a warning has said that the member's entries are too large to be rewritten out of old log segments.
+  // True after the warning that this member's entries are too large to be copied out of old log segments.
   bool is_too_long = false;
 
   template <class... States>
@@ -77,18 +77,18 @@ class MemberTable {
   // Applies the event to the member, and performs the effects. For Ready, `prepared` holds the member's state machine
   // and log. For Failed and LogReleased, it holds the log and the problem.
   void step(MemberRow& member, const members::Event& event, PreparedPeer prepared = {});
-  // Marks a running or damaged member as removed, in a later task. It stops, and keeps its data.
+  // Marks a running or damaged member as removed, in a later task. The member then stops, and keeps its data.
   void remove(directories::PeerKey key);
-  // Adds a member that is Creating. list() then writes it into the catalogue, and runs it.
+  // Adds a member in the state Creating. Call list() next, which writes the member into the catalogue and starts it.
   MemberRow& add(const directories::CatalogueEntry& entry);
   void list(MemberRow& member, PreparedPeer prepared);
-  // prepare() creates a member's state machine once the group's previous state machine has ended, and passes the result
-  // to a Prepared callback. The callback is not called if the member is removed or destroyed first.
+  // prepare() waits until the group's previous state machine has ended, creates a new one for the member, and passes
+  // the result to a Prepared callback. The callback is not called if the member is removed or destroyed first.
   using Prepared = MoveOnlyFunction<void(MemberRow&, PreparedPeer)>;
   void prepare(const MemberRow& member, raft::Recovered recovered, Prepared then);
   void end_preparation(MemberRow& member, PreparedPeer prepared);  // calls step() with Ready or Failed
   void tell_view(const MemberRow& member);
-  // Calls `then` when no state machine of this group is being created or ending here, possibly before it returns.
+  // Calls `then`, possibly at once, as soon as no state machine of this group is being created or destroyed here.
   void when_settled(const std::string& group, node::Task then) { machines_.when_settled(group, std::move(then)); }
 
   // Returns the member with this key, preferably one that is not Ending. Null if there is none.
@@ -97,8 +97,8 @@ class MemberTable {
   // The members of this group that the catalogue lists, oldest first. An empty name means all groups.
   [[nodiscard]] std::vector<MemberRow*> listed(const std::string& group = {});
   [[nodiscard]] const directories::Catalogue& catalogue() const { return catalogue_.entries(); }
-  // Returns the ids of the groups with this name that are being created, or that the catalogue on the disk may list.
-  // There is more than one id only after a failure.
+  // Returns the ids of the groups with this name that have a member here. A member counts while it is being created,
+  // and as long as the catalogue on the disk may list it. There is more than one id only after a failure.
   [[nodiscard]] std::set<raft::GroupId> ids_of(const std::string& group) const;
   [[nodiscard]] const Running& running() const { return by_key_; }  // returns all running members, sorted by key
   // Returns the running member with this key, or null. The next overload does the same for a group name.
@@ -112,8 +112,7 @@ class MemberTable {
   [[nodiscard]] static Id id_of(const directories::CatalogueEntry& entry) {
     return {{entry.group_id, entry.self}, entry.log};
   }
-  // Returns a callback that calls `then` with `member`, followed by the callback's arguments. The callback does nothing
-  // if the member has left the table by then.
+  // Returns a callback that calls then(member, arguments...), or does nothing if `member` has left the table by then.
   [[nodiscard]] auto with_member(const MemberRow& member, auto then);
   void post(const MemberRow& member, members::Event event, PreparedPeer prepared = {});
   void perform(MemberRow& member, members::Effect effect, const Error& why, PreparedPeer& prepared);
@@ -141,8 +140,8 @@ class MemberTable {
 };
 
 // Starts the members of the catalogue after a restart (member_loading.cc). `logs` holds what was recovered from the
-// shard's log. Calls `loaded` when no member is Loading any more. If the catalogue and the log do not match, returns
-// the error instead, and changes nothing on the disk.
+// shard's log. Calls `loaded` when no member is Loading any more. Fails, without changing anything on the disk, if the
+// catalogue and the log do not match.
 [[nodiscard]] Result<> load_members(ShardContext& shard, MemberTable& table,
                                     std::map<raft::GroupId, raft::Recovered> logs, node::Task loaded);
 
